@@ -310,24 +310,34 @@ private:
         return recovery_.has_more();
     }
 
+    /// Removes one batch of old records, and more until `deadline`. True if more may be left.
+    bool forget_until(std::chrono::steady_clock::time_point deadline, const std::stop_token& stop) {
+        // Some records of a busy service expire at any moment, so zero cannot be the goal.
+        static constexpr std::size_t full_batch = 1000;
+        while (resource_->forget_finished().value_or(0) >= full_batch) {
+            if (stop.stop_requested() || std::chrono::steady_clock::now() >= deadline) {
+                return true;
+            }
+        }
+        return false;
+    }
+
     void recover(const std::stop_token& stop) {
-        // Forgetting is cheap and never urgent.
+        // Forgetting is never urgent, so it uses the pauses between looks.
         static constexpr std::uint64_t looks_between_forgetting = 60;
         // Participants that outbid each other's ballots in step would go on doing so.
         std::minstd_rand random{std::random_device{}()};
         const std::int64_t longest = std::max<std::int64_t>(1, options_.recovery.interval.count());
         std::uniform_int_distribution<std::int64_t> pause_ms(longest - longest / 2, longest);
+        bool has_backlog = false;
         for (std::uint64_t look = 1; !stop.stop_requested(); ++look) {
-            const bool there_is_more = look_on();
-            if (look % looks_between_forgetting == 0) {
-                (void)resource_->forget_finished();
-            }
-            if (there_is_more) {
-                continue;
+            const std::chrono::milliseconds pause(look_on() ? 0 : pause_ms(random));
+            const auto next_look = std::chrono::steady_clock::now() + pause;
+            if (has_backlog || look % looks_between_forgetting == 0) {
+                has_backlog = forget_until(next_look, stop);
             }
             std::unique_lock lock(mutex_);
-            wake_.wait_for(lock, std::chrono::milliseconds(pause_ms(random)),
-                           [this] { return stopped_; });
+            wake_.wait_until(lock, next_look, [this] { return stopped_; });
         }
     }
 
