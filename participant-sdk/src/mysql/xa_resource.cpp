@@ -24,7 +24,10 @@
 namespace concordat::mysql {
 namespace {
 
-constexpr std::string_view format_id = "1129270851"; // "CONC" marks the XA ids of the SDK
+// It must be 1, the format of the ids that MySQL gives its own commits. Crash recovery keeps all
+// ids in a map whose order is inconsistent for different formats, and rolls back what it cannot
+// find.
+constexpr std::string_view format_id = "1";
 constexpr const char* read_uncommitted = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
 constexpr std::string_view is_of_a_prepare = "outcome = 'committed' AND work IS NOT NULL";
 constexpr std::string_view both_tables =

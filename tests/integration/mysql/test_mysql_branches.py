@@ -77,6 +77,29 @@ def test_votes_and_tombstones_survive_a_crash_of_the_server(database):
     assert [database.count(name) for name in ("kept", "dropped", "late")] == [1, 0, 0]
 
 
+@pytest.mark.parametrize("style", ["xa_on_mysql"])
+def test_a_yes_survives_a_crash_during_an_ordinary_commit(database, pool):
+    """MySQL's recovery rolls prepared branches back if their format id is not that of its own commits.
+
+    No replica acknowledges the commit, so it stays half done until the crash.
+    """
+    service = database.service()
+    assert service.ask("prepare", "kept", work("kept")).vote == "yes"
+    database.execute("FLUSH BINARY LOGS", "INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so'",
+                     "SET GLOBAL rpl_semi_sync_source_timeout = 3600000, GLOBAL rpl_semi_sync_source_enabled = ON")
+    try:
+        pool.submit(database.execute, insert("ordinary"))
+        wait_until(lambda: database.execute("SELECT 1 FROM information_schema.processlist WHERE state LIKE '%semi-sync ACK%'"),
+                   "the commit waits for a replica")
+    finally:
+        database.server.kill()
+    database.server.start()
+    database.execute("UNINSTALL PLUGIN rpl_semi_sync_source")
+    assert database.undecided() == ["kept"]
+    assert service.ask("commit", "kept").status == 200
+    assert [database.count(name) for name in ("kept", "ordinary")] == [1, 1]
+
+
 def test_an_abort_during_the_work_wins(database, pool):
     first, second = database.service(), database.service()
     with database.server.connect(database.name) as holder:

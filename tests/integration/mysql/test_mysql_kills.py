@@ -4,17 +4,19 @@ At the end each committed transaction has one effect in each database, no other 
 of MySQL and MariaDB equal their primaries. A replica notices what no answer shows. CONCORDAT_TRANSACTIONS and CONCORDAT_KILLS set
 the size; `scripts/campaign mysql` runs 10,000 and 100. On a machine without MySQL the other two databases take part.
 
-MySQL gets its replica only in a run of a chosen size. Its binary log can lack an XA ROLLBACK after a crash (docs/sdk/mysql.md), which
-a long run shall report, and which must not fail a change that has nothing to do with it.
+MySQL gets its replica only in a run of a chosen size, because another server takes long to start.
 """
 
 import contextlib
+import functools
 import itertools
 import os
 import random
+import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
+import pymysql
 import pytest
 from mysql_branches import Database, insert
 from mysql_server import MysqlServer, mysqld
@@ -44,6 +46,26 @@ def transaction(number: int, names: list[str]) -> dict:
         {"name": branch["participant"], "compensation": {"payload": {"steps": undo}}, **branch} for branch in branches]}
 
 
+def crash_during_commits(database: Database) -> None:
+    """Applications also commit outside branches, and the server's recovery must sort out both kinds."""
+    has_begun = threading.Event()
+
+    def commit_until_the_crash() -> None:
+        with contextlib.suppress(pymysql.OperationalError), database.server.connect(database.name) as connection:
+            while True:
+                connection.query("INSERT INTO visit VALUES ()")
+                has_begun.set()
+
+    with ThreadPoolExecutor(2) as pool:
+        for _ in range(2):
+            pool.submit(commit_until_the_crash)
+        try:
+            wait_until(has_begun.is_set, "an ordinary transaction commits", PATIENCE)
+        finally:
+            database.server.kill()
+    database.server.start()
+
+
 class Stage:
     def __init__(self, stack: contextlib.ExitStack, folder, kinds: list[str]) -> None:
         self.cluster = stack.enter_context(Cluster(3, folder))
@@ -69,7 +91,7 @@ class Stage:
                 self.replicas[kind] = stack.enter_context(MysqlServer(kind, *unsynced, primary=server))
             database = self.databases[kind] = Database(server, "xa" if kind == "mysql" else "reservation", folder)
             stack.callback(database.stop_services)
-            database.execute("DELETE FROM stock", stock)
+            database.execute("DELETE FROM stock", stock, "CREATE TABLE visit (id serial PRIMARY KEY)")
             self.services[kind] = database.service(interval_ms=200, grace_ms=1000, lock_timeout=5)
             register_participant(self.cluster, kind, self.services[kind].url)
 
@@ -88,8 +110,8 @@ class Stage:
         def leader():
             again(self.cluster.wait_for_leader())()
 
-        servers = [self.postgres, *(database.server for database in self.databases.values())]
-        return [leader, *map(again, self.services.values()), *map(again, servers)]
+        servers = [again(self.postgres), *(functools.partial(crash_during_commits, database) for database in self.databases.values())]
+        return [leader, *map(again, self.services.values()), *servers]
 
     def outcome(self, number: int) -> str:
         """Insists, node after node, until one says the outcome."""
