@@ -39,7 +39,7 @@ _ALONE = {"aa1b374": (
     "coordinator/cli/inbox_commands.cpp", "coordinator/cli/transaction_commands.cpp", "coordinator/http/operation_handlers.cpp",
     "coordinator/http/participant_caller.cpp", "coordinator/http/reply_rendering.cpp", "coordinator/http/request_headers.cpp",
     "coordinator/log/command_codec.cpp", "participant-sdk/relay/engine.cpp", "participant-sdk/src/postgres/branch_store.cpp",
-    "participant-sdk/src/postgres/reservation_resource.cpp", "participant-sdk/base/transport/server_connection.cpp")}
+    "participant-sdk/src/postgres/reservation_resource.cpp", "participant-sdk/src/transport/server_connection.cpp")}
 
 
 def _run(*command: object) -> None:
