@@ -27,6 +27,10 @@ PARTICIPANTS = {9001: "orders", 9002: "stock"}
 REFUSED_ORDER = 50  # each 50th has no stock
 
 
+class Server(ThreadingHTTPServer):
+    request_queue_size = 256  # a new leader opens many connections at once, and one that does not fit waits for a second
+
+
 class Participants:
     """Votes yes, but for orders without stock, and remembers what it was told."""
 
@@ -36,9 +40,7 @@ class Participants:
 
     def serve(self) -> None:
         for port in (*PARTICIPANTS, 9000):
-            server = ThreadingHTTPServer(("", port), self._handler(port))
-            server.daemon_threads = True
-            server.request_queue_size = 256
+            server = Server(("", port), self._handler(port))
             threading.Thread(target=server.serve_forever).start()
 
     def _answer(self, port: int, path: str, body: dict[str, object]) -> dict[str, object]:

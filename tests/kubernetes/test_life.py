@@ -13,7 +13,7 @@ from cluster import CHART, IMAGE, Release, run, unique, wait_until
 
 # A client that repeats nothing may see one failure in so many.
 ORDERS_FOR_A_FAILURE = 1000
-LONGEST_SILENCE = 3  # seconds without an answer to any client, while the number of pods changes
+LONGEST_WAIT = 3  # seconds from a request to its outcome, repetitions included, while the number of pods changes
 
 RESOURCES = {"resources": {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "2", "memory": "1Gi"}}}
 PLAIN = {"acceptUnencryptedTraffic": True, **RESOURCES}
@@ -106,14 +106,14 @@ def test_the_group_follows_the_pods(start):
         (1, lambda: release.apply({**VALUES, "replicas": 1})),
         (3, lambda: release.upgrade({**VALUES, "replicas": 3})),
     ]
-    silences = []
+    waits = []
     for number, (count, change) in enumerate(steps, 1):
         with release.orders(f"step-{number}-to-{count}") as report:
             change()
             wait_until(lambda wanted=count: release.has(wanted), f"step {number}: the group has {count} nodes")
         assert is_right(report)
-        silences.append(report["longest silence"])
-    assert max(silences) < LONGEST_SILENCE, silences
+        waits.append(report["slowest"])
+    assert max(waits) < LONGEST_WAIT, waits
     assert release.is_committed("step-1-to-3-1")
 
 
