@@ -44,6 +44,9 @@ endfunction()
 concordat_dependency(threads Threads::Threads)
 concordat_dependency(openssl OpenSSL::SSL OpenSSL::Crypto)
 if(NOT CONCORDAT_IS_INSTALLED)
+    if(POLICY CMP0167)
+        cmake_policy(SET CMP0167 NEW) # use Boost's own package; CMake 3.30 and newer warn otherwise
+    endif()
     find_package(Boost 1.81 REQUIRED)
     concordat_dependency(boost Boost::headers Threads::Threads)
     # Asio's functions are in the archives, and a linker takes one of each name. So the SDK's Boost has a name of its own:
