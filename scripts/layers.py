@@ -141,7 +141,7 @@ JOBS = (
     Job("build programs", "", build(PROGRAMS, "coordinator/all", "participant-sdk/all", "tests/integration/api/all",
                                     "tests/integration/postgres/all", "tests/integration/relay/all", "tests/integration/upgrades/all",
                                     "tests/integration/mysql/all",
-                                    "tests/fault/crash_points/all", "hot_paths"), seconds=150),
+                                    "tests/fault/crash_points/all", "hot_paths", "concordat_relay_ceiling"), seconds=150),
     Job("fetch broker", "", fetch_broker, waits=True, seconds=20),
     Job("house", "house", pytest("house"), waits=True, seconds=10),
     Job("helm", "package", pytest("helm", "--ignore", str(SOURCE / "tests/helm/rendered")), waits=True, seconds=2),

@@ -122,6 +122,7 @@ struct Reports final : Producer::Listener {
         }
     }
     void on_trouble(rd_kafka_resp_err_t, const std::string& text) override { fail(text); }
+    void on_throttle(const std::string&, std::chrono::milliseconds) override {}
 };
 
 void produce_only(const std::string& bootstrap, const std::string& topic, std::int64_t count) {
