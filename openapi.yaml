@@ -300,7 +300,7 @@ paths:
           type: boolean
       - name: needs_help
         in: query
-        description: 'true: only sagas with a refused step or undo that an operator must retry or settle.'
+        description: 'true: only sagas with a step or undo that is refused or in doubt, and waits for an operator.'
         schema:
           type: boolean
       - name: order
@@ -1289,6 +1289,149 @@ paths:
           $ref: '#/components/responses/NothingToSettle'
         '410':
           $ref: '#/components/responses/XidClosed'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/transactions/{xid}/answer:
+    post:
+      operationId: answerStep
+      summary: Say whether a call of a plain service has happened
+      description: For a step or an undo whose call has no answer, or whose hook has not come. That it has not happened is refused
+        while a call may still arrive; no further call is made from then on.
+      tags:
+      - transactions
+      x-roles:
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Xid'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/StepAnswer'
+            examples:
+              found:
+                value:
+                  step: pay
+                  done: true
+                  result:
+                    id: ch_1
+                  reason: in the provider's list
+      responses:
+        '200':
+          description: The transaction after it.
+          headers:
+            ETag:
+              $ref: '#/components/headers/ETag'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Transaction'
+              examples:
+                answered:
+                  value:
+                    xid: trip-17
+                    protocol: saga
+                    mode: submit
+                    state: committed
+                    outcome: committed
+                    reason: all_steps_done
+                    branches:
+                    - branch: 0
+                      step: pay
+                      participant: cards
+                      phase: done
+                      attempts: 1
+                      result:
+                        id: ch_1
+                    created_at: '2026-01-31T08:00:00.000Z'
+                    decided_at: '2026-01-31T09:00:00.000Z'
+                    finished_at: '2026-01-31T09:00:00.000Z'
+                    log_index: 1050
+                    needs_attention: false
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/NothingToSettle'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/hooks/{xid}:
+    post:
+      operationId: postToHook
+      summary: A plain service says what became of a call that it has accepted
+      description: The service got this address with the call. The token in it is all that it shows.
+      tags:
+      - transactions
+      security: []
+      parameters:
+      - $ref: '#/components/parameters/Xid'
+      - name: token
+        in: query
+        required: true
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              description: Any JSON value. The member hook of the function says how it is read.
+            examples:
+              usual:
+                value:
+                  done: true
+      responses:
+        '200':
+          description: It is in the log, or says nothing new.
+          content:
+            application/json:
+              schema:
+                type: object
+              examples:
+                taken:
+                  value: {}
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/NothingToSettle'
         '413':
           $ref: '#/components/responses/PayloadTooLarge'
         '415':
@@ -2354,7 +2497,8 @@ paths:
     put:
       operationId: putParticipant
       summary: Register a participant, or change its registration
-      description: A caller with the role participant alone registers the name that the access file gives it, and no other.
+      description: A caller with the role participant alone registers the name that the access file gives it, and no other. Only
+        an operator registers or replaces a plain service. Its member plain cannot change while an unfinished transaction names it.
       tags:
       - participants
       x-roles:
@@ -2374,6 +2518,19 @@ paths:
                 value:
                   base_url: http://orders:8080
                   call_timeout: 10s
+              plain:
+                value:
+                  base_url: https://api.pay.example
+                  plain:
+                    do:
+                      path: /v1/charges
+                      repeats: Idempotency-Key
+                      result:
+                        id:
+                          $: /body/id
+                    undo:
+                      path: /v1/charges/{/result/id}/refund
+                      repeats: Idempotency-Key
       responses:
         '200':
           description: Registered.
@@ -2398,6 +2555,8 @@ paths:
           $ref: '#/components/responses/MethodNotAllowed'
         '408':
           $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/ParticipantInUse'
         '412':
           $ref: '#/components/responses/AlreadyExists'
         '413':
@@ -5072,8 +5231,8 @@ components:
     BranchPhase:
       type: string
       description: How far the branch is. Today enlisted, preparing, prepared, read_only, refused, precommitting,
-        precommitted, committing, committed, aborting, aborted, running, done, undoing, undone or settled, of which the last five belong
-        to steps of sagas; later versions may send others.
+        precommitted, committing, committed, aborting, aborted, running, done, undoing, undone, settled or in_doubt, of which the last six
+        belong to steps of sagas; later versions may send others.
       x-known-values:
       - enlisted
       - preparing
@@ -5091,6 +5250,7 @@ components:
       - undoing
       - undone
       - settled
+      - in_doubt
     DecisionReason:
       type: string
       description: Why the decision was what it was. Today all_voted_yes, participant_refused, deadline_passed,
@@ -5179,6 +5339,9 @@ components:
           type: boolean
           description: 'It is reserved when its turn has come (PREPARE), and confirmed or released when the saga is decided. Only
             before the pivot, and without compensation.'
+        delay:
+          $ref: '#/components/schemas/Duration'
+          description: The step begins so long after the steps before it have ended. Not for a step on hold.
         pivot:
           type: boolean
           description: 'The point of no return, once at most: when it is done, the saga is committed. Steps listed before it
@@ -5243,6 +5406,31 @@ components:
           type: boolean
           description: Its participant will never answer again, so nobody makes sure that the software does not do it as well. An
             undecided saga turns back.
+      additionalProperties: false
+    StepAnswer:
+      type: object
+      required:
+      - step
+      - done
+      - reason
+      properties:
+        step:
+          type: string
+          maxLength: 32
+          description: Its name.
+        undo:
+          type: boolean
+          description: It is about the undo of the step.
+        done:
+          type: boolean
+          description: 'Whether the call has happened. false: it is made again if it is still needed.'
+        result:
+          description: Of a step that is done, any JSON value of up to 16 KiB. Required if its function has a result.
+        reason:
+          type: string
+          minLength: 1
+          maxLength: 1024
+          description: How it is known, for the audit trail.
       additionalProperties: false
     Submission:
       type: object
@@ -5363,7 +5551,10 @@ components:
           description: What the last attempt failed with.
         needs_help:
           type: boolean
-          description: true if this step of a saga, or its undo, was refused and can be settled.
+          description: true if this step of a saga, or its undo, was refused or is in doubt, and waits for an operator.
+        undo:
+          type: boolean
+          description: true if it is the undo of the step that is in doubt.
         step:
           type: string
           description: Of a saga; its name.
@@ -5382,7 +5573,8 @@ components:
           description: Stable name. Today begun, resumed, enlisted, commit_requested, voted_yes, voted_no,
             voted_read_only, call_failed, precommitted, accepted, superseded, deadline_passed, decided_commit,
             decided_abort, acknowledged, alarm, retry_requested, ended, events_dropped, step_done, step_refused, step_sealed,
-            step_undone, step_settled, turned_back or locked; later versions may send others.
+            step_undone, step_settled, turned_back, locked, step_in_doubt, step_answered, step_accepted or step_delayed;
+            later versions may send others.
           x-known-values:
           - begun
           - resumed
@@ -5410,6 +5602,10 @@ components:
           - step_settled
           - turned_back
           - locked
+          - step_in_doubt
+          - step_answered
+          - step_accepted
+          - step_delayed
         branch:
           type: integer
           minimum: 0
@@ -5552,6 +5748,105 @@ components:
           minimum: 1
           description: Calls in flight at a time; 64 when absent.
           maximum: 4096
+        metadata:
+          $ref: '#/components/schemas/Metadata'
+          description: Keys of a transaction's metadata, and the headers in which the participant gets their values. Absent, they
+            stay as they are.
+        plain:
+          $ref: '#/components/schemas/PlainService'
+      additionalProperties: false
+    PlainService:
+      type: object
+      description: The functions of a service that does not serve the participants' contract. It takes part in sagas only.
+      required:
+      - do
+      properties:
+        do:
+          $ref: '#/components/schemas/PlainFunction'
+        undo:
+          $ref: '#/components/schemas/PlainFunction'
+        hooks_url:
+          type: string
+          format: uri
+          maxLength: 2048
+          description: The address at which the service reaches the coordinators. Required if a status means wait.
+      additionalProperties: false
+    PlainFunction:
+      type: object
+      description: 'One endpoint, in up to 8 KiB. In templates, {"$": "/payload/amount"} stands for what the JSON pointer finds in xid,
+        step, key, hook, metadata, payload, and results or, of an undo, result.'
+      required:
+      - path
+      properties:
+        path:
+          type: string
+          description: Below base_url. {/result/id} in it becomes one segment, or one value of the query.
+        method:
+          type: string
+          enum:
+          - POST
+          - PUT
+          - PATCH
+          - DELETE
+          - GET
+          description: POST when absent.
+        body:
+          description: A template. Absent, it is the payload, and nothing for DELETE and GET.
+        form:
+          type: boolean
+          description: The body is sent as application/x-www-form-urlencoded.
+        headers:
+          type: object
+          description: Texts or templates by the names of headers. No secrets; those are in participants.headers_directory.
+        repeats:
+          description: The name of the header in which the service takes an idempotency key, or true if the same request twice has one
+            effect.
+        remembers:
+          $ref: '#/components/schemas/Duration'
+          description: So long it keeps keys; 24h when absent.
+        lingers:
+          $ref: '#/components/schemas/Duration'
+          description: No request takes effect later than this after it was given up; 1m when absent, from 100ms to 24h.
+        ask:
+          type: object
+          description: A GET that tells whether a call has happened. 404, or nothing at found, says that it has not.
+          required:
+          - path
+          properties:
+            path:
+              type: string
+            found:
+              type: string
+              description: A JSON pointer into the answer. What it finds takes the place of the call's answer.
+          additionalProperties: false
+        result:
+          description: A template with pointers into status and body of the answer; up to 16 KiB. Absent, it is the body.
+        reason:
+          type: string
+          description: A JSON pointer to the text of a refusal, such as /body/error/message.
+        answers:
+          type: object
+          description: What statuses mean where they differ from the usual, each done, refused, later, unknown or wait.
+          additionalProperties:
+            type: string
+        hook:
+          type: object
+          description: 'How the body that the service posts after wait is read. Absent, it has done: true or false.'
+          required:
+          - done
+          properties:
+            at:
+              type: string
+              description: A JSON pointer into the body.
+            done:
+              type: array
+              items: {}
+              description: Values there that say that the call is done.
+            refused:
+              type: array
+              items: {}
+              description: Those that say that it is refused. All others change nothing.
+          additionalProperties: false
       additionalProperties: false
     Participant:
       type: object
@@ -5573,6 +5868,11 @@ components:
         max_concurrent_calls:
           type: integer
           minimum: 1
+        metadata:
+          $ref: '#/components/schemas/Metadata'
+        plain:
+          type: object
+          description: The functions of a plain service, as they were registered.
         health:
           $ref: '#/components/schemas/ParticipantHealth'
     Caller:
@@ -5990,7 +6290,7 @@ components:
         action:
           type: string
           description: What was done. Today abort, retry, put-participant, remove-participant, cluster.transfer,
-            cluster.add-member, cluster.remove-member, cluster.replace-member, settle or free-lock; later versions may send others.
+            cluster.add-member, cluster.remove-member, cluster.replace-member, settle, free-lock or answer; later versions may send others.
           x-known-values:
           - abort
           - retry
@@ -6002,6 +6302,7 @@ components:
           - cluster.replace-member
           - settle
           - free-lock
+          - answer
         object:
           type: string
           description: An xid, a participant's name, a lock's or a node's id.
@@ -6279,7 +6580,7 @@ components:
           description: Its name.
         phase:
           type: string
-          description: 'What became of the step: done, undone, settled by a person, or refused, after which it is tried again.'
+          description: 'What became of the step: done, undone, settled by a person, or refused; after the decision it is then tried again.'
     Complaint:
       type: object
       description: One thing that is wrong with a request, with one of pointer, parameter and header.

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
 from pathlib import Path
 
 import psycopg
 from agency import Agency  # type: ignore[import-not-found]
+from demo_cards import FUNCTIONS, CardProvider
 from demo_voice import chapter, done, expect
 from shop import Shop  # type: ignore[import-not-found]
 from stack import Answer, call, wait_until  # type: ignore[import-not-found]
@@ -32,6 +34,7 @@ class TripChapter:
         expect(booked.status == 201, f"ivy books a room, a seat, and pays {PRICE}")
         self._fail_half_way()
         self._go_on_under_the_next_leader()
+        self._pay_at_a_plain_service()
         for name, service in self.agency.services.items():
             call("DELETE", f"{self.cluster.wait_for_leader().url}/v1/participants/{name}")
             service.terminate()
@@ -64,6 +67,19 @@ class TripChapter:
         expect(self.agency.left() == {"the-grand": 4, "to-rome": 8, "ivy": 2000 - PRICE, "jack": BALANCES["jack"]},
                "the next leader gives the room back as well: only ivy's trip is left, and jack has his money")
         self.cluster.restart_the_dead()
+
+    def _pay_at_a_plain_service(self) -> None:
+        url = self.cluster.wait_for_leader().url
+        with contextlib.closing(CardProvider()) as cards:
+            call("PUT", f"{url}/v1/participants/cards", {"base_url": cards.url, "plain": FUNCTIONS})
+            done("a card provider that knows nothing of Concordat is registered as a plain service")
+            trip = call("PUT", f"{url}/v1/transactions/trip-jack", {"protocol": "saga", "wait_for": "completion", "steps": [
+                {"name": "hotel", "participant": "hotels", "payload": {"place": "the-grand"}, "compensation": {}},
+                {"name": "flight", "participant": "flights", "payload": {"place": "to-rome"}, "compensation": {}, "after": []},
+                {"name": "payment", "participant": "cards", "payload": {"amount": PRICE}, "pivot": True}]})
+            expect(trip.member("outcome") == "committed" and cards.requests > 1 and list(cards.charges.values()) == [PRICE],
+                   "jack pays by card, and the answer is lost: the call is repeated with its key, and he is charged once")
+            call("DELETE", f"{url}/v1/participants/cards")
 
     def _book_for_jack(self) -> None:
         self.answer = self.agency.book("jack", "the-grand", "to-rome", PRICE)

@@ -3,6 +3,7 @@
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/settings.hpp"
 #include "coordinator/app/tls_settings.hpp"
+#include "coordinator/http/plain/answers.hpp"
 
 #include <fmt/format.h>
 
@@ -131,6 +132,8 @@ void distribute(Configuration& c) {
     c.log.tls = c.has_tls_peers() ? c.tls : nullptr;
     c.log.accepts_plain_peers = c.tls_accepts_plain;
     c.participants.tls = c.tls;
+    c.participants.cluster_name = c.cluster_name;
+    c.transactions.plain_reading = &http::plain::reading;
     c.tracing.ca_file = c.tls_files.ca_file;
     c.api.tls = c.tls;
     c.server.tls = c.serves_tls() ? c.tls : nullptr;

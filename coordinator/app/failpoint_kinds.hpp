@@ -42,7 +42,9 @@ namespace concordat::app {
         "list_sessions",
         "describe_session",
         "note_done",
-        "was_done"};
+        "was_done",
+        "answer",
+        "hook"};
     return kinds[request.index()];
 }
 

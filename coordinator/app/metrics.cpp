@@ -76,6 +76,21 @@ void for_each(const Figure (&figures)[size], const Show& show) {
     }
 }
 
+void add_saga_steps(Exposition& out, const core::CoordinatorFigures& figures) {
+    out.family("concordat_saga_steps_total", "Steps of sagas, by how they ended.",
+               prometheus::MetricType::Counter);
+    for_each<core::StepEnd>(figures.steps, [&](const auto& end, std::uint64_t steps) {
+        out.value(static_cast<double>(steps), {{"end", end}});
+    });
+    out.gauge("concordat_saga_steps_needing_help",
+              "Steps and undos that participants refuse after the decision, steps with a result "
+              "that cannot be used, and steps in doubt: each needs a person.",
+              figures.steps_needing_help);
+    out.gauge("concordat_saga_steps_in_doubt",
+              "Calls of plain services of which only a person can say whether they happened.",
+              figures.steps_in_doubt);
+}
+
 void add_transactions(Exposition& out, const core::CoordinatorFigures& figures) {
     out.family("concordat_transactions_started_total", "Transactions begun on this leader.",
                prometheus::MetricType::Counter);
@@ -125,16 +140,7 @@ void add_transactions(Exposition& out, const core::CoordinatorFigures& figures) 
     out.gauge("concordat_transactions_needing_attention",
               "Unfinished transactions older than transactions.attention_after.",
               figures.needing_attention);
-    out.family("concordat_saga_steps_total", "Steps of sagas, by how they ended.",
-               prometheus::MetricType::Counter);
-    for_each<core::StepEnd>(figures.steps, [&](const auto& end, std::uint64_t steps) {
-        out.value(static_cast<double>(steps), {{"end", end}});
-    });
-    out.gauge(
-        "concordat_saga_steps_needing_help",
-        "Steps and undos that participants refuse after the decision, and steps with a result "
-        "that cannot be used: each needs a person.",
-        figures.steps_needing_help);
+    add_saga_steps(out, figures);
     out.gauge("concordat_sessions", "Open sessions.", figures.sessions);
     out.family("concordat_claims", "Claims of locks, held or waiting.",
                prometheus::MetricType::Gauge);

@@ -215,6 +215,7 @@ void Node::connection_refused(std::string_view why) {
 bool Node::take(const Configuration& wanted) {
     api_->replace_access(wanted.api.access);
     caller_->replace_secret(wanted.participants.group_secret);
+    caller_->replace_secret_headers(wanted.participants.secret_headers);
     loop_->take_limits(wanted.transactions);
     server_->take_limits(wanted.server);
     const bool takes_tls = !switches_tls(configuration_, wanted);

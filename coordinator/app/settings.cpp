@@ -271,6 +271,17 @@ constexpr Setting other_settings[] = {
          return taken;
      },
      OnReload::taken},
+    {"participants.headers_directory", "",
+     "Directory with a file for each plain service that needs credentials, named as the "
+     "participant: "
+     "an origin in the first line, and below it the headers that are sent to it.",
+     [](Configuration& c, std::string_view text) {
+         c.participants.secret_headers.clear();
+         return text.empty() ? Assigned{}
+                             : store(http::plain::read_secret_headers(std::string(text)),
+                                     c.participants.secret_headers);
+     },
+     OnReload::taken},
     {"tracing.endpoint", "",
      "Where spans are sent, by OTLP over HTTP: \"http://collector:4318\"; empty = "
      "OTEL_EXPORTER_OTLP_ENDPOINT, and without that one nowhere.",

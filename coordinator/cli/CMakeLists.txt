@@ -14,6 +14,7 @@ configure_file(contract_vectors.cpp.in contract_vectors.cpp @ONLY)
 concordat_add_library(
     concordat_cli
     SOURCES access_command.cpp
+            arguments.cpp
             audit_command.cpp
             cluster_commands.cpp
             completion_command.cpp

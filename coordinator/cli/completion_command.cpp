@@ -88,7 +88,7 @@ std::string values_of(const std::string& command, const std::string& option) {
         return "list=xids";
     }
     if (place == "txn watch " || place == "txn retry " || place == "txn abort " ||
-        place == "txn settle ") {
+        place == "txn settle " || place == "txn answer ") {
         return "list=unfinished";
     }
     if (place == "txn list --participant" || place == "participant set " ||

@@ -43,8 +43,8 @@ void print_fact(std::string_view name, const std::string& value) {
 
 /// "flight (flights): connection refused".
 std::vector<std::string> waits_for(const Json& transaction) {
-    static const std::set<std::string> unfinished{"preparing",  "running",  "precommitting",
-                                                  "committing", "aborting", "undoing"};
+    static const std::set<std::string> unfinished{
+        "preparing", "running", "precommitting", "committing", "aborting", "undoing", "in_doubt"};
     std::vector<std::string> all;
     if (flag(transaction, "waits_for_locks")) {
         for (const Json& lock : items(transaction, "locks")) {
@@ -81,6 +81,14 @@ void print_branches(const Json& transaction) {
         }
     }
     fmt::print("\n{}", format_table(rows));
+    for (const Json& branch : items(transaction, "branches")) {
+        if (cell(branch, "phase") == "in_doubt") {
+            fmt::print("\nLook into the books of {}, and say what you find:\n"
+                       "  concordat txn answer {} --step {}{} --done|--not-done --reason TEXT\n",
+                       cell(branch, "participant"), cell(transaction, "xid"), cell(branch, "step"),
+                       flag(branch, "undo") ? " --undo" : "");
+        }
+    }
 }
 
 } // namespace
@@ -148,7 +156,14 @@ std::string participant_body(const ParticipantArguments& arguments) {
     if (arguments.max_concurrent_calls) {
         body["max_concurrent_calls"] = *arguments.max_concurrent_calls;
     }
-    return body.dump();
+    if (!arguments.metadata.empty()) {
+        body["metadata"] = arguments.metadata;
+    }
+    std::string text = body.dump();
+    if (!arguments.plain.empty()) { // as it is written: no number is rounded
+        text.insert(text.size() - 1, ",\"plain\":" + arguments.plain);
+    }
+    return text;
 }
 
 std::string reason_body(const std::string& reason, const std::map<std::string, std::string>& more) {
@@ -161,6 +176,14 @@ std::string reason_body(const std::string& reason, const std::map<std::string, s
 
 std::string settlement_body(const std::string& step, const std::string& reason, bool force) {
     return Json{{"step", step}, {"reason", reason}, {"force", force}}.dump();
+}
+
+std::string answer_body(const AnswerArguments& arguments) {
+    return reason_body(arguments.reason,
+                       {{"step", Json(arguments.step).dump()},
+                        {"undo", Json(arguments.undo).dump()},
+                        {"done", Json(arguments.is_done).dump()},
+                        {"result", arguments.result.empty() ? "null" : arguments.result}});
 }
 
 std::optional<TransactionFacts> transaction_facts(const std::string& body) {

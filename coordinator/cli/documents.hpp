@@ -44,6 +44,8 @@ struct ParticipantArguments {
     std::string tls_name;
     std::string call_timeout;
     std::optional<std::uint32_t> max_concurrent_calls;
+    std::map<std::string, std::string> metadata{}; ///< keys, and their headers
+    std::string plain{};                           ///< JSON text; empty: it keeps the contract
 };
 [[nodiscard]] std::string participant_body(const ParticipantArguments& arguments);
 /// {"reason": …} with further members given as JSON text.
@@ -51,6 +53,15 @@ struct ParticipantArguments {
                                       const std::map<std::string, std::string>& more = {});
 [[nodiscard]] std::string settlement_body(const std::string& step, const std::string& reason,
                                           bool force);
+
+struct AnswerArguments {
+    std::string step;
+    bool undo = false;
+    bool is_done = false;
+    std::string result; ///< JSON text; empty: none
+    std::string reason;
+};
+[[nodiscard]] std::string answer_body(const AnswerArguments& arguments);
 
 /// What commands decide on.
 struct TransactionFacts {

@@ -1,3 +1,4 @@
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
@@ -18,17 +19,43 @@ void add_set(CommandLine& line, CLI::App& group) {
     struct Arguments {
         std::string name;
         ParticipantArguments definition;
+        std::vector<std::string> metadata;
+        std::string plain_file;
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand("set", "Register a participant, or change it");
     command.add_option("NAME", arguments->name)->required();
-    command.add_option("--url", arguments->definition.base_url, "Base URL of its contract")
+    command
+        .add_option("--url", arguments->definition.base_url,
+                    "Base URL of its contract, or of a plain service")
         ->required();
     command.add_option("--tls-name", arguments->definition.tls_name, "Expected certificate name");
     command.add_option("--call-timeout", arguments->definition.call_timeout, "E.g. 10s");
     command.add_option("--max-concurrent-calls", arguments->definition.max_concurrent_calls,
                        "Calls in flight at a time");
+    command
+        .add_option("--metadata", arguments->metadata,
+                    "KEY=HEADER: it gets that metadata of a transaction in that header; repeat")
+        ->take_all()
+        ->allow_extra_args(false);
+    command.add_option("--plain", arguments->plain_file,
+                       "JSON file with the functions of a plain service; - is standard input");
     line.on(command, [arguments](Session& session) {
+        for (const std::string& text : arguments->metadata) {
+            std::string key;
+            std::string header;
+            if (!split_pair(text, "--metadata", key, header)) {
+                return ExitCode::usage;
+            }
+            arguments->definition.metadata[key] = header;
+        }
+        if (!arguments->plain_file.empty()) {
+            const auto functions = read_all(arguments->plain_file);
+            if (!functions || !is_json(*functions, arguments->plain_file)) {
+                return ExitCode::usage;
+            }
+            arguments->definition.plain = *functions;
+        }
         return show(session,
                     {.method = "PUT",
                      .target = path_of(arguments->name),

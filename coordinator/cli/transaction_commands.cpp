@@ -1,14 +1,12 @@
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
-#include "participant-sdk/base/wire/text_file.hpp"
 
 #include <fmt/format.h>
 
 #include <cstdio>
-#include <iostream>
-#include <iterator>
 #include <memory>
 #include <optional>
 #include <random>
@@ -37,30 +35,6 @@ struct Submit {
     bool completion = false;
 };
 
-/// "name=value" in two; false with a sentence on stderr otherwise.
-bool split(const std::string& text, const char* option, std::string& name, std::string& value) {
-    const std::size_t equals = text.find('=');
-    if (equals == std::string::npos || equals == 0) {
-        fmt::print(stderr, "concordat: {} {}: is not NAME=VALUE\n", option, text);
-        return false;
-    }
-    name = text.substr(0, equals);
-    value = text.substr(equals + 1);
-    return true;
-}
-
-/// The whole file, or standard input for "-"; nothing with a sentence on stderr.
-std::optional<std::string> read_all(const std::string& file) {
-    const bool is_input = file == "-";
-    auto text = is_input ? wire::text_as_saved(std::string(std::istreambuf_iterator(std::cin), {}))
-                         : wire::read_text_file(file);
-    if (!text) {
-        fmt::print(stderr, "concordat: {}{}\n", is_input ? "standard input " : "", text.error());
-        return std::nullopt;
-    }
-    return std::move(*text);
-}
-
 std::optional<std::string> body_of(const Submit& arguments) {
     if (!arguments.file.empty()) {
         return read_all(arguments.file);
@@ -71,14 +45,14 @@ std::optional<std::string> body_of(const Submit& arguments) {
     submission.to_completion = arguments.completion;
     for (const std::string& text : arguments.branches) {
         BranchArgument& branch = submission.branches.emplace_back();
-        if (!split(text, "--branch", branch.participant, branch.payload)) {
+        if (!split_pair(text, "--branch", branch.participant, branch.payload)) {
             return std::nullopt;
         }
     }
     for (const std::string& text : arguments.metadata) {
         std::string name;
         std::string value;
-        if (!split(text, "--metadata", name, value)) {
+        if (!split_pair(text, "--metadata", name, value)) {
             return std::nullopt;
         }
         submission.metadata.insert_or_assign(name, value);
@@ -256,6 +230,43 @@ void add_settle(CommandLine& line, CLI::App& group) {
     });
 }
 
+void add_answer(CommandLine& line, CLI::App& group) {
+    struct Arguments {
+        std::string xid;
+        AnswerArguments answer;
+        bool is_not_done = false;
+    };
+    auto arguments = std::make_shared<Arguments>();
+    AnswerArguments& answer = arguments->answer;
+    CLI::App& command =
+        *group.add_subcommand("answer", "Say whether a call of a plain service has happened");
+    command.add_option("XID", arguments->xid)->required();
+    command.add_option("--step", answer.step, "Its name")->required();
+    command.add_flag("--undo", answer.undo, "It is about the undo of the step");
+    auto* done = command.add_flag("--done", answer.is_done, "It has happened");
+    command.add_option("--result", answer.result, "With --done: the step's result, as JSON")
+        ->needs(done);
+    command
+        .add_flag("--not-done", arguments->is_not_done, "It has not: it is called again, or closed")
+        ->excludes(done);
+    command.add_option("--reason", answer.reason, "How you know, for the audit trail")->required();
+    line.on(command, [arguments](Session& session) {
+        if (!arguments->answer.is_done && !arguments->is_not_done) {
+            fmt::print(stderr, "concordat: --done or --not-done is needed\n");
+            return ExitCode::usage;
+        }
+        if (!arguments->answer.result.empty() && !is_json(arguments->answer.result, "--result")) {
+            return ExitCode::usage;
+        }
+        return show(session,
+                    {.method = "POST",
+                     .target = path_of(arguments->xid, "/answer"),
+                     .body = answer_body(arguments->answer),
+                     .repeatable = arguments->answer.is_done},
+                    print_transaction);
+    });
+}
+
 void add_abort(CommandLine& line, CLI::App& group) {
     struct Arguments {
         std::string xid;
@@ -323,6 +334,7 @@ void add_transaction_commands(CommandLine& line) {
     add_transaction_watch(line, group);
     add_retry(line, group);
     add_settle(line, group);
+    add_answer(line, group);
     add_abort(line, group);
 }
 

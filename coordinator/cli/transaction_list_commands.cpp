@@ -217,7 +217,8 @@ void add_transaction_list(CommandLine& line, CLI::App& group) {
     static constexpr Filter flags[] = {
         {"--in-doubt", "in_doubt", "Only those in which a participant may be in doubt"},
         {"--waiting", "waiting", "Only those that wait; with --participant, for that participant"},
-        {"--needs-help", "needs_help", "Only sagas with a refused step or undo to settle"},
+        {"--needs-help", "needs_help",
+         "Only sagas with a step or undo that is refused or in doubt"},
     };
     const auto parameters = std::make_shared<ListParameters>();
     CLI::App& command = *group.add_subcommand("list", "List transactions, newest first");

@@ -61,8 +61,11 @@ function undecided(transaction) {
 export function sentence(transaction, clock) {
   const { outcome, branches } = transaction;
   const unfinished = transaction.needs_attention ? "bad" : "busy";
+  const doubts = branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt");
+  const doubt = doubts.length > 0 && t("inDoubt", { names: list(doubts.map((/** @type {any} */ branch) =>
+    (branch.undo ? t("undoOf", { step: nameOf(branch) }) : nameOf(branch)))) });
   if (!outcome) {
-    return { tone: unfinished, text: undecided(transaction) };
+    return { tone: unfinished, text: doubt || undecided(transaction) };
   }
   const time = clock(transaction.decided_at);
   const text = outcome === "committed" ? t("committedAt", { time }) : t("abortedAt", { time, why: whyAborted(transaction) });
@@ -73,5 +76,5 @@ export function sentence(transaction, clock) {
     ["committing", "aborting", "undoing", "running", "precommitted", "precommitting"].includes(branch.phase));
   const names = open.map(nameOf);
   const still = t(outcome === "committed" ? "notConfirmed" : "notUndone", { n: new Set(names).size, names: list(names) });
-  return { tone: unfinished, text: sentences(text, open.length > 0 && t("period", { text: because(still, troubleOf(open)) })) };
+  return { tone: unfinished, text: sentences(text, open.length > 0 && t("period", { text: because(still, troubleOf(open)) }), doubt) };
 }

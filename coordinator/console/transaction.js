@@ -9,7 +9,7 @@ import { clock, moment, span } from "./time.js";
 
 const MARKS = /** @type {Record<string, string>} */ ({
   voted_yes: "✓", voted_no: "✗", voted_read_only: "○", acknowledged: "●", accepted: "◐", call_failed: "✕", alarm: "▲",
-  step_done: "●", step_refused: "✕", step_undone: "↩", step_sealed: "–", step_settled: "✎", enlisted: "+",
+  step_done: "●", step_refused: "✕", step_undone: "↩", step_sealed: "–", step_settled: "✎", step_in_doubt: "?", step_answered: "✎", enlisted: "+",
 });
 
 const APART = 10; // percent of a lane, for text of twice the size on a phone
@@ -62,6 +62,26 @@ function lanes(transaction) {
     element("figcaption", {}, t("fromTo", { from: moment(first), to: moment(last), span: span(last - first) })));
 }
 
+/** What is no JSON is a text. @param {string} typed */
+function resultOf(typed) {
+  try {
+    return JSON.parse(typed);
+  } catch {
+    return typed;
+  }
+}
+
+/** What an operator finds in the books of a plain service. @param {string} path @param {any} branch @param {() => void} again */
+function answers(path, { step, participant, undo = false, last_error = "" }, again) {
+  const call = undo ? t("undoOf", { step }) : step;
+  return [true, false].map((done) => button({
+    name: t(done ? "answerDone" : "answerNotDone", { call }), path: `${path}/answer`, method: "POST", done: again,
+    does: t(done ? "answerDoneDoes" : "answerNotDoneDoes", { name: participant, why: last_error }),
+    fields: done && !undo ? [{ name: "result", label: t("resultLabel"), value: "null" }] : [],
+    body: (reason, { result = "null" }) => ({ step, undo, done, result: resultOf(result), reason }),
+  }));
+}
+
 /** @param {any} transaction @param {() => void} again */
 function deeds({ xid, state, outcome, branches }, again) {
   const path = `v1/transactions/${encodeURIComponent(xid)}`;
@@ -72,7 +92,8 @@ function deeds({ xid, state, outcome, branches }, again) {
     !outcome && button({
       name: t("abortName", { xid }), path: `${path}/abort`, method: "POST", done: again, body: (reason) => ({ reason, by_operator: true }), does: t("abortDoes"),
     }, t("abort")),
-    branches.filter((/** @type {any} */ branch) => branch.needs_help).map((/** @type {any} */ { step, participant, last_error = "" }) => button({
+    branches.filter((/** @type {any} */ branch) => branch.phase === "in_doubt").map((/** @type {any} */ branch) => answers(path, branch, again)),
+    branches.filter((/** @type {any} */ branch) => branch.needs_help && branch.phase !== "in_doubt").map((/** @type {any} */ { step, participant, last_error = "" }) => button({
       name: t("settle", { step }), path: `${path}/settle`, method: "POST", done: again, body: (reason) => ({ step, reason }),
       does: t("settleDoes", { name: participant, why: last_error }),
     })),

@@ -37,8 +37,13 @@ concordat_add_library(
         transactions/reads.cpp
         transactions/refusals.cpp
         transactions/requests.cpp
+        transactions/saga/answer_requests.cpp
         transactions/saga/calls.cpp
+        transactions/saga/delays.cpp
         transactions/saga/driver.cpp
+        transactions/saga/notes.cpp
+        transactions/saga/plain_calls.cpp
+        transactions/saga/plain_steps.cpp
         transactions/saga/plan.cpp
         transactions/saga/records.cpp
         transactions/saga/requests.cpp

@@ -119,6 +119,23 @@ struct SettleRequest {
     std::string why;
     std::optional<Duration> wait_limit{};
 };
+/// Operator: what became of a call of a plain service, by its books.
+struct AnswerRequest {
+    Xid xid;
+    std::string step;
+    bool undo = false; ///< it is about the step's undo
+    bool is_done = false;
+    SharedBytes result; ///< raw JSON text, or null
+    std::string who;
+    std::string why;
+};
+/// A plain service posts to the address that it got with a call.
+struct HookRequest {
+    Xid xid;
+    BranchNumber branch; ///< as which it was called
+    std::string secret;
+    std::string body;
+};
 /// A participant asks what became of a transaction. Unknown or orphaned: ABORT is logged first.
 struct InquiryRequest {
     Xid xid;
@@ -148,7 +165,10 @@ struct PutParticipantRequest {
     ParticipantName name;
     ParticipantDefinition definition;
     std::string who;
-    bool only_new = false; ///< refused if the name is registered
+    bool only_new = false;   ///< refused if the name is registered
+    bool by_operator = true; ///< nobody else touches a plain service
+    /// It says nothing of them: a service that registers itself keeps what an operator has set.
+    bool keeps_metadata_headers = false;
 };
 struct RemoveParticipantRequest { ///< refused while an unfinished transaction names it
     ParticipantName name;
@@ -181,7 +201,7 @@ using ClientRequest =
                  AuditRequest, SettleRequest, StepRequest, OpenSessionRequest, RenewSessionRequest,
                  CloseSessionRequest, ClaimRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
                  ListLocksRequest, ListSessionsRequest, DescribeSessionRequest, NoteDoneRequest,
-                 WasDoneRequest>;
+                 WasDoneRequest, AnswerRequest, HookRequest>;
 
 // -------------------------------------------------------------------------------------- replies
 
@@ -202,7 +222,8 @@ enum class BranchPhase : std::uint8_t {
     done,
     undoing,
     undone,
-    settled ///< by a person
+    settled, ///< by a person
+    in_doubt ///< only a person can know what became of a call of a plain service
 };
 
 struct TimelineEvent {
@@ -219,7 +240,8 @@ struct BranchView {
     std::string last_error;     ///< empty when the last attempt succeeded
     std::string step{};         ///< sagas: its name
     SharedBytes result{};       ///< sagas: raw JSON text, or null
-    bool needs_help = false;    ///< sagas: it was refused, and waits for an operator
+    bool needs_help = false;    ///< sagas: it was refused or is in doubt, and waits for an operator
+    bool is_undo = false;       ///< sagas: it is the step's undo that is in doubt
 };
 
 struct TransactionView {
@@ -267,6 +289,7 @@ enum class RejectCode : std::uint8_t {
     lock_taken,
     lock_deadlock,
     lock_lost,
+    forbidden,
     outcome_unknown, ///< leadership was lost between append and apply; effect unknown
 };
 

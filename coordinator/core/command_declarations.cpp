@@ -11,13 +11,15 @@ std::size_t of(const Ballot& ballot) {
 }
 
 std::size_t of(const Undo& undo) {
-    const auto& [participant, payload, call_timeout] = undo;
-    return sum(participant, payload, call_timeout);
+    const auto& [participant, payload, call_timeout, plain_secret] = undo;
+    return sum(participant, payload, call_timeout) + (plain_secret.empty() ? 0 : of(plain_secret));
 }
 
 std::size_t of(const Step& step) {
-    const auto& [name, after, uses, pivot, undo, digest, hold] = step;
-    return sum(name, after, uses, pivot, undo, digest, hold);
+    const auto& [name, after, uses, pivot, undo, digest, hold, delay, plain_secret] = step;
+    return sum(name, after, uses, pivot, undo, digest, hold) +
+           (delay == Duration::zero() ? 0 : of(delay)) +
+           (plain_secret.empty() ? 0 : of(plain_secret));
 }
 
 std::size_t of(const BranchSpec& branch) {
@@ -30,9 +32,21 @@ std::size_t of(const LockWish& lock) {
     return sum(name, is_shared, token, slots);
 }
 
+std::size_t of(const PlainFunction& function) {
+    const auto& [text, digest, remembers, lingers, can_be_asked, has_result] = function;
+    return sum(text, digest, remembers, lingers, can_be_asked, has_result);
+}
+
+std::size_t of(const PlainService& service) {
+    const auto& [action, undo, hooks_url] = service;
+    return sum(action, undo, hooks_url);
+}
+
 std::size_t of(const ParticipantDefinition& definition) {
-    const auto& [base_url, tls_name, call_timeout, max_concurrent_calls] = definition;
-    return sum(base_url, tls_name, call_timeout, max_concurrent_calls);
+    const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers] =
+        definition;
+    return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
+           (plain ? of(*plain) : 0);
 }
 
 std::size_t of(const Begin& begin) {

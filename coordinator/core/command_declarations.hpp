@@ -62,6 +62,8 @@ std::size_t of(const Undo& undo);
 std::size_t of(const Step& step);
 std::size_t of(const BranchSpec& branch);
 std::size_t of(const LockWish& lock);
+std::size_t of(const PlainFunction& function);
+std::size_t of(const PlainService& service);
 std::size_t of(const ParticipantDefinition& definition);
 std::size_t of(const Begin& begin);
 
@@ -93,8 +95,8 @@ template <>
 struct Declaration<Begin> {
     static constexpr std::string_view name = "begin";
     static constexpr Subject subject = Subject::transactions;
-    static constexpr Level level(const Begin& command) {
-        return command.protocol == Protocol::saga ? saga_level : first_level;
+    static Level level(const Begin& command) {
+        return level_of_begin(command.protocol, command.branches);
     }
     static std::size_t size(const Begin& command) { return entry_size::of(command); }
 };
@@ -103,7 +105,7 @@ template <>
 struct Declaration<Enlist> {
     static constexpr std::string_view name = "enlist";
     static constexpr Subject subject = Subject::transactions;
-    static constexpr Level level(const Enlist&) { return first_level; }
+    static Level level(const Enlist& command) { return level_of_branch(command.branch); }
     static std::size_t size(const Enlist& command) {
         const auto& [xid, branch, at] = command;
         return entry_size::sum(xid, branch, at);
@@ -166,7 +168,9 @@ template <>
 struct Declaration<PutParticipant> {
     static constexpr std::string_view name = "put_participant";
     static constexpr Subject subject = Subject::registry;
-    static constexpr Level level(const PutParticipant&) { return first_level; }
+    static Level level(const PutParticipant& command) {
+        return level_of_participant(command.definition);
+    }
     static std::size_t size(const PutParticipant& command) {
         const auto& [participant, definition] = command;
         return entry_size::sum(participant, definition);
@@ -221,10 +225,12 @@ template <>
 struct Declaration<StepEnded> {
     static constexpr std::string_view name = "step_ended";
     static constexpr Subject subject = Subject::transactions;
-    static constexpr Level level(const StepEnded&) { return saga_level; }
+    static constexpr Level level(const StepEnded& command) {
+        return command.for_good ? level_of_0_4 : saga_level;
+    }
     static std::size_t size(const StepEnded& command) {
-        const auto& [xid, step, how, undo, run, result, at] = command;
-        return entry_size::sum(xid, step, how, undo, run, result, at);
+        const auto& [xid, step, how, undo, run, result, at, for_good] = command;
+        return entry_size::sum(xid, step, how, undo, run, result, at, for_good);
     }
 };
 
@@ -278,7 +284,9 @@ template <>
 struct Declaration<LockedBegin> {
     static constexpr std::string_view name = "locked_begin";
     static constexpr Subject subject = Subject::transactions;
-    static Level level(const LockedBegin& command) { return level_of_locks(command.locks); }
+    static Level level(const LockedBegin& command) {
+        return std::max(Declaration<Begin>::level(command.begin), level_of_locks(command.locks));
+    }
     static std::size_t size(const LockedBegin& command) {
         const auto& [begin, locks] = command;
         return entry_size::sum(begin, locks);
@@ -304,6 +312,17 @@ struct Declaration<NoteDone> {
     static std::size_t size(const NoteDone& command) {
         const auto& [lock, done, at] = command;
         return entry_size::sum(lock, done, at);
+    }
+};
+
+template <>
+struct Declaration<StepBegun> {
+    static constexpr std::string_view name = "step_begun";
+    static constexpr Subject subject = Subject::transactions;
+    static constexpr Level level(const StepBegun&) { return level_of_0_4; }
+    static std::size_t size(const StepBegun& command) {
+        const auto& [xid, step, undo, run, stage, at] = command;
+        return entry_size::sum(xid, step, undo, run, stage, at);
     }
 };
 

@@ -7,6 +7,7 @@
 // command it does not know stops before applying it.
 
 #include "coordinator/core/ids.hpp"
+#include "coordinator/core/plain_service.hpp"
 #include "participant-sdk/include/concordat/branch.hpp"
 #include "participant-sdk/include/concordat/vocabulary.hpp"
 
@@ -34,6 +35,7 @@ struct Undo {
     ParticipantName participant;
     SharedBytes payload;
     std::optional<Duration> call_timeout;
+    std::string plain_secret{}; ///< see Step
 };
 
 /// What a saga says of a step beside its branch.
@@ -45,6 +47,17 @@ struct Step {
     std::optional<Undo> undo; ///< nothing: there is nothing to undo
     std::string digest{};     ///< interactive sagas: the same name with another one is refused
     bool hold = false;        ///< it is reserved, and confirmed or released by the decision
+    Duration delay{};         ///< from the end of those before it
+    /// Only if its participant is a plain service, which shows this when it answers by a hook.
+    std::string plain_secret{};
+
+    [[nodiscard]] bool is_plain() const noexcept { return !plain_secret.empty(); }
+    [[nodiscard]] bool has_plain_undo() const noexcept {
+        return undo && !undo->plain_secret.empty();
+    }
+    [[nodiscard]] const std::string& secret_of(bool is_undo) const noexcept {
+        return is_undo && undo ? undo->plain_secret : plain_secret;
+    }
 };
 
 struct BranchSpec {
@@ -124,7 +137,17 @@ struct ParticipantDefinition {
     std::string tls_name; ///< expected certificate name, empty = host of base_url
     Duration call_timeout{std::chrono::seconds{10}};
     std::uint32_t max_concurrent_calls = 64;
-    bool operator==(const ParticipantDefinition&) const = default;
+    std::shared_ptr<const PlainService> plain{}; ///< null: it keeps the contract
+    /// Keys of a transaction's metadata, and the headers in which it wants their values.
+    Metadata metadata_headers{};
+
+    bool operator==(const ParticipantDefinition& other) const {
+        return base_url == other.base_url && tls_name == other.tls_name &&
+               call_timeout == other.call_timeout &&
+               max_concurrent_calls == other.max_concurrent_calls &&
+               make_same_requests(plain.get(), other.plain.get()) &&
+               metadata_headers == other.metadata_headers;
+    }
 };
 
 struct PutParticipant {
@@ -163,21 +186,41 @@ struct Accept {
 
 enum class StepEnd : std::uint8_t {
     done,
-    refused, ///< and it will be tried again, in another run
+    refused, ///< and it will be tried again in another run, unless it is `for_good`
     undone,
     settled, ///< by a person, instead of the software
 };
 
 /// Sagas: what became of a step. Nobody waits for it, but for `settled`: it remembers what the
-/// participants know, so that a new leader need not ask all of them again.
+/// participants know, so that a new leader need not ask all of them again. Of a plain service it is
+/// the only memory, and nothing rests on the step before it is committed.
 struct StepEnded {
     Xid xid;
     std::uint16_t step = 0;
     StepEnd how = StepEnd::done;
     bool undo = false;     ///< `refused`: it is the undo that was refused
     std::uint16_t run = 0; ///< of the step or, when undoing, of its undo
-    SharedBytes result;    ///< `done`: raw JSON text, or null
+    SharedBytes result;    ///< `done`: raw JSON text, or null. `for_good`: the reason
     WallTime at;
+    bool for_good = false; ///< `refused` by a plain service, and there is no other run
+};
+
+/// How far the calls of a plain service for one step, or for its undo, have come.
+enum class CallStage : std::uint8_t {
+    none,      ///< no call has had an effect, and none will
+    announced, ///< a call may have been made
+    accepted,  ///< the service works on it, and will answer by a hook
+    lost,      ///< a group that is lost may have called it; in a restored state only
+};
+
+/// Sagas: committed before each call of a plain service. With `none` it is taken back.
+struct StepBegun {
+    Xid xid;
+    std::uint16_t step = 0;
+    bool undo = false;
+    std::uint16_t run = 0;
+    CallStage stage = CallStage::announced;
+    WallTime at; ///< of the first call that may have had an effect
 };
 
 /// Somebody who will ask for locks. All of them are his for as long as he renews the session.
@@ -250,10 +293,10 @@ struct LockedBegin {
     std::vector<LockWish> locks;
 };
 
-using Command =
-    std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier, PutParticipant,
-                 RemoveParticipant, OperatorAction, Promise, Accept, StepEnded, OpenSession,
-                 EndSession, ClaimLocks, ReleaseClaim, LockedBegin, DescribeSession, NoteDone>;
+using Command = std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier,
+                             PutParticipant, RemoveParticipant, OperatorAction, Promise, Accept,
+                             StepEnded, OpenSession, EndSession, ClaimLocks, ReleaseClaim,
+                             LockedBegin, DescribeSession, NoteDone, StepBegun>;
 
 /// Command::index() of one that holds a Fact.
 template <class Fact, std::size_t index = 0>

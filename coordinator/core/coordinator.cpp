@@ -64,6 +64,17 @@ void Coordinator::serve(RequestToken token, Request&& request) {
             return;
         }
     }
+    if constexpr (is_one_of<Request, PutParticipantRequest>) {
+        if (request.by_operator && !request.only_new && registry_.changes_requests(request) &&
+            transactions_.has_branch_of(request.name)) {
+            turn_.reject(token, RejectCode::participant_in_use,
+                         "\"plain\" cannot change while an unfinished transaction names the "
+                         "participant, because "
+                         "a repeated call would differ from the first: register the new functions "
+                         "under another name");
+            return;
+        }
+    }
     if constexpr (is_one_of<Request, ListParticipantsRequest>) {
         registry_.serve(token, request.with_health ? transactions_.health() : ParticipantsHealth{});
     } else if constexpr (requires { registry_.serve(token, std::move(request)); }) {
@@ -254,11 +265,11 @@ void Coordinator::restore(SnapshotContent&& content) {
 
 Actions Coordinator::take_actions() {
     Actions actions;
+    actions.calls = transactions_.take_calls(); // announces those of plain services
     if (turn_.leads() && turn_.may_append()) {
         transactions_.propose_late_ends();
         actions.append = turn_.take_entry();
     }
-    actions.calls = transactions_.take_calls();
     transactions_.go_on_with_lists(!actions.append.empty() || !actions.calls.empty());
     actions.replies = turn_.take_replies();
     actions.changes = std::exchange(changes_, {});

@@ -33,6 +33,7 @@ struct CoordinatorFigures {
     std::uint64_t heuristic_alarms = 0; ///< commit refused, or prepared transaction lost
     std::uint64_t steps[4]{};           ///< of sagas, by StepEnd
     std::size_t steps_needing_help = 0; ///< gauge: they wait for a person
+    std::size_t steps_in_doubt = 0;     ///< gauge: those of them that wait for an answer
     std::size_t sessions = 0;           ///< gauge, and the next two
     std::size_t claims_held = 0;
     std::size_t claims_waiting = 0;

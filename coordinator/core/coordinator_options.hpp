@@ -10,6 +10,8 @@
 
 namespace concordat::core {
 
+struct PlainReading;
+
 struct CoordinatorOptions {
     NodeId node;
     std::uint16_t group = 0; ///< part of server-made xids; one group today
@@ -39,6 +41,7 @@ struct CoordinatorOptions {
     std::size_t max_append_bytes = 4UL << 20;
     std::size_t max_timeline_events = 64; ///< per transaction; later ones are counted only
     RetentionLimits retention;
+    const PlainReading* plain_reading = nullptr; ///< needed once a plain service is registered
 };
 
 } // namespace concordat::core

@@ -14,9 +14,11 @@ concept OneOf = (std::is_same_v<Request, Requests> || ...);
 /// A new kind of request does not compile until it is listed here.
 struct LevelOfRequest {
     Level operator()(const BeginRequest& begin) const noexcept {
-        return !begin.locks.empty()               ? level_of_locks(begin.locks)
-               : begin.protocol == Protocol::saga ? saga_level
-                                                  : first_level;
+        return std::max(level_of_begin(begin.protocol, begin.branches),
+                        begin.locks.empty() ? first_level : level_of_locks(begin.locks));
+    }
+    Level operator()(const PutParticipantRequest& put) const noexcept {
+        return level_of_participant(put.definition);
     }
     Level operator()(const OpenSessionRequest& session) const noexcept {
         return level_of_name(session.owner);
@@ -30,13 +32,13 @@ struct LevelOfRequest {
         return level_of_0_4;
     }
     /// Those that only read, that 0.1.0 has, or that concern an object which must be there already.
-    template <OneOf<EnlistRequest, DecideRequest, GetRequest, ListRequest, RetryRequest,
-                    InquiryRequest, PutParticipantRequest, RemoveParticipantRequest,
-                    ListParticipantsRequest, PromiseRequest, AcceptRequest, ListAuditRequest,
-                    AuditRequest, SettleRequest, StepRequest, RenewSessionRequest,
-                    CloseSessionRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
-                    ListLocksRequest, ListSessionsRequest, WasDoneRequest>
-                  Request>
+    template <
+        OneOf<EnlistRequest, DecideRequest, GetRequest, ListRequest, RetryRequest, InquiryRequest,
+              RemoveParticipantRequest, ListParticipantsRequest, PromiseRequest, AcceptRequest,
+              ListAuditRequest, AuditRequest, SettleRequest, StepRequest, RenewSessionRequest,
+              CloseSessionRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
+              ListLocksRequest, ListSessionsRequest, WasDoneRequest, AnswerRequest, HookRequest>
+            Request>
     Level operator()(const Request&) const noexcept {
         return first_level;
     }

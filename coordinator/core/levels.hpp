@@ -25,7 +25,8 @@ namespace concordat::core {
 inline constexpr Level saga_level = 2;
 inline constexpr Level lock_level = 3; ///< sessions and locks
 /// All that 0.4.0 adds: locks with slots or a slash in their names, claims under those of other
-/// sessions, new metadata of a session, and what is done once.
+/// sessions, new metadata of a session, what is done once, plain services, delays of steps, and
+/// metadata in headers.
 inline constexpr Level level_of_0_4 = 4;
 inline constexpr Level newest_level = level_of_0_4;
 
@@ -40,6 +41,27 @@ inline constexpr Level newest_level = level_of_0_4;
         level = std::max(level, lock.slots > 0 ? level_of_0_4 : level_of_name(lock.name));
     }
     return level;
+}
+
+[[nodiscard]] inline Level level_of_branch(const BranchSpec& branch) noexcept {
+    const Step* step = branch.step.get();
+    const bool is_new = step != nullptr && (step->is_plain() || step->has_plain_undo() ||
+                                            step->delay != Duration::zero());
+    return is_new ? level_of_0_4 : first_level;
+}
+[[nodiscard]] inline Level level_of_begin(Protocol protocol,
+                                          const std::vector<BranchSpec>& branches) noexcept {
+    if (protocol != Protocol::saga) {
+        return first_level;
+    }
+    Level level = saga_level;
+    for (const BranchSpec& step : branches) {
+        level = std::max(level, level_of_branch(step));
+    }
+    return level;
+}
+[[nodiscard]] inline Level level_of_participant(const ParticipantDefinition& definition) noexcept {
+    return definition.plain || !definition.metadata_headers.empty() ? level_of_0_4 : first_level;
 }
 
 /// Of this program.

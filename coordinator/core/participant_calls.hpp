@@ -48,6 +48,19 @@ struct UndoInput {
     SharedBytes result;
 };
 
+/// What a call of a plain service has beside its payload. The operation `commit_one_phase` calls
+/// the function, and `learn` asks whether a call has happened.
+struct PlainInput {
+    std::shared_ptr<const PlainService> service;
+    std::string step;
+    bool is_undo = false;
+    std::string secret;        ///< see Step::plain_secret
+    std::uint32_t attempt = 0; ///< from 1, for the service's logs
+    Instant not_after{};       ///< later than this, another leader may rely on its absence
+
+    [[nodiscard]] const PlainFunction& function() const { return service->function(is_undo); }
+};
+
 /// One request to one participant. Sent as it is; never retried by who sends it: the core retries.
 struct ParticipantCall {
     CallKey key;
@@ -65,6 +78,8 @@ struct ParticipantCall {
     std::string traceparent;
     std::string tracestate;
     Duration timeout{};
+    std::shared_ptr<const PlainInput> plain{}; ///< null: the participant keeps the contract
+    Metadata metadata{};                       ///< only where the participant may want it
 };
 
 /// What came back, as the sender understood it.
@@ -73,6 +88,7 @@ struct CallResult {
         Vote vote = Vote::no;
         std::string reason;
     };
+    /// Of a plain service: it has accepted the call, and will answer by a hook.
     struct Done {};
     /// 409: for good. For prepare: a "no" (a tombstone); for commit: an alarm.
     struct Refused {
@@ -99,13 +115,23 @@ struct CallResult {
     };
     /// Of seal and learn: the participant does not serve it.
     struct NotKnown {};
+    using Answer = std::variant<Voted, Done, Refused, Later, Unknown, Decided, NotKnown>;
     CallKey key;
-    std::variant<Voted, Done, Refused, Later, Unknown, Decided, NotKnown> answer;
+    Answer answer;
     /// False: no part of the call has left, e.g. because the connection was refused.
     bool was_sent = true;
     bool has_response = false; ///< an HTTP response came, whatever it says
     bool was_held_back =
         false; ///< by the circuit breaker: it says nothing new about the participant
+};
+
+/// What the core cannot do by itself, because it reads no JSON. Pure functions.
+struct PlainReading {
+    /// Why no request can be made of this payload, whatever the results will be; or empty.
+    std::string (*objection)(const PlainFunction& function, const std::string& payload,
+                             const Metadata& metadata);
+    /// `Done`: nothing new. `Unknown`: the body is not what the function's hook is to get.
+    CallResult::Answer (*hook)(const PlainFunction& function, const std::string& body);
 };
 
 } // namespace concordat::core

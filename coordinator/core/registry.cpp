@@ -10,7 +10,8 @@ namespace {
 std::string change_of(const ParticipantDefinition* before, const ParticipantDefinition& now) {
     const auto text_of = [](const ParticipantDefinition& definition) {
         return definition.base_url +
-               (definition.tls_name.empty() ? "" : " as " + definition.tls_name);
+               (definition.tls_name.empty() ? "" : " as " + definition.tls_name) +
+               (definition.plain ? " (plain)" : "");
     };
     return (before == nullptr ? std::string() : text_of(*before) + " -> ") + text_of(now);
 }
@@ -33,17 +34,28 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
         turn_.reject(token, RejectCode::already_exists, "the participant is registered");
         return;
     }
+    const ParticipantDefinition* before = latest(request.name);
+    if (!request.by_operator && (definition.plain || (before != nullptr && before->plain))) {
+        turn_.reject(token, RejectCode::forbidden,
+                     "only an operator registers a plain service, or replaces one");
+        return;
+    }
     if (!turn_.has_room(token)) {
         return;
     }
+    if (request.keeps_metadata_headers && before != nullptr) {
+        request.definition.metadata_headers = before->metadata_headers;
+    }
     audit(std::move(request.who), "put-participant", request.name.value(),
           change_of(state_.find_participant(request.name), request.definition));
-    being_added_.insert(request.name);
-    turn_.propose(PutParticipant{request.name, std::move(request.definition)});
-    turn_.after_commit(token, IfLost::unknown, Xid{}, [this, token, name = request.name] {
-        being_added_.erase(name);
-        turn_.reply(token, Acknowledged{});
+    const Ticket ticket = turn_.propose(PutParticipant{request.name, request.definition});
+    being_added_[request.name] = {std::move(request.definition), ticket};
+    turn_.after_commit([this, ticket, name = request.name] {
+        if (being_added_.at(name).ticket == ticket) {
+            being_added_.erase(name);
+        }
     });
+    acknowledge_later(token);
 }
 
 void Registry::serve(RequestToken token, RemoveParticipantRequest&& request) {
@@ -105,6 +117,18 @@ void Registry::serve(RequestToken token, const ListAuditRequest& request) {
 void Registry::audit(std::string who, std::string action, std::string object, std::string why) {
     turn_.propose(OperatorAction{std::move(who), std::move(action), std::move(object),
                                  std::move(why), turn_.wall()});
+}
+
+const ParticipantDefinition* Registry::latest(const ParticipantName& name) const {
+    const auto proposed = being_added_.find(name);
+    return proposed == being_added_.end() ? state_.find_participant(name)
+                                          : &proposed->second.definition;
+}
+
+bool Registry::changes_requests(const PutParticipantRequest& request) const {
+    const ParticipantDefinition* before = latest(request.name);
+    return before != nullptr &&
+           !make_same_requests(before->plain.get(), request.definition.plain.get());
 }
 
 bool Registry::knows(const ParticipantName& name) const {

@@ -6,6 +6,7 @@
 #include "coordinator/core/turn.hpp"
 
 #include <string>
+#include <unordered_map>
 #include <unordered_set>
 
 namespace concordat::core {
@@ -28,6 +29,11 @@ public:
     /// Registered, and nobody is removing it.
     [[nodiscard]] bool knows(const ParticipantName& name) const;
 
+    /// As it will be when all is applied that this leader has proposed; null: it is not registered.
+    [[nodiscard]] const ParticipantDefinition* latest(const ParticipantName& name) const;
+    /// The request would make other calls of those that are repeated.
+    [[nodiscard]] bool changes_requests(const PutParticipantRequest& request) const;
+
     void applied(const RemoveParticipant& removed) { being_removed_.erase(removed.name); }
     void end_leadership() {
         being_removed_.clear();
@@ -40,7 +46,11 @@ private:
     Turn& turn_;
     const ReplicatedState& state_;
     std::unordered_set<ParticipantName> being_removed_;
-    std::unordered_set<ParticipantName> being_added_;
+    struct Proposed {
+        ParticipantDefinition definition;
+        Ticket ticket = 0;
+    };
+    std::unordered_map<ParticipantName, Proposed> being_added_;
 };
 
 } // namespace concordat::core

@@ -2,6 +2,7 @@
 
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/levels.hpp"
+#include "coordinator/core/transactions/saga/records.hpp"
 
 #include <algorithm>
 #include <set>
@@ -126,7 +127,7 @@ void end_sessions(SnapshotContent& saved) {
 } // namespace
 
 SnapshotContent as_restored(SnapshotContent saved, LogIndex index) {
-    // Sagas stay: their participants know what became of each step (SagaRunner::resume).
+    // Sagas stay: their participants know what became of each step (SagaDriver::resume).
     std::erase_if(saved.unfinished, [](const auto& record) {
         return !is_decided(record->state) && record->begin.protocol != Protocol::saga;
     });
@@ -134,12 +135,7 @@ SnapshotContent as_restored(SnapshotContent saved, LogIndex index) {
         end_sessions(saved);
     }
     for (auto& record : saved.unfinished) {
-        if (!is_decided(record->state)) {
-            auto asked_again = std::make_shared<TransactionRecord>(*record);
-            asked_again->steps.assign(record->steps.size(), {});
-            asked_again->begun_index = in_lost_group;
-            record = std::move(asked_again);
-        }
+        record = std::make_shared<const TransactionRecord>(after_restore(*record));
     }
     saved.last_token = std::max(saved.last_token, index.value());
     saved.applied_index = index;

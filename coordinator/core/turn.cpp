@@ -80,6 +80,9 @@ void Turn::answer_all_who_wait() {
 
 void Turn::answer_on_loss(const Waiters& waiters, bool was_appended) {
     for (const Waiter& waiter : waiters) {
+        if (!waiter.is_client) {
+            continue;
+        }
         if ((was_appended || waiter.may_be_logged) && waiter.if_lost == IfLost::unknown) {
             reject(waiter.token, RejectCode::outcome_unknown, "leadership was lost", waiter.xid);
         } else {
@@ -176,7 +179,7 @@ void Turn::own_entry_applied() {
     CONCORDAT_ASSERT(!for_entries_.empty());
     Waiters waiters = std::move(for_entries_.front());
     for_entries_.pop_front();
-    count_gone(waiters.size());
+    count_gone(static_cast<std::size_t>(std::ranges::count_if(waiters, &Waiter::is_client)));
     for (Waiter& waiter : waiters) {
         waiter.then();
     }
@@ -190,6 +193,12 @@ void Turn::after_commit(RequestToken token, IfLost if_lost, const Xid& xid, Then
     count_waiting();
 }
 
+void Turn::after_commit(Then then) {
+    for_next_entry_.push_back(
+        {.token = {}, .xid = {}, .then = std::move(then), .is_client = false});
+    entry_is_needed_ = true;
+}
+
 bool Turn::has_room(RequestToken token, bool may_have_begun) {
     if (waiting_ < options_.max_waiting_requests) {
         return true;
@@ -201,8 +210,9 @@ bool Turn::has_room(RequestToken token, bool may_have_begun) {
 
 void Turn::forget(RequestToken token) {
     const auto drop = [&](Waiters& waiters) {
-        count_gone(std::erase_if(waiters,
-                                 [token](const Waiter& waiter) { return waiter.token == token; }));
+        count_gone(std::erase_if(waiters, [token](const Waiter& waiter) {
+            return waiter.is_client && waiter.token == token;
+        }));
     };
     drop(for_next_entry_);
     std::ranges::for_each(for_entries_, drop);

@@ -101,6 +101,8 @@ public:
     /// entry share it, and where nothing was proposed an empty one is made: so a read is
     /// linearizable.
     void after_commit(RequestToken token, IfLost if_lost, const Xid& xid, Then then);
+    /// The same for the leader's own work: nothing follows when leadership is lost before.
+    void after_commit(Then then);
     /// Refuses otherwise. `may_have_begun`: what the request asks for, by an earlier one.
     [[nodiscard]] bool has_room(RequestToken token, bool may_have_begun = false);
     /// Whoever waits in an object's own queue counts as well.
@@ -129,6 +131,7 @@ private:
         Xid xid;
         Then then;
         bool may_be_logged = false; ///< the log has a part of the turn already
+        bool is_client = true;
     };
     using Waiters = std::vector<Waiter>;
 

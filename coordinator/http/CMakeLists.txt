@@ -33,6 +33,7 @@ concordat_add_library(
             calls/call_payloads.cpp
             calls/call_requests.cpp
             calls/circuit_breaker.cpp
+            calls/header_fields.cpp
             calls/participant_caller.cpp
             console/console_answer.cpp
             cluster/cluster_replies.cpp
@@ -42,6 +43,11 @@ concordat_add_library(
             locks/lock_replies.cpp
             locks/lock_requests.cpp
             locks/lock_routes.cpp
+            plain/answers.cpp
+            plain/function.cpp
+            plain/requests.cpp
+            plain/secret_headers.cpp
+            plain/templates.cpp
             registry/registry_replies.cpp
             registry/registry_requests.cpp
             registry/registry_routes.cpp

@@ -131,6 +131,8 @@ ProblemCode code_of(core::RejectCode code) noexcept {
         return lock_deadlock;
     case core::RejectCode::lock_lost:
         return lock_lost;
+    case core::RejectCode::forbidden:
+        return forbidden;
     case core::RejectCode::outcome_unknown:
         return outcome_unknown;
     }

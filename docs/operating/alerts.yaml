@@ -28,7 +28,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A participant refuses to undo a step of a saga, or to do one that must follow
+          summary: A step of a saga, or its undo, is refused or in doubt and waits for an operator
       - alert: ConcordatNodeUnreachable
         expr: max by (job, group, peer) (concordat_raft_peer_connected) == 0
         for: 5m

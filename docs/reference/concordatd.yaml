@@ -133,6 +133,8 @@ participants:
   allowed_networks: ""
   # File with the group's secret, from which each participant's own is made (concordat participant secret); calls show it, so that participants obey nobody else. (a reload takes it)
   secret_file: ""
+  # Directory with a file for each plain service that needs credentials, named as the participant: an origin in the first line, and below it the headers that are sent to it. (a reload takes it)
+  headers_directory: ""
 
 tracing:
   # Where spans are sent, by OTLP over HTTP: "http://collector:4318"; empty = OTEL_EXPORTER_OTLP_ENDPOINT, and without that one nowhere.

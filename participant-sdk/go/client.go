@@ -69,6 +69,7 @@ type SagaStep struct {
 	Uses         []string `json:"uses,omitempty"`
 	Pivot        bool     `json:"pivot,omitempty"`
 	Hold         bool     `json:"hold,omitempty"`
+	Delay        Duration `json:"delay,omitempty"` // from the end of the steps before it
 	Timeout      Duration `json:"timeout,omitempty"`
 }
 

@@ -2,7 +2,10 @@
 // sent.
 
 #include "coordinator/http/cluster/cluster_requests.hpp"
+#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
+#include "coordinator/http/transactions/saga_requests.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "tests/fuzz/fuzz_target.hpp"
 
@@ -19,10 +22,39 @@ std::vector<std::string> seeds() {
         R"({"participant":"order","payload":null})",
         R"({"wait_for":"decision","reason":"x","by_operator":true})",
         R"({"base_url":"http://order:8080","call_timeout":"10s","max_concurrent_calls":64})",
+        R"({"base_url":"http://pay","metadata":{"a":"B"},"plain":{"hooks_url":"http://c","do":{"path":"/a/{/payload/base_url}","form":true,)"
+        R"("body":{"a":[{"$":"/payload/plain/do"}]},"headers":{"H":{"$":"/key"}},"ask":{"path":"/b?c={/xid}","found":"/0"},"result":{"$":"/body/plain"},)"
+        R"("answers":{"202":"wait"},"hook":{"at":"/base_url","done":["http://pay"]}},"undo":{"path":"/{/result/a~1b}","repeats":"K"}}})",
+        R"({"step":"pay","undo":false,"done":true,"result":{"id":1},"reason":"books"})",
         R"({"to":3,"reason":"maintenance"})",
         R"({"ballot":{"round":1,"proposer":2},"value":"aborted","capability":"4f2a"})",
         R"({"ballot":{"round":1,"proposer":2},"capability":"4f2a"})",
     };
+}
+
+/// A registration that is taken serves any payload and any answer; here it is its own.
+bool use_participant(std::string_view input) {
+    const auto definition = http::decode_participant(input);
+    if (!definition || !definition->plain) {
+        return definition.has_value();
+    }
+    const core::PlainFunction& registered = definition->plain->action;
+    const http::plain::Function function = http::plain::function_of(registered);
+    const std::string json(input);
+    const http::plain::Values values{{"payload", json}};
+    if (const auto body = http::plain::fill_json(function.body.value_or("0"), values)) {
+        require(wire::JsonReader(*body).next() != '\0', "a body is a value");
+        static_cast<void>(http::plain::as_form(*body));
+    }
+    if (const auto path = http::plain::fill_path(function.path, values)) {
+        const std::string segments = path->substr(0, path->find('?')) + '/';
+        require(segments.starts_with('/') && !segments.starts_with("//") &&
+                    !segments.contains("/../"),
+                "a path stays below its base");
+    }
+    static_cast<void>(http::plain::reading.objection(registered, json, {}));
+    static_cast<void>(http::plain::reading.hook(registered, json));
+    return true;
 }
 
 bool run_one(std::string_view input) {
@@ -45,7 +77,8 @@ bool run_one(std::string_view input) {
         http::decode_branch(input).has_value(),
         http::decode_commit(input).has_value(),
         http::decode_abort(input).has_value(),
-        http::decode_participant(input).has_value(),
+        use_participant(input),
+        http::decode_answer(input).has_value(),
         http::decode_transfer(input).has_value(),
         http::decode_member(input).has_value(),
         http::decode_promise(input).has_value(),

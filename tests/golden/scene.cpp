@@ -38,6 +38,7 @@ const char* name_of(RejectCode code) {
                                             "lock_taken",
                                             "lock_deadlock",
                                             "lock_lost",
+                                            "forbidden",
                                             "outcome_unknown"};
     return names[static_cast<std::size_t>(code)];
 }
@@ -209,6 +210,8 @@ std::string text_of(const Command& command) {
                 return "ReleaseClaim " + fact.claim;
             } else if constexpr (std::is_same_v<Fact, DescribeSession>) {
                 return "DescribeSession";
+            } else if constexpr (std::is_same_v<Fact, StepBegun>) {
+                return "StepBegun " + fact.xid.value() + " " + std::to_string(fact.step);
             } else if constexpr (std::is_same_v<Fact, NoteDone>) {
                 return "NoteDone " + fact.lock + " " + fact.name;
             } else {

@@ -19,6 +19,8 @@ concordat_add_library(
         participant.cpp
         participant_bugs.cpp
         participant_replica.cpp
+        plain_sagas.cpp
+        plain_services.cpp
         saga_ledger.cpp
         sagas.cpp
         story.cpp

@@ -25,7 +25,8 @@ void World::place_orders() {
     if (!group_may_be_restored_ && timeline_.chance(40)) {
         reuse_something();
     }
-    if (!group_may_be_restored_ && timeline_.chance(100)) {
+    // A plain service does again what the group has forgotten.
+    if (!group_may_be_restored_ && !plain_ && timeline_.chance(100)) {
         repeat_something();
     }
     timeline_.after(timeline_.between(50, 400), [this] {
@@ -86,8 +87,11 @@ World::Order World::make_order(const std::string& name) {
         timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
     order.begin.timeout = std::chrono::milliseconds{timeline_.between(500, 8'000)};
     order.begin.wait_for = static_cast<core::WaitFor>(timeline_.pick(3));
-    if (timeline_.chance(200)) {
+    if (timeline_.chance(plain_ ? 900 : 200)) {
         make_saga(order.begin);
+        if (plain_) {
+            make_plain(order.begin);
+        }
         return order;
     }
     std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
@@ -465,7 +469,7 @@ void World::give_up_orders() {
     pending_.clear();
     for (auto& [name, order] : orders_) {
         const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-        if (xid && ledger_.sagas().is_lost(xid->value())) {
+        if (xid && !plain_ && ledger_.sagas().is_lost(xid->value())) {
             order.step = Order::Step::begin;
             try_again(name);
         } else {
@@ -481,7 +485,7 @@ void World::end_doubts() {
         for (const std::string& xid : participant->in_doubt()) {
             // Sagas are submitted again: their steps may have taken effect.
             if (leader() == 0 || ledger_.is_committed_somewhere(xid) ||
-                ledger_.sagas().knows(xid)) {
+                (ledger_.sagas().knows(xid) && !ledger_.sagas().is_left_to_people(xid))) {
                 continue;
             }
             PendingRequest pending;

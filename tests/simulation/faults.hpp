@@ -26,6 +26,10 @@ enum class Course : std::uint8_t {
     /// All disks are lost in the middle of everything, and a new group begins from a state that was
     /// saved before. Participants must settle what it does not know.
     restored_group,
+    /// Sagas over plain services: first without a fault, then in trouble.
+    plain_services,
+    /// The same as `restored_group`, with such sagas. An operator compares the books.
+    plain_restored,
 };
 
 /// Each breaks one rule of docs/protocols.md, outside of the code under test: a simulator

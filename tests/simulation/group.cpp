@@ -208,6 +208,10 @@ void World::restore_group(const log::SnapshotMetadata& saved, core::SnapshotCont
     Node& first = *nodes_.back();
     timeline_.tell("-", "world", "group restored", "node" + std::to_string(first.id()));
     ledger_.restored(first.disk().restore(saved, std::move(content)));
+    if (plain_) {
+        plain_->restored();
+        ledger_.sagas().leave_lost_ones_to_people();
+    }
     start_node(first.id());
     voters_ = first.members();
     voters_index_ = first.applied_index();

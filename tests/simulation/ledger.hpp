@@ -33,6 +33,7 @@ public:
           is_prepared_(std::move(is_prepared)),
           limits_(limits),
           state_(limits),
+          sagas_(timeline),
           locks_(timeline) {}
 
     /// A node won an election. There is at most one leader in a term.

@@ -136,6 +136,10 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             }
         });
     };
+    if (call.plain) {
+        plain_->call(call, [answer](core::CallResult result) { answer(0, std::move(result)); });
+        return;
+    }
     const auto timeout = static_cast<Milliseconds>(
         std::chrono::ceil<std::chrono::milliseconds>(call.timeout).count());
     if (is_lost()) {

@@ -1,5 +1,6 @@
 #include "tests/simulation/node.hpp"
 
+#include "coordinator/http/plain/answers.hpp"
 #include "coordinator/log/encoding/snapshot_codec.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 
@@ -53,6 +54,7 @@ std::expected<void, std::string> Node::start() {
     options.seed = host_.timeline().pick(UINT64_MAX);
     options.max_append_bytes = 3'000; // small, so that turns are split
     options.retention = retention;
+    options.plain_reading = &http::plain::reading;
     options.silence_holds_up = std::chrono::milliseconds{silence_holds_up};
     process_ = std::make_unique<Process>(options, static_cast<app::CoordinatorOutlet&>(*this),
                                          [this](core::RequestToken token, core::Reply&& reply) {

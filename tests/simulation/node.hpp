@@ -117,6 +117,7 @@ public:
     [[nodiscard]] Disk& disk() noexcept { return disk_; }
     [[nodiscard]] const Disk& disk() const noexcept { return disk_; }
     [[nodiscard]] bool is_up() const noexcept { return process_ != nullptr; }
+    [[nodiscard]] bool is_paused() const { return now() < paused_until_; }
     /// Counts starts and crashes; tells this life's traffic from that of an earlier one.
     [[nodiscard]] std::uint64_t life() const noexcept { return life_; }
     [[nodiscard]] bool is_serving() const {

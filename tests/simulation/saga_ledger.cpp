@@ -1,5 +1,6 @@
 #include "tests/simulation/saga_ledger.hpp"
 
+#include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/http/calls/call_payloads.hpp"
 
 #include <algorithm>
@@ -15,11 +16,6 @@ void for_each(core::StepSet steps, const Do& act) {
             act(i);
         }
     }
-}
-
-const core::ParticipantName& who_undoes(const core::BranchSpec& step) {
-    const std::optional<core::Undo>& undo = step.step->undo;
-    return undo && !undo->participant.empty() ? undo->participant : step.participant;
 }
 
 } // namespace
@@ -63,11 +59,12 @@ void SagaLedger::begun(const core::Begin& begin) {
 
 void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
     const auto found = sagas_.find(xid);
-    if (found == sagas_.end() || found->second.decision) {
+    if (found == sagas_.end() || found->second.decision || found->second.is_left_to_people) {
         return;
     }
     Saga& saga = found->second;
     saga.decision = outcome;
+    saga.decided_at = timeline_.now();
     saga.was_committed |= outcome == core::Outcome::committed;
     bool is_decisive = true;
     for (const Step& step : saga.steps) {
@@ -96,6 +93,7 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
         if (!step.is_done) {
             throw Violation("S2: the log says that it is done, and it is not: " + what);
         }
+        step.is_logged_as_done = true;
         return;
     case core::StepEnd::undone:
         if (!step.is_undone) {
@@ -146,12 +144,27 @@ void SagaLedger::restored(const core::ReplicatedState& state) {
     for (auto& [xid, saga] : sagas_) {
         const core::TransactionRecord* record = state.find(core::Xid{xid});
         saga.is_begun = record != nullptr;
+        saga.was_restored = std::ranges::any_of(
+            saga.steps, [](const Step& step) { return step.spec.step->is_plain(); });
         if (record == nullptr || !core::is_decided(record->state)) {
             saga.decision.reset();
         }
         saga.has_ended = record == nullptr ? saga.has_ended : core::is_finished(record->state);
         note_undoing(xid, saga);
     }
+}
+
+void SagaLedger::leave_lost_ones_to_people() {
+    for (auto& [xid, saga] : sagas_) {
+        saga.is_left_to_people = !saga.is_begun;
+    }
+}
+
+bool SagaLedger::may_be_aborted(const std::string& xid) const {
+    const Saga& saga = sagas_.at(xid);
+    return !saga.was_committed && std::ranges::none_of(saga.steps, [](const Step& step) {
+        return step.spec.step->pivot && step.is_done;
+    });
 }
 
 std::string SagaLedger::name_of_step(const std::string& xid, std::size_t step) const {
@@ -184,7 +197,7 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    if (first != sent) {
+    if (first != sent && !saga.was_restored) {
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
     if (saga.uses > 1) {
@@ -192,7 +205,7 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     }
     if (run.undo) {
         check_undo(saga, run.step, what);
-    } else {
+    } else if (!saga.was_restored || saga.decision != core::Outcome::aborted) {
         check_step(saga, run.step, what);
     }
 }
@@ -215,6 +228,11 @@ void SagaLedger::check_step(const Saga& saga, std::size_t step, const std::strin
         if (!one.has_happened() && !one.may_be_settled) {
             throw Violation("S5: it is begun before " + one.spec.step->name + " is done: " + what);
         }
+        if (one.spec.step->is_plain() && !one.is_logged_as_done && !one.may_be_settled &&
+            !saga.was_restored) {
+            throw Violation("E2: it is begun before the log has the result of " +
+                            one.spec.step->name + ": " + what);
+        }
         if (one.spec.step->pivot && saga.decision != core::Outcome::committed) {
             throw Violation("S5: it is begun before the log says that it is committed: " + what);
         }
@@ -228,17 +246,24 @@ void SagaLedger::check_undo(const Saga& saga, std::size_t step, const std::strin
     if (!saga.steps[step].is_done) {
         throw Violation("S4: it was never done: " + what);
     }
+    if (saga.steps[step].spec.step->is_plain() && !saga.steps[step].is_logged_as_done) {
+        throw Violation("E3: the log does not know that it is done: " + what);
+    }
     for (std::size_t i = step + 1; i < saga.steps.size(); ++i) {
         const Step& later = saga.steps[i];
         const core::StepSet waits_for = is_held_up(saga, i) ? later.spec.step->uses : later.before;
-        if ((waits_for & core::step_bit(step)) != 0 && later.is_left() && !later.may_be_settled) {
+        if ((waits_for & core::step_bit(step)) != 0 && later.is_left() && !later.may_be_settled &&
+            !saga.was_restored) {
             throw Violation("S4: before " + later.spec.step->name + " is undone: " + what);
         }
     }
 }
 
-bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) {
-    bool held_up = saga.steps[step].is_stuck;
+bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
+    const core::Step& spec = *saga.steps[step].spec.step;
+    const bool may_be_silent = (spec.is_plain() || spec.has_plain_undo()) && saga.decision &&
+                               timeline_.now() >= saga.decided_at + silence_holds_up;
+    bool held_up = saga.steps[step].is_stuck || may_be_silent;
     for (std::size_t later = step + 1; later < saga.steps.size(); ++later) {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
@@ -331,7 +356,7 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
         throw Violation("S2: it is confirmed, and the saga was never committed: " + what);
     }
     for_each(step.before, [&](std::size_t earlier) {
-        if (saga.steps[earlier].is_undone && !is_held_up(saga, number)) {
+        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) && !saga.was_restored) {
             throw Violation("S4: it takes effect after " + saga.steps[earlier].spec.step->name +
                             " was undone: " + what);
         }
@@ -364,7 +389,7 @@ void SagaLedger::note_undoing(const std::string& xid, const Saga& saga) {
 std::int64_t SagaLedger::left_to_people() const {
     std::int64_t sum = 0;
     for (const auto& [xid, saga] : sagas_) {
-        if (std::ranges::any_of(saga.steps, &Step::is_settled)) {
+        if (saga.is_left_to_people || std::ranges::any_of(saga.steps, &Step::is_settled)) {
             for (const Step& step : saga.steps) {
                 sum += step.is_done && !step.is_undone ? step.amount : 0;
             }

@@ -26,6 +26,8 @@ inline constexpr Milliseconds silence_holds_up = 2'000;
 
 class SagaLedger {
 public:
+    explicit SagaLedger(const Timeline& timeline) : timeline_(timeline) {}
+
     // What the log says, when it is applied the first time.
 
     void begun(const core::Begin& begin);
@@ -34,6 +36,9 @@ public:
     void ending(const std::string& xid);
     /// The group goes on from this state. It may have lost sagas, or how far they had come.
     void restored(const core::ReplicatedState& state);
+
+    /// Nobody submits them again, and their books stay as they are.
+    void leave_lost_ones_to_people();
 
     /// A person asks to settle it. Once its tombstone is written, no leader tries it any more, so
     /// what waits for it goes on before the log says that it is settled.
@@ -59,6 +64,11 @@ public:
     [[nodiscard]] std::string name_of_step(const std::string& xid, std::size_t step) const;
     /// Steps have taken effect, and the restored group knows nothing of it.
     [[nodiscard]] bool is_lost(const std::string& xid) const;
+    [[nodiscard]] bool is_left_to_people(const std::string& xid) const {
+        return knows(xid) && sagas_.at(xid).is_left_to_people;
+    }
+    /// By the books: no lost group has committed it, and its pivot is not done.
+    [[nodiscard]] bool may_be_aborted(const std::string& xid) const;
     /// What was aborted is still in effect somewhere.
     [[nodiscard]] bool is_undoing() const noexcept { return !undoing_.empty(); }
     /// Steps and undos that were refused after the decision, by xid and name.
@@ -83,6 +93,7 @@ private:
         bool has_looked = false;
         bool is_done = false;
         bool is_undone = false;
+        bool is_logged_as_done = false;
         bool is_settled = false;
         bool may_be_settled = false;
         /// Its undo was refused, or nobody said anything about it for long.
@@ -104,6 +115,11 @@ private:
         bool has_ended = false;
         std::optional<core::Outcome> decision;
         bool was_committed = false; ///< perhaps by a group that is lost
+        /// It has plain steps, and a restored group finds out about them: by calls in any order,
+        /// with new results.
+        bool was_restored = false;
+        Milliseconds decided_at = 0;
+        bool is_left_to_people = false;
     };
 
     void check_ending_of_hold(const Saga& saga, const core::ParticipantCall& call) const;
@@ -111,11 +127,12 @@ private:
     void check_step(const Saga& saga, std::size_t step, const std::string& what) const;
     void check_undo(const Saga& saga, std::size_t step, const std::string& what) const;
     /// It is stuck, or a step is that has used its result.
-    [[nodiscard]] static bool is_held_up(const Saga& saga, std::size_t step);
+    [[nodiscard]] bool is_held_up(const Saga& saga, std::size_t step) const;
     void done(Saga& saga, std::size_t number, const std::string& what);
     void undone(Saga& saga, std::size_t number, const std::string& what);
     void note_undoing(const std::string& xid, const Saga& saga);
 
+    const Timeline& timeline_;
     std::map<std::string, Saga> sagas_;
     std::set<std::string> undoing_;
     std::set<std::pair<std::string, std::string>> needing_help_;

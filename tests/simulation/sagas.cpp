@@ -62,7 +62,8 @@ void World::help_sagas() {
     PendingRequest pending;
     pending.kind = PendingRequest::Kind::interference;
     pending.xid = xid;
-    if (timeline_.chance(500)) {
+    // Only the log knows what is settled at a plain service, and a restored group has lost that.
+    if (timeline_.chance(500) || (plain_ && group_may_be_restored_)) {
         ask(leader(), std::move(pending), core::RetryRequest{core::Xid{xid}, "operator", "test"});
     } else {
         ledger_.sagas().settling(xid, step);

@@ -8,6 +8,7 @@
 
 #include <cstdlib>
 #include <ctime>
+#include <iostream>
 #include <set>
 
 namespace concordat::simulation {
@@ -138,6 +139,36 @@ TEST(Simulation, settles_with_the_participants_what_a_restored_group_has_lost) {
         }
     }
     EXPECT_GT(committed, count * 20);
+}
+
+// Services that know nothing of sagas lose, delay and forget, beside all other faults. Each call
+// takes effect once at most, the books agree in the end, and a person is asked only after a fault.
+TEST(Simulation, finds_out_what_became_of_calls_of_plain_services) {
+    const std::uint64_t first = from_environment("CONCORDAT_SEED", 1);
+    const std::uint64_t count = from_environment("CONCORDAT_SEEDS", is_sanitized() ? 5 : 30);
+    Figures sums;
+    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+        for (const char* course : {"plain_services", "plain_restored"}) {
+            try {
+                const Figures figures =
+                    World(seed, Bug::none).run(course_named(course).value_or(Course::trouble));
+                sums.committed += figures.committed;
+                sums.aborted += figures.aborted;
+                sums.plain_calls += figures.plain_calls;
+                sums.questions += figures.questions;
+            } catch (const Violation& violation) {
+                ADD_FAILURE() << violation.what()
+                              << "\nits story: build/release/bin/simulation_story --course "
+                              << course << " --seed " << seed;
+            }
+        }
+    }
+    std::cout << 2 * count << " runs: " << sums.committed << " committed, " << sums.aborted
+              << " aborted, " << sums.plain_calls << " calls of plain services, " << sums.questions
+              << " answers of a person\n";
+    EXPECT_GT(sums.committed, count * 10);
+    EXPECT_GT(sums.plain_calls, count * 50);
+    EXPECT_GT(sums.questions, count);
 }
 
 // The same seed gives the same run, event by event; otherwise no failure could be replayed.

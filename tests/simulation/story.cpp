@@ -30,6 +30,10 @@ void World::applied(const log::Entry& entry, const std::vector<core::Command>& c
     for (std::size_t i = 0; is_news && i < commands.size(); ++i) {
         tell_applied(commands[i]);
     }
+    for (std::size_t i = 0; plain_ && !ledger_.has_applied(entry.index) && i < commands.size();
+         ++i) {
+        plain_->applied(commands[i]);
+    }
     ledger_.applied(entry, commands);
     for (std::size_t i = 0; is_news && i < commands.size(); ++i) {
         const auto* locked = std::get_if<core::LockedBegin>(&commands[i]);
@@ -70,6 +74,9 @@ void World::tell_applied(const core::Command& command) {
                                                "step_settled"};
         tell(ended->xid, ends[static_cast<std::size_t>(ended->how)],
              ledger_.sagas().name_of_step(ended->xid.value(), ended->step));
+    } else if (const auto* begun = std::get_if<core::StepBegun>(&command)) {
+        tell(begun->xid, begun->undo ? "undo_begun" : "step_begun",
+             "s" + std::to_string(begun->step) + " " + std::string(name_of(begun->stage)));
     } else if (const auto* end = std::get_if<core::End>(&command)) {
         tell(end->xid, "end", {});
     } else if (const auto* promise = std::get_if<core::Promise>(&command)) {

@@ -122,6 +122,12 @@ std::optional<Course> course_named(std::string_view name) {
     if (name == "lost_majority") {
         return Course::lost_majority;
     }
+    if (name == "plain_services") {
+        return Course::plain_services;
+    }
+    if (name == "plain_restored") {
+        return Course::plain_restored;
+    }
     return name == "restored_group" ? std::optional{Course::restored_group} : std::nullopt;
 }
 

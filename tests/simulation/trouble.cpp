@@ -14,6 +14,10 @@ std::string name_of_node(log::Peer id) {
 } // namespace
 
 void World::make_trouble() {
+    has_had_faults_ = true;
+    if (plain_) {
+        plain_->set_faulty(true);
+    }
     timeline_.after(timeline_.between(100, 1'000), [this] {
         if (faults_on_) {
             one_fault();
@@ -249,6 +253,9 @@ void World::damage_disk(Fault kind) {
 }
 
 void World::jump_clock() {
+    if (!clocks_jump_) {
+        return;
+    }
     const log::Peer victim = some_voter();
     timeline_.inject(Fault::clock_jump, name_of_node(victim));
     const std::chrono::milliseconds by{timeline_.between(1'000, 10'000'000)};
@@ -283,6 +290,9 @@ void World::heal() {
     faults_on_ = false;
     timeline_.tell("-", "world", "heals");
     weather_ = Weather{};
+    if (plain_) {
+        plain_->set_faulty(false);
+    }
     heal_nodes();
     for (auto& [name, participant] : participants_) {
         participant->start();

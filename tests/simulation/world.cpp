@@ -50,17 +50,31 @@ Figures World::run(Course course) {
     case Course::restored_group:
         lose_all_and_restore();
         break;
+    case Course::plain_services:
+        use_plain_services();
+        length_ = {.cycles = 1, .trouble = 30'000};
+        go_through_trouble();
+        break;
+    case Course::plain_restored:
+        use_plain_services();
+        lose_all_and_restore();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
             .committed = ledger_.committed(),
             .aborted = ledger_.aborted(),
             .faults = timeline_.faults(),
-            .faults_while_undoing = timeline_.faults_while_undoing()};
+            .faults_while_undoing = timeline_.faults_while_undoing(),
+            .plain_calls = plain_ ? plain_->calls() : 0,
+            .questions = questions_};
 }
 
 void World::go_through_trouble() {
     bring_up();
+    if (plain_) {
+        go_without_trouble();
+    }
     for (unsigned cycle = 0; cycle < length_.cycles; ++cycle) {
         faults_on_ = true;
         place_orders();
@@ -70,6 +84,15 @@ void World::go_through_trouble() {
         heal();
         come_to_rest();
     }
+}
+
+void World::go_without_trouble() {
+    timeline_.run_until(timeline_.now() + 5'000); // the nodes that lost their power are back
+    for (int order = 0; order < 10; ++order) {
+        place_order();
+    }
+    timeline_.run_until(timeline_.now() + 3'000);
+    come_to_rest();
 }
 
 void World::lose_a_majority() {
@@ -101,6 +124,9 @@ void World::lose_a_majority() {
 
 void World::lose_all_and_restore() {
     group_may_be_restored_ = true;
+    if (plain_) {
+        plain_->keep_refusals();
+    }
     bring_up();
     faults_on_ = true;
     place_orders();
@@ -139,6 +165,9 @@ void World::come_to_rest() {
     for (const auto& [name, participant] : participants_) {
         balances[name] = participant->balance();
     }
+    for (const auto& [name, amount] : ledger_.sagas().booked()) {
+        balances.try_emplace(name, amount); // plain services keep no other books
+    }
     ledger_.audit(balances);
 }
 
@@ -152,7 +181,7 @@ void World::bring_up() {
     }
     tend_group();
     const Milliseconds deadline = timeline_.now() + longest_recovery;
-    while (registered_.size() < std::size(participant_names)) {
+    while (!are_all_registered()) {
         if (timeline_.now() >= deadline) {
             throw Violation("the group does not take work" + describe());
         }
@@ -168,8 +197,17 @@ bool World::is_prepared(const std::string& xid) const {
     });
 }
 
+bool World::are_all_registered() const {
+    return registered_.size() ==
+           std::size(participant_names) + (plain_ ? std::size(plain_names) : 0);
+}
+
 void World::register_participants() {
-    for (const char* name : participant_names) {
+    std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
+    if (plain_) {
+        names.insert(names.end(), std::begin(plain_names), std::end(plain_names));
+    }
+    for (const std::string& name : names) {
         const log::Peer serving = leader();
         if (serving == 0 || registered_.contains(name)) {
             continue;
@@ -180,7 +218,9 @@ void World::register_participants() {
         ask(serving, std::move(pending),
             core::PutParticipantRequest{
                 core::ParticipantName{name},
-                {"http://" + std::string{name}, "", std::chrono::seconds{1}, 8},
+                participants_.contains(name)
+                    ? core::ParticipantDefinition{"http://" + name, "", std::chrono::seconds{1}, 8}
+                    : plain_definition(name),
                 "simulation"});
     }
 }
@@ -209,6 +249,9 @@ std::string World::unrest() const {
         if (one.applied_index() != first.applied_index()) {
             return "node " + std::to_string(voter.id) + " is behind";
         }
+    }
+    if (plain_ && !plain_->is_quiet()) {
+        return "requests are on their way to plain services";
     }
     if (!pending_.empty()) {
         return "clients wait for answers";

@@ -6,14 +6,15 @@
 // checks the invariants all along.
 //
 // world.cpp: composition and phases; network.cpp: what travels; clients.cpp: who asks; sagas.cpp:
-// sagas, and the operator who helps them; group.cpp: members that come and go; trouble.cpp: the
-// schedule of faults; story.cpp: lines for a reader.
+// sagas, and the operator who helps them; plain_sagas.cpp: the same with plain services; group.cpp:
+// members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader.
 
 #include "tests/simulation/faults.hpp"
 #include "tests/simulation/ledger.hpp"
 #include "tests/simulation/locker.hpp"
 #include "tests/simulation/node.hpp"
 #include "tests/simulation/participant.hpp"
+#include "tests/simulation/plain_services.hpp"
 #include "tests/simulation/timeline.hpp"
 
 #include <deque>
@@ -35,6 +36,8 @@ struct Figures {
     std::size_t aborted = 0;
     FaultCounts faults;
     FaultCounts faults_while_undoing; ///< a saga
+    std::size_t plain_calls = 0;
+    std::size_t questions = 0; ///< that a person has answered
 };
 
 /// How long a run takes. The default is that of the test suite.
@@ -121,6 +124,7 @@ private:
     void tell_applied(const core::Command& command);
 
     void go_through_trouble();
+    void go_without_trouble();
     void lose_a_majority();
     void lose_all_and_restore();
     void bring_up();
@@ -135,6 +139,12 @@ private:
     void add_locks(core::BeginRequest& begin);
     void ask_for_locks();
     void help_sagas();
+    void use_plain_services();
+    void make_plain(core::BeginRequest& begin);
+    void look_into_books();
+    void look_after(const core::TransactionView& saga);
+    void tell_leader(core::ClientRequest request);
+    [[nodiscard]] bool are_all_registered() const;
     void interfere(const std::string& name);
     void reuse_something();
     void repeat_something();
@@ -222,6 +232,11 @@ private:
     std::deque<MemberChange> changes_;                       ///< the first one is under way
     std::map<std::string, std::unique_ptr<Participant>> participants_;
     std::unique_ptr<Locker> lockers_[3];
+    std::optional<PlainServices> plain_;                         ///< in their courses only
+    std::map<PlainServices::Work, Milliseconds> waits_for_hook_; ///< since when
+    std::size_t questions_ = 0;
+    bool has_had_faults_ = false;
+    bool clocks_jump_ = true;
     std::map<std::pair<log::Peer, log::Peer>, bool> cuts_;
     std::map<std::pair<log::Peer, log::Peer>, Milliseconds> last_arrival_;
     std::map<std::pair<log::Peer, log::Peer>, std::uint64_t> broken_connections_;

@@ -306,6 +306,12 @@ std::optional<Rejected> Transactions::check_branch(const BranchSpec& branch) con
         return rejected(RejectCode::unknown_participant,
                         "participant '" + branch.participant.value() + "' is not registered");
     }
+    if (!branch.step && registry_.latest(branch.participant)->plain) {
+        return rejected(
+            RejectCode::invalid_request,
+            "participant '" + branch.participant.value() +
+                "' is a plain service and cannot vote: make it a step of protocol \"saga\"");
+    }
     return check_size(entry_size::of(branch));
 }
 

@@ -4,6 +4,7 @@
 #include "coordinator/core/transactions/driver.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -16,6 +17,11 @@ constexpr std::uint32_t attempt_mask = (1U << generation_shift) - 1;
 constexpr Duration return_interval = std::chrono::milliseconds{100};
 /// A participant may ask for patience, but not for ever.
 constexpr Duration max_retry_after = std::chrono::minutes{1};
+/// A plain service holds no locks meanwhile.
+constexpr Duration max_plain_retry_after = std::chrono::hours{24};
+/// Each call of a plain service is announced. Those after a pause of this length share their
+/// entries.
+constexpr Duration long_pause = std::chrono::seconds{10};
 
 bool begins_work(Operation operation) {
     return operation == Operation::prepare || operation == Operation::commit_one_phase;
@@ -60,16 +66,40 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
 
 std::vector<ParticipantCall> BranchCalls::take() {
     std::vector<ParticipantCall> calls;
+    for (VolatileBranch* branch : std::exchange(logged_, {})) {
+        --branch->outstanding;
+        depart(*branch, true, calls);
+    }
     while (QueuedCall* next = scheduler_.take()) {
-        VolatileBranch& branch = next->transaction->branches[next->branch.value()];
+        depart(next->transaction->branches[next->branch.value()], false, calls);
+    }
+    return calls;
+}
+
+void BranchCalls::depart(VolatileBranch& branch, bool is_logged,
+                         std::vector<ParticipantCall>& calls) {
+    switch (branch.plain ? branch.transaction->driver->departs(branch, is_logged)
+                         : Departure::now) {
+    case Departure::now:
         if (!fill(branch, calls.emplace_back())) {
             calls.pop_back();
             scheduler_.finished(*branch.lane);
             branch.was_unsent = true;
             again_later(branch, "participant is not registered");
         }
+        return;
+    case Departure::when_logged:
+        ++branch.outstanding; // so its transaction stays
+        turn_.after_commit([this, &branch] { logged_.push_back(&branch); });
+        return;
+    case Departure::never:
+        scheduler_.finished(*branch.lane);
+        return;
     }
-    return calls;
+}
+
+const Metadata& BranchCalls::metadata_of(const VolatileTransaction& transaction) const {
+    return (transaction.begun ? state_.find(transaction.xid)->begin : transaction.begin).metadata;
 }
 
 bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
@@ -93,6 +123,9 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
     call.traceparent = transaction.begin.traceparent;
     call.tracestate = transaction.begin.tracestate;
     call.timeout = branch.spec.call_timeout.value_or(definition->call_timeout);
+    if (branch.plain || !definition->metadata_headers.empty()) {
+        call.metadata = metadata_of(transaction);
+    }
     transaction.driver->fill(branch, call);
     return true;
 }
@@ -195,8 +228,12 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
         full_jitter(jitter_, options_.retry_initial, options_.retry_cap, earlier_tries);
     if (retry_after) {
         // Not before the participant wants it, and not all callers at that same moment.
-        delay = std::clamp(*retry_after, Duration::zero(), max_retry_after) +
+        delay = std::clamp(*retry_after, Duration::zero(),
+                           branch.plain ? max_plain_retry_after : max_retry_after) +
                 jitter_.up_to(options_.retry_initial);
+    }
+    if (branch.plain && delay >= long_pause) {
+        delay = std::chrono::ceil<std::chrono::seconds>(turn_.now() + delay) - turn_.now();
     }
     again_after(branch, std::move(detail), delay);
 }

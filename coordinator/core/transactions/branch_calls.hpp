@@ -20,7 +20,10 @@ public:
 
     /// Calls of an earlier leadership of this process are told apart from now on.
     void begin_leadership();
-    void end_leadership() { scheduler_.clear(); }
+    void end_leadership() {
+        scheduler_.clear();
+        logged_.clear();
+    }
 
     /// Instead of the branch's present operation, whose answer is late from now on.
     void start(VolatileBranch& branch, Operation operation) {
@@ -47,6 +50,7 @@ public:
     void set_limit(const ParticipantName& participant, std::uint32_t max_concurrent_calls) {
         scheduler_.set_limit(participant, max_concurrent_calls);
     }
+    [[nodiscard]] const Metadata& metadata_of(const VolatileTransaction& transaction) const;
     /// See CallLane.
     [[nodiscard]] std::size_t held_bytes(const ParticipantName& participant) const {
         return scheduler_.held_bytes(participant);
@@ -56,12 +60,15 @@ public:
 
 private:
     void enqueue(VolatileBranch& branch);
+    void depart(VolatileBranch& branch, bool is_logged, std::vector<ParticipantCall>& calls);
     [[nodiscard]] bool fill(VolatileBranch& branch, ParticipantCall& call);
+
     void note_answer(VolatileBranch& branch, const CallResult& result);
     void note_health(CallLane& lane, const CallResult& result) const;
     void call_those_who_wait(const CallLane& lane);
 
     CallScheduler scheduler_;
+    std::vector<VolatileBranch*> logged_; ///< see Departure::when_logged
     JitterSource jitter_;
     std::uint32_t generation_ = 0; ///< leaderships of this process; part of attempt numbers
 };

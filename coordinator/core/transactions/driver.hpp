@@ -20,6 +20,13 @@
 
 namespace concordat::core {
 
+/// What becomes of a call whose turn has come.
+enum class Departure : std::uint8_t {
+    now,
+    when_logged, ///< it keeps its turn until all is committed that was proposed so far
+    never,
+};
+
 class Driver {
 public:
     Driver() = default;
@@ -45,6 +52,8 @@ public:
     virtual void abort(VolatileTransaction& transaction, DecisionReason reason,
                        std::string detail) = 0;
     virtual void deadline_passed(VolatileTransaction& transaction) = 0;
+    /// See Lifecycle::wake_at.
+    virtual void woken(VolatileTransaction& /*transaction*/) {}
     /// Calls that wait for a person; the others are repeated already.
     virtual void retry(VolatileTransaction& /*transaction*/) {}
     /// Of one that an earlier leader has left unfinished.
@@ -56,6 +65,11 @@ public:
     [[nodiscard]] virtual BranchNumber called_as(const VolatileBranch& branch) const;
     [[nodiscard]] virtual VolatileBranch* find(VolatileTransaction& transaction,
                                                BranchNumber called) const;
+    /// Of a branch of a plain service. After `when_logged` the question comes again, with
+    /// `is_logged`.
+    [[nodiscard]] virtual Departure departs(VolatileBranch& /*branch*/, bool /*is_logged*/) {
+        return Departure::now;
+    }
     /// What the branch's operation says beside the names.
     virtual void fill(VolatileBranch& branch, ParticipantCall& call) = 0;
     /// The answer to the branch's present call.

@@ -103,6 +103,15 @@ void Lifecycle::set_deadline(VolatileTransaction& transaction, const Begin& begi
     set_deadline(transaction, left);
 }
 
+void Lifecycle::wake_at(VolatileTransaction& transaction, Instant at) {
+    if (transaction.wake_timer == 0 || at < transaction.wakes_at) {
+        timers_.cancel(transaction.wake_timer);
+        transaction.wakes_at = at;
+        transaction.wake_timer =
+            timers_.add(at, {.kind = TransactionTimer::Kind::wake, .transaction = &transaction});
+    }
+}
+
 // ------------------------------------------------------------------------------------- decision
 
 void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& decision) {
@@ -192,6 +201,7 @@ void Lifecycle::ended(VolatileTransaction& transaction) {
         calls_.stop(branch);
     }
     timers_.cancel(transaction.deadline_timer);
+    timers_.cancel(transaction.wake_timer);
     live_.finished(transaction);
 }
 

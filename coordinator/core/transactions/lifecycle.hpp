@@ -29,6 +29,8 @@ public:
     void set_deadline(VolatileTransaction& transaction, Duration from_now);
     /// Of one that an earlier leader has begun.
     void set_deadline(VolatileTransaction& transaction, const Begin& begin);
+    /// Driver::woken() comes then at the latest, and once for all who have asked.
+    void wake_at(VolatileTransaction& transaction, Instant at);
     /// Nobody can have been called for it, by no leader.
     [[nodiscard]] bool waits_for_locks(const Xid& xid) const;
     [[nodiscard]] bool has_locks(const Xid& xid) const;

@@ -78,7 +78,8 @@ bool wants_only_unfinished(const ListRequest& request) noexcept {
 
 bool is_awaited(const VolatileBranch& branch) noexcept {
     return branch.in_flight || branch.queued || branch.retry != 0 ||
-           branch.step == StepState::running || branch.step == StepState::undoing;
+           branch.step == StepState::running || branch.step == StepState::undoing ||
+           branch.step == StepState::closing;
 }
 
 bool may_list_finished(const ListRequest& request, Outcome outcome) noexcept {
@@ -99,8 +100,8 @@ bool passes_filters(const ListRequest& request, const TransactionRecord& record,
     }
     return (!request.in_doubt || may_be_in_doubt(record, known)) &&
            (!request.waiting || is_waiting(request, record, known)) &&
-           (!request.needs_help ||
-            (known != nullptr && known->saga && known->saga->needs_help != 0));
+           (!request.needs_help || (known != nullptr && known->saga &&
+                                    (known->saga->needs_help | known->saga->in_doubt) != 0));
 }
 
 } // namespace concordat::core

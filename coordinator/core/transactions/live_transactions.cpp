@@ -1,6 +1,7 @@
 #include "coordinator/core/transactions/live_transactions.hpp"
 
 #include "coordinator/core/assert.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
 
@@ -155,7 +156,8 @@ void LiveTransactions::mark_old_ones() {
     while (oldest_unmarked_ != nullptr &&
            turn_.now() - oldest_unmarked_->unfinished_since >= options_.attention_after) {
         VolatileTransaction& transaction = *oldest_unmarked_;
-        if (is_in_hands_of_client(transaction, turn_.now())) {
+        if (is_in_hands_of_client(transaction, turn_.now()) ||
+            waits_as_planned(transaction, turn_.now())) {
             unlink_by_age(transaction);
             link_by_age(transaction, {});
             continue;

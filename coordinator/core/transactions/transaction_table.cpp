@@ -117,6 +117,16 @@ Applied TransactionTable::take(LogIndex index, Decide&& decide) {
     return {Applied::Effect::changed, record};
 }
 
+Applied TransactionTable::take(LogIndex index, const StepBegun& begun) {
+    TransactionRecord* record = find_to_change(begun.xid);
+    if (record == nullptr || is_finished(record->state) || begun.step >= record->steps.size()) {
+        return {Applied::Effect::no_effect, record};
+    }
+    note_begin_of_step(*record, begun);
+    record->changed_index = index;
+    return {Applied::Effect::changed, record};
+}
+
 Applied TransactionTable::take(LogIndex index, StepEnded&& ended) {
     TransactionRecord* record = find_to_change(ended.xid);
     if (record == nullptr || is_finished(record->state) || ended.step >= record->steps.size()) {

@@ -73,10 +73,15 @@ struct AcceptorRecord {
 
 /// What the log knows of a saga's step. Less than its participant does.
 struct StepRecord {
-    std::optional<StepEnd> how; ///< not `refused`
+    std::optional<StepEnd> how; ///< `refused`: for good
     std::uint16_t run = 0;      ///< that may be called now
     std::uint16_t undo_run = 0;
-    SharedBytes result;
+    SharedBytes result; ///< `refused`: the reason
+    // Of plain services:
+    CallStage call = CallStage::none;
+    CallStage undo_call = CallStage::none;
+    /// See StepBegun. In a saga with delays also when the step was done.
+    WallTime at{};
 };
 
 /// Instead of the index of its BEGIN: undecided in a saved state, from which this group goes on.
@@ -139,6 +144,7 @@ public:
     Applied take(LogIndex index, const Promise& promise);
     Applied take(LogIndex index, const Accept& accept);
     Applied take(LogIndex index, const LeaderEpoch& epoch);
+    Applied take(LogIndex index, const StepBegun& begun);
     Applied take(LogIndex index, StepEnded&& ended);
 
     void capture(SnapshotContent& content) const;

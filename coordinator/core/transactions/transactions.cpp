@@ -20,7 +20,7 @@ Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState
       life_(leader_context(), calls_, clients_),
       two_phase_(leader_context(), calls_, clients_, life_),
       quorum_(leader_context(), calls_, clients_, life_),
-      sagas_(leader_context(), calls_, clients_, life_, registry),
+      sagas_(leader_context(), calls_, clients_, life_, registry, capabilities),
       lists_(leader_context()) {}
 
 Driver& Transactions::driver_of(Protocol protocol) noexcept {
@@ -57,6 +57,10 @@ void Transactions::fire(const TransactionTimer& timer) {
         calls_.again_now(branch);
         return;
     }
+    case TransactionTimer::Kind::wake:
+        transaction.wake_timer = 0;
+        transaction.driver->woken(transaction);
+        return;
     case TransactionTimer::Kind::wait_limit:
         clients_.wait_limit_passed(transaction, timer.token);
         return;
@@ -197,7 +201,8 @@ CoordinatorFigures Transactions::figures() const {
     figures.pending_bytes = live_.pending_bytes();
     figures.undelivered = live_.count() - live_.undecided();
     figures.queued_calls = calls_.queued();
-    figures.steps_needing_help = sagas_.needing_help();
+    figures.steps_in_doubt = sagas_.in_doubt();
+    figures.steps_needing_help = sagas_.needing_help() + sagas_.in_doubt();
     figures.needing_attention = live_.needing_attention();
     if (const auto full = reached_limit(); turn_.is_serving() && full) {
         figures.refuses = full->detail;

@@ -5,7 +5,8 @@
 //
 //   transactions.cpp: events of the log, of time, of leadership; begin.cpp: a new transaction, or
 //   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get and inquiry;
-//   saga/requests.cpp: steps; quorum/acceptor.cpp: the coordinator group as an acceptor
+//   saga/requests.cpp: steps; saga/answer_requests.cpp: what became of calls of plain services;
+//   quorum/acceptor.cpp: the coordinator group as an acceptor
 
 #include "coordinator/core/applied.hpp"
 #include "coordinator/core/random.hpp"
@@ -40,6 +41,8 @@ public:
     void serve(RequestToken token, RetryRequest&& request, bool confirmed = false);
     void serve(RequestToken token, SettleRequest&& request, bool confirmed = false);
     void serve(RequestToken token, StepRequest&& request, bool confirmed = false);
+    void serve(RequestToken token, AnswerRequest&& request, bool confirmed = false);
+    void serve(RequestToken token, HookRequest&& request, bool confirmed = false);
     void serve(RequestToken token, GetRequest&& request, bool confirmed = false);
     void serve(RequestToken token, const ListRequest& request) { lists_.add(token, request); }
     void serve(RequestToken token, const InquiryRequest& request);
@@ -63,11 +66,12 @@ public:
 
     // Once a turn, in this order.
 
+    [[nodiscard]] std::vector<ParticipantCall> take_calls() { return calls_.take(); }
     void propose_late_ends() {
         sagas_.propose_late_notes();
         life_.propose_late_ends();
     }
-    [[nodiscard]] std::vector<ParticipantCall> take_calls() { return calls_.take(); }
+
     void go_on_with_lists(bool beside_work) { lists_.go_on(beside_work); }
     [[nodiscard]] std::vector<Abort> take_aborts() { return life_.take_aborts(); }
 

@@ -99,6 +99,14 @@ const char* name_of(EventKind kind) noexcept {
         return "turned_back";
     case EventKind::locked:
         return "locked";
+    case EventKind::step_in_doubt:
+        return "step_in_doubt";
+    case EventKind::step_answered:
+        return "step_answered";
+    case EventKind::step_accepted:
+        return "step_accepted";
+    case EventKind::step_delayed:
+        return "step_delayed";
     }
     return "unknown";
 }

@@ -13,10 +13,12 @@ inline constexpr Spellings<6> spellings<core::TransactionState>{
 template <>
 inline constexpr Spellings<4> spellings<core::StepEnd>{"done", "refused", "undone", "settled"};
 template <>
-inline constexpr Spellings<16> spellings<core::BranchPhase>{
+inline constexpr Spellings<4> spellings<core::CallStage>{"none", "announced", "accepted", "lost"};
+template <>
+inline constexpr Spellings<17> spellings<core::BranchPhase>{
     "enlisted",     "preparing",  "prepared",  "read_only", "refused", "precommitting",
     "precommitted", "committing", "committed", "aborting",  "aborted", "running",
-    "done",         "undoing",    "undone",    "settled"};
+    "done",         "undoing",    "undone",    "settled",   "in_doubt"};
 
 } // namespace concordat::vocabulary
 

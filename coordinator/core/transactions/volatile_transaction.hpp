@@ -62,7 +62,11 @@ enum class EventKind : std::uint8_t {
     step_undone,
     step_settled,
     turned_back,
-    locked
+    locked,
+    step_in_doubt,
+    step_answered,
+    step_accepted,
+    step_delayed
 };
 
 /// One line of the timeline, small because most are never looked at.
@@ -76,7 +80,7 @@ struct CompactEvent {
 
 /// What is due for a transaction, which cancels its timers before it goes away.
 struct TransactionTimer {
-    enum class Kind : std::uint8_t { deadline, retry, wait_limit };
+    enum class Kind : std::uint8_t { deadline, retry, wait_limit, wake };
     Kind kind = Kind::deadline;
     VolatileTransaction* transaction = nullptr;
     BranchNumber branch{}; ///< retry
@@ -118,6 +122,7 @@ struct VolatileBranch : QueuedCall {
     Instant since{};               ///< it is tried
     TimerHandle retry = 0;
     std::string last_error;
+    std::unique_ptr<PlainCalls> plain; ///< sagas, if the participant is a plain service
 };
 
 struct VolatileTransaction {
@@ -142,6 +147,8 @@ struct VolatileTransaction {
     Instant accepted_at;
     Instant unfinished_since; ///< counts for the attention mark
     TimerHandle deadline_timer = 0;
+    TimerHandle wake_timer = 0; ///< see Lifecycle::wake_at
+    Instant wakes_at;
     std::vector<LockWish> locks;    ///< until BEGIN is proposed
     std::size_t metadata_bytes = 0; ///< held until the end
     std::size_t payload_bytes = 0;  ///< held until the decision

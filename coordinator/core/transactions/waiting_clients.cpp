@@ -7,6 +7,17 @@
 
 namespace concordat::core {
 
+namespace {
+
+/// The waiter's step is enlisted, and the log does not have it yet, or never will.
+bool lacks_step(const Waiter& waiter, const TransactionRecord& record) {
+    const bool has_step =
+        waiter.purpose == Waiter::Purpose::step || waiter.purpose == Waiter::Purpose::settle;
+    return has_step && waiter.step >= record.steps.size();
+}
+
+} // namespace
+
 /// Branches may be enlisted, or steps run.
 bool WaitingClients::is_open(const TransactionRecord& record) const {
     const ClaimRecord* locks = state_.locks().find(record.begin.xid);
@@ -71,7 +82,7 @@ void WaitingClients::entry_applied() {
 
 /// The step that the client has sent.
 bool WaitingClients::has_answered(const VolatileTransaction& transaction, const Waiter& waiter) {
-    if (waiter.purpose != Waiter::Purpose::step) {
+    if (waiter.purpose != Waiter::Purpose::step || transaction.saga->answers_on_their_way > 0) {
         return false;
     }
     const StepState step = transaction.branches[2UL * waiter.step].step;
@@ -84,7 +95,11 @@ void WaitingClients::settle(VolatileTransaction& transaction) {
     }
     const TransactionRecord& record = *state_.find(transaction.xid);
     std::erase_if(transaction.waiters, [&](Waiter& waiter) {
-        const bool satisfied = is_satisfied(waiter, record) || has_answered(transaction, waiter);
+        if (lacks_step(waiter, record) && !is_decided(record.state)) {
+            return false;
+        }
+        const bool satisfied = lacks_step(waiter, record) || is_satisfied(waiter, record) ||
+                               has_answered(transaction, waiter);
         if (!satisfied && !waiter.limit_passed) {
             return false;
         }
@@ -98,8 +113,9 @@ void WaitingClients::wait_limit_passed(VolatileTransaction& transaction, Request
     const auto place = std::ranges::find(transaction.waiters, token, &Waiter::token);
     CONCORDAT_ASSERT(place != transaction.waiters.end());
     place->timer = 0;
-    if (!transaction.begun) {
-        // There is nothing to tell before BEGIN is durable; then the answer is "pending".
+    if (!transaction.begun || lacks_step(*place, *state_.find(transaction.xid))) {
+        // There is nothing to tell before BEGIN, or the step, is durable; then the answer is
+        // "pending".
         place->limit_passed = true;
         return;
     }
@@ -128,6 +144,11 @@ void WaitingClients::answer(const Waiter& waiter, const TransactionRecord& recor
         record.decision->outcome == Outcome::committed) {
         turn_.reject(waiter.token, RejectCode::already_decided, "already committed",
                      record.begin.xid);
+        return;
+    }
+    if (lacks_step(waiter, record)) {
+        turn_.reject(waiter.token, RejectCode::registration_closed,
+                     "the transaction was aborted before the step joined it", record.begin.xid);
         return;
     }
     reply(waiter.token, record, pending, waiter.created, waiter.purpose == Waiter::Purpose::watch,

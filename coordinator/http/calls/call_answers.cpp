@@ -22,18 +22,6 @@ std::string status_text(int status) {
     return "status " + std::to_string(status);
 }
 
-/// Type and size of what somebody sent who does not speak the contract. Not a word of it: it may
-/// quote the payload, and all clients read the detail of a transaction.
-std::string kind_of_body(const transport::Response& response) {
-    if (response.body.empty()) {
-        return {};
-    }
-    const auto type = response.headers.find("Content-Type");
-    const std::string_view media = type ? type->substr(0, type->find(';')) : "no content type";
-    return ", " + wire::plain_text(media, longest_media_type) + ", " +
-           std::to_string(response.body.size()) + " bytes";
-}
-
 /// The `detail` or `title` of a server error's problem document; empty for all other responses. The
 /// problem of a rejected request is left out, because it may quote the payload.
 std::string reason_of_failure(const transport::Response& response) {
@@ -146,6 +134,16 @@ bool is_later(std::uint16_t status, bool names_time) noexcept {
 }
 
 } // namespace
+
+std::string kind_of_body(const transport::Response& response) {
+    if (response.body.empty()) {
+        return {};
+    }
+    const auto type = response.headers.find("Content-Type");
+    const std::string_view media = type ? type->substr(0, type->find(';')) : "no content type";
+    return ", " + wire::plain_text(media, longest_media_type) + ", " +
+           std::to_string(response.body.size()) + " bytes";
+}
 
 CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answer) {
     if (answer.status == 200) {

@@ -20,7 +20,11 @@
 
 namespace concordat::http {
 
-using CallAnswer = decltype(core::CallResult::answer);
+using CallAnswer = core::CallResult::Answer;
+
+/// Type and size of what somebody sent who does not speak the contract. Not a word of it: it may
+/// quote the payload, and all clients read the detail of a transaction.
+[[nodiscard]] std::string kind_of_body(const transport::Response& response);
 
 [[nodiscard]] CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answer);
 

@@ -3,6 +3,9 @@
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"
+#include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/http/plain/requests.hpp"
 #include "participant-sdk/base/failpoint/operation_kinds.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
@@ -23,9 +26,9 @@ constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_path = "/v1/branches:batch";
 constexpr const char* batch_header = "Concordat-Batch";
 
-/// Earlier versions of participants refuse a whole batch that has one.
-bool travels_alone(const core::CallKey& key) {
-    return key.operation == core::Operation::seal;
+/// Earlier versions of participants refuse a whole batch that has a seal.
+bool travels_alone(const core::ParticipantCall& call) {
+    return call.key.operation == core::Operation::seal || call.plain || has_metadata_headers(call);
 }
 
 bool is_of_saga(const core::ParticipantCall& call) {
@@ -44,6 +47,7 @@ transport::ClientOptions client_options(const CallerOptions& options) {
     out.max_queued_per_origin = options.max_queued_per_participant;
     out.connect_timeout = options.connect_timeout;
     out.tls = options.tls;
+    out.response_header_limit_bytes = 32UL << 10; // plain services send cookies and policies
     // Every answer of a batch may carry a reason of full length, each character as two escapes, or
     // the result of a step.
     constexpr std::size_t longest_character = 12;
@@ -117,17 +121,26 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
 }
 
 /// "prepare order".
-tracing::Span begin_span(core::ParticipantCall& call, const wire::BranchRequest& body) {
+tracing::Span begin_span(core::ParticipantCall& call) {
     TraceContext trace{std::move(call.traceparent), std::move(call.tracestate)};
     if (!tracing::is_on()) {
         return {{}, tracing::Kind::client, std::move(trace)};
     }
-    tracing::Span span(std::string(name_of(body.operation)) + " " + body.participant,
+    tracing::Span span(std::string(name_of(call.key.operation)) + " " + call.participant.value(),
                        tracing::Kind::client, std::move(trace));
-    span.set("concordat.xid", body.xid);
-    span.set("concordat.branch", body.branch);
-    span.set("concordat.attempt", body.attempt);
+    span.set("concordat.xid", call.key.xid.value());
+    span.set("concordat.branch", call.key.branch.value());
+    span.set("concordat.attempt", call.key.attempt);
     return span;
+}
+
+void add_trace_headers(const TraceContext& trace, transport::Headers& headers) {
+    if (!trace.traceparent.empty()) {
+        headers.add(tracing::parent_header, trace.traceparent);
+    }
+    if (!trace.tracestate.empty()) {
+        headers.add(tracing::state_header, trace.tracestate);
+    }
 }
 
 void end_span(tracing::Span& span, const core::CallResult& result) {
@@ -166,12 +179,39 @@ ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOption
       sink_(std::move(sink)),
       troubles_(std::move(troubles)),
       group_secret_(options_.group_secret),
+      secret_headers_(options_.secret_headers),
       client_(threads, client_options(options_)) {}
 
 void ParticipantCaller::replace_secret(std::string group_secret) {
     const std::lock_guard lock(mutex_);
     group_secret_ = std::move(group_secret);
     authorizations_.clear();
+}
+
+void ParticipantCaller::replace_secret_headers(plain::Secrets secrets) {
+    const std::lock_guard lock(mutex_);
+    secret_headers_ = std::move(secrets);
+}
+
+std::string ParticipantCaller::add_secret_headers(const core::ParticipantCall& call,
+                                                  const transport::Origin& origin,
+                                                  transport::Headers& headers) {
+    const std::lock_guard lock(mutex_);
+    const auto found = secret_headers_.find(call.participant.value());
+    if (found == secret_headers_.end()) {
+        return {};
+    }
+    const transport::Origin& bound = found->second.origin;
+    // With another name for its certificate, somebody else could answer at that address.
+    if (bound.tls != origin.tls || bound.host != origin.host || bound.port != origin.port ||
+        !(origin.certificate_name.empty() || origin.certificate_name == bound.host)) {
+        return "not sent: its file in participants.headers_directory is for another origin than "
+               "its base_url and tls_name";
+    }
+    for (const auto& [name, value] : found->second.headers) {
+        headers.set(name, value);
+    }
+    return {};
 }
 
 std::string ParticipantCaller::authorization_for(const std::string& participant) {
@@ -236,7 +276,7 @@ void ParticipantCaller::send_group(Calls calls) {
         const bool is_waited_for = target->prepares_alone.is_on(BatchPause::Clock::now());
         const auto rest =
             std::partition(calls.begin(), calls.end(), [&](const core::ParticipantCall& call) {
-                return travels_alone(call.key) || (is_waited_for && may_wait(call.key));
+                return travels_alone(call) || (is_waited_for && may_wait(call.key));
             });
         std::partition(rest, calls.end(), is_of_saga); // a header tells for the whole batch
         alone = static_cast<std::size_t>(rest - calls.begin());
@@ -254,6 +294,8 @@ void ParticipantCaller::send_group(Calls calls) {
                  "held back, because calls failed again and again; the last one: " +
                      target->troubles.latest(),
                  true);
+        } else if (part.front().plain) {
+            send_plain(target, std::move(part.front()));
         } else if (part.size() == 1) {
             send_one(target, std::move(part.front()));
         } else {
@@ -288,14 +330,9 @@ void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall 
     request.body = wire::encode(body);
     request.timeout = std::chrono::ceil<std::chrono::milliseconds>(call.timeout);
     Asked asked{.participant = call.participant.value(), .keys = {}, .spans = {}};
-    asked.spans.push_back(begin_span(call, body));
-    const TraceContext& trace = asked.spans.front().context();
-    if (!trace.traceparent.empty()) {
-        request.headers.add(tracing::parent_header, trace.traceparent);
-    }
-    if (!trace.tracestate.empty()) {
-        request.headers.add(tracing::state_header, trace.tracestate);
-    }
+    asked.spans.push_back(begin_span(call));
+    add_trace_headers(asked.spans.front().context(), request.headers);
+    add_metadata_headers(call, request.headers);
     if (is_of_saga(call)) {
         request.headers.add(wire::results_header, "1");
     }
@@ -306,6 +343,33 @@ void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall 
     CONCORDAT_FAILPOINT("leader.send.*.before", name_of(body.operation));
     send(target, std::move(request), std::move(asked));
     CONCORDAT_FAILPOINT("leader.send.*.after", name_of(body.operation));
+}
+
+void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCall call) {
+    auto function =
+        std::make_unique<const plain::Function>(plain::function_of(call.plain->function()));
+    auto request = plain::request_of(call, *function, options_.cluster_name);
+    if (!request) {
+        deliver({{call.key, core::CallResult::Refused{std::move(request.error())}, false}});
+        return;
+    }
+    std::string why_not = add_secret_headers(call, target->url.origin, request->headers);
+    if (std::chrono::steady_clock::now().time_since_epoch() >
+        call.plain->not_after.time_since_epoch()) {
+        why_not = "not sent: this node has stood still since it announced the call";
+    }
+    if (!why_not.empty()) {
+        fail({std::move(call)}, why_not, false);
+        return;
+    }
+    request->target.insert(0, target->url.base_path);
+    Asked asked{.participant = call.participant.value(),
+                .keys = {call.key},
+                .spans = {},
+                .function = std::move(function)};
+    asked.spans.push_back(begin_span(call));
+    add_trace_headers(asked.spans.front().context(), request->headers);
+    send_as_it_is(target, std::move(*request), std::move(asked));
 }
 
 void ParticipantCaller::send_batch(const TargetPtr& target, Calls calls) {
@@ -324,8 +388,8 @@ void ParticipantCaller::send_batch(const TargetPtr& target, Calls calls) {
     request.timeout = longest_timeout(calls);
     std::vector<TraceContext> traces;
     for (std::size_t i = 0; i < calls.size(); ++i) {
+        asked.spans.push_back(begin_span(calls[i]));
         asked.keys.push_back(std::move(calls[i].key));
-        asked.spans.push_back(begin_span(calls[i], bodies[i]));
         traces.push_back(asked.spans.back().context());
     }
     if (is_of_saga(calls.front())) { // and so are all others
@@ -341,7 +405,6 @@ void ParticipantCaller::send_batch(const TargetPtr& target, Calls calls) {
 
 void ParticipantCaller::send(const TargetPtr& target, transport::OutboundRequest request,
                              Asked asked) {
-    requests_.fetch_add(1, std::memory_order_relaxed);
     if (const std::string secret = authorization_for(asked.participant); !secret.empty()) {
         request.headers.add("Authorization", secret);
     }
@@ -351,6 +414,12 @@ void ParticipantCaller::send(const TargetPtr& target, transport::OutboundRequest
         std::none_of(asked.keys.begin(), asked.keys.end(), [](const core::CallKey& key) {
             return key.operation == core::Operation::commit_one_phase;
         });
+    send_as_it_is(target, std::move(request), std::move(asked));
+}
+
+void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::OutboundRequest request,
+                                      Asked asked) {
+    requests_.fetch_add(1, std::memory_order_relaxed);
     client_.send(target->url.origin, std::move(request),
                  [weak = weak_from_this(), target,
                   asked = std::move(asked)](transport::Client::Result result) mutable {
@@ -383,14 +452,16 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
             results.push_back({std::move(keys[i]), std::move(answers[i])});
         }
     } else {
-        CallAnswer answer = answer_from(keys.front().operation, *result);
+        const core::Operation operation = keys.front().operation;
+        CallAnswer answer = asked.function ? plain::answer_from(*asked.function, operation, *result)
+                                           : answer_from(operation, *result);
         results.push_back({std::move(keys.front()), std::move(answer)});
     }
     for (std::size_t i = 0; i < results.size(); ++i) {
         results[i].has_response = result.has_value();
         end_span(asked.spans[i], results[i]);
     }
-    if (result) {
+    if (result && !asked.function) {
         note_batch_support(*target, *result, asked.batch);
     }
     if (asked.batch) {

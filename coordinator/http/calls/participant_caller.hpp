@@ -4,6 +4,8 @@
 // participant contract (openapi.yaml, tag participant), knows nothing of transactions. Never
 // retries: the core does, with its own back-off.
 //
+// Calls of plain services travel alone, as coordinator/http/plain makes them.
+//
 // Calls handed over together for the same participant travel as one POST /v1/branches:batch when
 // there is more than one of them and the participant announced support (header
 // `Concordat-Batch: 1` on any earlier answer).
@@ -17,6 +19,8 @@
 #include "coordinator/http/calls/batch_pause.hpp"
 #include "coordinator/http/calls/circuit_breaker.hpp"
 #include "coordinator/http/calls/trouble_record.hpp"
+#include "coordinator/http/plain/function.hpp"
+#include "coordinator/http/plain/secret_headers.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -60,6 +64,8 @@ struct CallerOptions {
     std::shared_ptr<transport::TlsContext> tls;
     /// Of which each participant is shown its own, see transport::secret_for(); empty: none.
     std::string group_secret;
+    plain::Secrets secret_headers;
+    std::string cluster_name; ///< part of the keys that plain services get
 };
 
 /// What one participant did with the requests sent to it.
@@ -92,6 +98,7 @@ public:
     [[nodiscard]] CallerFigures figures() const;
     /// Calls from now on show secrets made from this one. Any thread.
     void replace_secret(std::string group_secret);
+    void replace_secret_headers(plain::Secrets secrets);
     /// Cancels what is in flight; no result arrives after it returned.
     void stop();
 
@@ -115,6 +122,7 @@ private:
         std::vector<core::CallKey> keys;
         std::vector<tracing::Span> spans; ///< of the operations
         bool batch = false;
+        std::unique_ptr<const plain::Function> function{}; ///< of a plain service
         CircuitBreaker::Clock::time_point called = CircuitBreaker::Clock::now();
     };
 
@@ -125,7 +133,14 @@ private:
     [[nodiscard]] std::size_t batch_size(std::span<const core::ParticipantCall> calls) const;
     void send_one(const TargetPtr& target, core::ParticipantCall call);
     void send_batch(const TargetPtr& target, Calls calls);
+    void send_plain(const TargetPtr& target, core::ParticipantCall call);
+    /// Why it must not be sent; or empty, and it has its secrets.
+    [[nodiscard]] std::string add_secret_headers(const core::ParticipantCall& call,
+                                                 const transport::Origin& origin,
+                                                 transport::Headers& headers);
+    /// To a participant that keeps the contract.
     void send(const TargetPtr& target, transport::OutboundRequest request, Asked asked);
+    void send_as_it_is(const TargetPtr& target, transport::OutboundRequest request, Asked asked);
     void finish(const TargetPtr& target, Asked asked, transport::Client::Result result);
     void tell_troubles(Target& target, const std::string& participant,
                        const std::vector<core::CallResult>& results,
@@ -143,6 +158,7 @@ private:
     std::mutex mutex_;
     std::map<std::string, TargetPtr> targets_; ///< by place_of()
     std::string group_secret_;
+    plain::Secrets secret_headers_;
     std::map<std::string, std::string> authorizations_; ///< made of it, by participant
     // Delivering and stopping exclude each other, so that no result comes after stop().
     std::mutex delivery_mutex_;

@@ -30,6 +30,20 @@ void append_health(std::string& out, const core::ParticipantHealth& health) {
     writer.end();
 }
 
+void append_plain(std::string& out, const core::PlainService& service) {
+    wire::ObjectWriter writer(out);
+    writer.key("do");
+    out += service.action.text;
+    if (service.undo) {
+        writer.key("undo");
+        out += service.undo->text;
+    }
+    if (!service.hooks_url.empty()) {
+        writer.text("hooks_url", service.hooks_url);
+    }
+    writer.end();
+}
+
 void append_participant(std::string& out, const core::ParticipantName& name,
                         const core::ParticipantDefinition& definition,
                         const core::ParticipantHealth* health) {
@@ -41,6 +55,14 @@ void append_participant(std::string& out, const core::ParticipantName& name,
     }
     writer.text("call_timeout", wire::format_duration(definition.call_timeout));
     writer.number("max_concurrent_calls", definition.max_concurrent_calls);
+    if (!definition.metadata_headers.empty()) {
+        writer.key("metadata");
+        append_metadata(out, definition.metadata_headers);
+    }
+    if (definition.plain) {
+        writer.key("plain");
+        append_plain(out, *definition.plain);
+    }
     if (health != nullptr) {
         writer.key("health");
         append_health(out, *health);

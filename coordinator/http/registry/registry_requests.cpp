@@ -1,5 +1,8 @@
 #include "coordinator/http/registry/registry_requests.hpp"
 
+#include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/function.hpp"
+#include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
@@ -11,6 +14,16 @@ namespace {
 
 constexpr core::Duration longest_call_timeout = std::chrono::minutes{10};
 constexpr std::uint64_t most_concurrent_calls = 4096;
+
+void read_metadata_headers(wire::JsonReader& reader, core::Metadata& out) {
+    read_metadata(reader, out);
+    for (const auto& [key, header] : out) {
+        if (std::string why = objection_to_header(header, HeaderSource::registration);
+            !why.empty()) {
+            reader.complain_about(key, std::move(why));
+        }
+    }
+}
 
 std::string audit_parameter(core::ListAuditRequest& request, std::string_view name,
                             const std::string& value) {
@@ -60,6 +73,11 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
             if (const auto calls = reader.integer(1, most_concurrent_calls)) {
                 out.max_concurrent_calls = static_cast<std::uint32_t>(*calls);
             }
+        } else if (key == "plain") {
+            out.plain =
+                plain::read_service(reader, plain::find_value(body, "/plain").value_or("null"));
+        } else if (key == "metadata") {
+            read_metadata_headers(reader, out.metadata_headers);
         } else {
             reader.unknown_member();
         }

@@ -1,4 +1,5 @@
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/registry/registry_replies.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
@@ -89,7 +90,9 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
     api.ask<render_stored_participant>(
         exchange,
         core::PutParticipantRequest{std::move(*name), std::move(*definition), exchange->caller.name,
-                                    wants_only_new(exchange->request.headers)});
+                                    wants_only_new(exchange->request.headers),
+                                    holds(exchange->caller.roles, Role::operations),
+                                    !plain::find_value(exchange->request.body, "/metadata")});
 }
 
 void handle_delete_participant(Api& api, const ExchangePtr& exchange) {

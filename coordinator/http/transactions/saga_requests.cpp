@@ -130,6 +130,10 @@ private:
                 reader_.complain("names a step on hold, which has no result before the decision; "
                                  "\"after\" waits for it");
             }
+        } else if (key == "delay") {
+            std::optional<core::Duration> delay;
+            read_duration(reader_, delay);
+            step.delay = delay.value_or(core::Duration::zero());
         } else if (key == "pivot") {
             step.pivot = reader_.boolean().value_or(false);
         } else {
@@ -225,6 +229,8 @@ private:
             reader_.complain_about("hold",
                                    "is for steps before the pivot: here the saga is decided "
                                    "already, so say false");
+        } else if (step.delay != core::Duration::zero()) {
+            reader_.complain_about("delay", "is not for a step on hold: delay the step before it");
         } else if (has_compensation_) {
             reader_.complain_about("compensation",
                                    "never happens: what is on hold is released when "
@@ -288,6 +294,10 @@ void append_step(std::string& out, const core::Step& step) {
     wire::append_json_number(out, step.uses);
     out += step.pivot ? 'p' : '-';
     out += step.undo ? 'u' : step.hold ? 'h' : '-';
+    if (step.delay != core::Duration::zero()) {
+        out += 'd';
+        append_field(out, std::to_string(step.delay.count()));
+    }
     if (step.undo) {
         append_field(out, step.undo->participant.value());
         append_field(out, step.undo->payload ? wire::canonical_value(*step.undo->payload) : "");
@@ -314,6 +324,43 @@ Decoded<SettleBody> decode_settle(std::string_view body) {
         reader.complain_about("step", "is missing");
     }
     if (is_object && out.reason.empty()) {
+        reader.complain_about("reason", "is missing: the audit trail keeps it");
+    }
+    return finished(reader, std::move(out));
+}
+
+Decoded<core::AnswerRequest> decode_answer(std::string_view body) {
+    JsonReader reader(body);
+    core::AnswerRequest out;
+    std::optional<bool> is_done;
+    const bool is_object = reader.object([&](std::string_view key) {
+        if (key == "step") {
+            read_text(reader, out.step, max_name_bytes);
+        } else if (key == "undo") {
+            out.undo = reader.boolean().value_or(false);
+        } else if (key == "done") {
+            is_done = reader.boolean().value_or(false);
+        } else if (key == "result") {
+            read_payload(reader, out.result);
+        } else if (key == "reason") {
+            read_text(reader, out.why, max_reason_length);
+        } else {
+            reader.unknown_member();
+        }
+    });
+    out.is_done = is_done.value_or(false);
+    out.result = out.result && *out.result == "null" ? nullptr : out.result;
+    if (is_object && out.step.empty()) {
+        reader.complain_about("step", "is missing");
+    }
+    if (is_object && !is_done) {
+        reader.complain_about("done", "is missing: say whether the call has happened");
+    } else if (out.result && (!out.is_done || out.undo)) {
+        reader.complain_about("result", "is only for a step that is done: leave it out");
+    } else if (out.result && out.result->size() > max_result_bytes) {
+        reader.complain_about("result", "has at most 16 KiB");
+    }
+    if (is_object && out.why.empty()) {
         reader.complain_about("reason", "is missing: the audit trail keeps it");
     }
     return finished(reader, std::move(out));

@@ -18,8 +18,8 @@ inline constexpr std::size_t max_result_bytes = 16UL << 10;
 /// Results of this size that fit into one call, beside a small payload.
 inline constexpr std::size_t most_uses = 15;
 
-/// [{name, participant, payload, timeout?, after?, uses?, pivot?, compensation?}]. Names stand for
-/// earlier steps only, so no circle can be written.
+/// [{name, participant, payload, timeout?, after?, uses?, pivot?, delay?, compensation?}]. Names
+/// stand for earlier steps only, so no circle can be written.
 void read_steps(wire::JsonReader& reader, std::vector<core::BranchSpec>& out);
 
 /// One step of an interactive saga: {name, participant, payload, timeout?, compensation}. It comes
@@ -37,5 +37,8 @@ struct SettleBody {
     bool force = false;
 };
 [[nodiscard]] Decoded<SettleBody> decode_settle(std::string_view body);
+
+/// {step, undo?, done, result?, reason}: all of the request but the xid, and who says it.
+[[nodiscard]] Decoded<core::AnswerRequest> decode_answer(std::string_view body);
 
 } // namespace concordat::http

@@ -25,6 +25,9 @@ void append_branch(std::string& out, const core::BranchView& branch, std::uint64
     if (branch.needs_help) {
         writer.boolean("needs_help", true);
     }
+    if (branch.is_undo) {
+        writer.boolean("undo", true);
+    }
     if (branch.result) {
         writer.key("result");
         out += *branch.result;

@@ -1,5 +1,7 @@
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/locks/lock_requests.hpp"
+#include "coordinator/http/plain/requests.hpp"
+#include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/request_headers.hpp"
 #include "coordinator/http/transactions/list_query.hpp"
 #include "coordinator/http/transactions/saga_requests.hpp"
@@ -73,6 +75,12 @@ transport::Response render_acceptor(const Exchange&, const core::Reply& reply) {
         return render_ballot(settled);
     }
     return wrong_reply();
+}
+
+transport::Response render_hooked(const core::Acknowledged&) {
+    transport::Response response;
+    response.body = "{}"; // some services take no other status than 200 for a success
+    return response;
 }
 
 /// The xid of the path, or nothing after a refusal.
@@ -292,6 +300,44 @@ void handle_settle(Api& api, const ExchangePtr& exchange) {
                                                     std::move(body->reason), exchange->wait});
 }
 
+void handle_answer(Api& api, const ExchangePtr& exchange) {
+    auto xid = path_xid(api, *exchange);
+    if (!xid) {
+        return;
+    }
+    auto request = decode_answer(exchange->request.body);
+    if (!request) {
+        api.refuse(*exchange, std::move(request.error()));
+        return;
+    }
+    request->xid = std::move(*xid);
+    request->who = exchange->caller.name;
+    api.ask<render_transaction>(exchange, std::move(*request));
+}
+
+/// The token in its address is all that a service shows. Other parameters are its own.
+void handle_hook(Api& api, const ExchangePtr& exchange) {
+    auto xid = path_xid(api, *exchange);
+    if (!xid) {
+        return;
+    }
+    std::optional<plain::HookToken> token;
+    std::vector<Complaint> complaints;
+    for_each_parameter(exchange->request.query(), complaints,
+                       [&token](const std::string& name, const std::string& value) {
+                           token = name == "token" ? plain::parse_hook_token(value) : token;
+                           return std::string();
+                       });
+    if (!token) {
+        api.refuse(*exchange, {{Complaint::Place::query, "token",
+                                "must be that of the address which came with the call"}});
+        return;
+    }
+    api.ask<render_hooked>(exchange,
+                           core::HookRequest{std::move(*xid), token->branch,
+                                             std::move(token->secret), exchange->request.body});
+}
+
 void handle_inquiry(Api& api, const ExchangePtr& exchange) {
     auto xid = path_xid(api, *exchange);
     if (!xid) {
@@ -353,6 +399,8 @@ constexpr std::array transaction_table{
     Route{"POST", "/v1/transactions/{xid}/retry", operators, handle_retry},
     Route{"POST", "/v1/transactions/{xid}/steps", writers, handle_step},
     Route{"POST", "/v1/transactions/{xid}/settle", operators, handle_settle},
+    Route{"POST", "/v1/transactions/{xid}/answer", operators, handle_answer},
+    Route{"POST", "/v1/hooks/{xid}", anyone, handle_hook, true},
     Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry},
     Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise},
     Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept},

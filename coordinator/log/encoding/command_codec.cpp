@@ -110,6 +110,7 @@ struct CommandWriter {
         put(words, *out.mutable_describe_session());
     }
     void operator()(const core::NoteDone& note) const { put(note, *out.mutable_note_done()); }
+    void operator()(const core::StepBegun& begun) const { put(begun, *out.mutable_step_begun()); }
 };
 
 core::Command get(const wire::Command& command, Checked& check) {
@@ -166,6 +167,8 @@ core::Command get(const wire::Command& command, Checked& check) {
         return get(command.describe_session());
     case wire::Command::kNoteDone:
         return get(command.note_done());
+    case wire::Command::kStepBegun:
+        return get(command.step_begun(), check);
     case wire::Command::KIND_NOT_SET:
         break;
     }

@@ -48,6 +48,9 @@ core::TransactionRecord get(const wire::TransactionRecord& record, Checked& chec
         }
         known.run = static_cast<std::uint16_t>(step.run());
         known.undo_run = static_cast<std::uint16_t>(step.undo_run());
+        known.call = check.word<core::CallStage>(step.call());
+        known.undo_call = check.word<core::CallStage>(step.undo_call());
+        known.at = wall_time(step.at_ms());
         if (step.has_result()) {
             known.result = std::make_shared<const std::string>(step.result());
         }
@@ -82,6 +85,9 @@ void put(const core::TransactionRecord& record, wire::TransactionRecord& out) {
         }
         known.set_run(step.run);
         known.set_undo_run(step.undo_run);
+        known.set_call(static_cast<std::uint32_t>(step.call));
+        known.set_undo_call(static_cast<std::uint32_t>(step.undo_call));
+        known.set_at_ms(to_milliseconds(step.at));
         if (step.result) {
             known.set_result(*step.result);
         }

@@ -13,6 +13,9 @@ namespace concordat::log::wire {
 static_assert(vocabulary::all<core::Protocol> == std::array{core::Protocol::two_phase,
                                                             core::Protocol::three_phase,
                                                             core::Protocol::saga});
+static_assert(vocabulary::all<core::CallStage> ==
+              std::array{core::CallStage::none, core::CallStage::announced,
+                         core::CallStage::accepted, core::CallStage::lost});
 static_assert(vocabulary::all<core::Mode> ==
               std::array{core::Mode::submit, core::Mode::interactive});
 static_assert(vocabulary::all<core::Outcome> ==
@@ -46,9 +49,12 @@ void put(const core::Step& step, wire::Step& out) {
     out.set_pivot(step.pivot);
     out.set_digest(step.digest);
     out.set_hold(step.hold);
+    out.set_delay_ns(step.delay.count());
+    out.set_plain_secret(step.plain_secret);
     if (step.undo) {
         wire::Undo& undo = *out.mutable_undo();
         undo.set_participant(step.undo->participant.value());
+        undo.set_plain_secret(step.undo->plain_secret);
         if (step.undo->payload) {
             undo.set_payload(*step.undo->payload);
         }
@@ -59,11 +65,14 @@ void put(const core::Step& step, wire::Step& out) {
 }
 
 core::Step get(const wire::Step& step) {
-    core::Step result{step.name(),  step.after(),  step.uses(), step.pivot(),
-                      std::nullopt, step.digest(), step.hold()};
+    core::Step result{
+        step.name(),        step.after(),  step.uses(), step.pivot(),
+        std::nullopt,       step.digest(), step.hold(), core::Duration{step.delay_ns()},
+        step.plain_secret()};
     if (step.has_undo()) {
         core::Undo& undo = result.undo.emplace();
         undo.participant = core::ParticipantName{step.undo().participant()};
+        undo.plain_secret = step.undo().plain_secret();
         if (step.undo().has_payload()) {
             undo.payload = shared(step.undo().payload());
         }
@@ -72,6 +81,24 @@ core::Step get(const wire::Step& step) {
         }
     }
     return result;
+}
+
+void put(const core::PlainFunction& function, wire::PlainFunction& out) {
+    out.set_text(function.text);
+    out.set_digest(function.digest);
+    out.set_remembers_ns(function.remembers.count());
+    out.set_lingers_ns(function.lingers.count());
+    out.set_can_be_asked(function.can_be_asked);
+    out.set_has_result(function.has_result);
+}
+
+core::PlainFunction get(const wire::PlainFunction& function) {
+    return {function.text(),
+            function.digest(),
+            core::Duration{function.remembers_ns()},
+            core::Duration{function.lingers_ns()},
+            function.can_be_asked(),
+            function.has_result()};
 }
 
 } // namespace
@@ -111,6 +138,15 @@ void put(const core::BranchSpec& branch, wire::BranchSpec& out) {
     }
 }
 
+void put(const core::StepBegun& begun, wire::StepBegun& out) {
+    out.set_xid(begun.xid.value());
+    out.set_step(begun.step);
+    out.set_undo(begun.undo);
+    out.set_run(begun.run);
+    out.set_stage(static_cast<std::uint32_t>(begun.stage));
+    out.set_at_ms(to_milliseconds(begun.at));
+}
+
 void put(const core::StepEnded& ended, wire::StepEnded& out) {
     out.set_xid(ended.xid.value());
     out.set_step(ended.step);
@@ -121,6 +157,7 @@ void put(const core::StepEnded& ended, wire::StepEnded& out) {
         out.set_result(*ended.result);
     }
     out.set_at_ms(to_milliseconds(ended.at));
+    out.set_for_good(ended.for_good);
 }
 
 void put(const core::Begin& begin, wire::Begin& out) {
@@ -161,6 +198,18 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
     out.set_tls_name(definition.tls_name);
     out.set_call_timeout_ns(definition.call_timeout.count());
     out.set_max_concurrent_calls(definition.max_concurrent_calls);
+    if (const core::PlainService* plain = definition.plain.get()) {
+        put(plain->action, *out.mutable_plain()->mutable_action());
+        if (plain->undo) {
+            put(*plain->undo, *out.mutable_plain()->mutable_undo());
+        }
+        out.mutable_plain()->set_hooks_url(plain->hooks_url);
+    }
+    for (const auto& [key, header] : definition.metadata_headers) {
+        wire::MetadataItem& item = *out.add_metadata_headers();
+        item.set_key(key);
+        item.set_value(header);
+    }
 }
 
 void put(const core::OperatorAction& action, wire::OperatorAction& out) {
@@ -188,6 +237,15 @@ core::BranchSpec get(const wire::BranchSpec& branch) {
     return result;
 }
 
+core::StepBegun get(const wire::StepBegun& begun, Checked& check) {
+    return {core::Xid{begun.xid()},
+            static_cast<std::uint16_t>(begun.step()),
+            begun.undo(),
+            static_cast<std::uint16_t>(begun.run()),
+            check.word<core::CallStage>(begun.stage()),
+            wall_time(begun.at_ms())};
+}
+
 core::StepEnded get(const wire::StepEnded& ended, Checked& check) {
     return {core::Xid{ended.xid()},
             static_cast<std::uint16_t>(ended.step()),
@@ -195,7 +253,8 @@ core::StepEnded get(const wire::StepEnded& ended, Checked& check) {
             ended.undo(),
             static_cast<std::uint16_t>(ended.run()),
             ended.has_result() ? shared(ended.result()) : nullptr,
-            wall_time(ended.at_ms())};
+            wall_time(ended.at_ms()),
+            ended.for_good()};
 }
 
 core::Begin get(const wire::Begin& begin, Checked& check) {
@@ -237,8 +296,19 @@ core::Decide get(const wire::Decide& decide, Checked& check) {
 }
 
 core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
-    return {definition.base_url(), definition.tls_name(),
-            core::Duration{definition.call_timeout_ns()}, definition.max_concurrent_calls()};
+    core::ParticipantDefinition result{definition.base_url(), definition.tls_name(),
+                                       core::Duration{definition.call_timeout_ns()},
+                                       definition.max_concurrent_calls()};
+    if (definition.has_plain()) {
+        const wire::PlainService& plain = definition.plain();
+        result.plain = std::make_shared<const core::PlainService>(core::PlainService{
+            get(plain.action()), plain.has_undo() ? std::optional{get(plain.undo())} : std::nullopt,
+            plain.hooks_url()});
+    }
+    for (const wire::MetadataItem& item : definition.metadata_headers()) {
+        result.metadata_headers[item.key()] = item.value();
+    }
+    return result;
 }
 
 core::OperatorAction get(const wire::OperatorAction& action) {

@@ -51,6 +51,7 @@ private:
 };
 
 void put(const core::BranchSpec& branch, wire::BranchSpec& out);
+void put(const core::StepBegun& begun, wire::StepBegun& out);
 void put(const core::StepEnded& ended, wire::StepEnded& out);
 void put(const core::Begin& begin, wire::Begin& out);
 void put(const core::Decide& decide, wire::Decide& out);
@@ -58,6 +59,7 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
 void put(const core::OperatorAction& action, wire::OperatorAction& out);
 void put(const core::Ballot& ballot, wire::Ballot& out);
 [[nodiscard]] core::BranchSpec get(const wire::BranchSpec& branch);
+[[nodiscard]] core::StepBegun get(const wire::StepBegun& begun, Checked& check);
 [[nodiscard]] core::StepEnded get(const wire::StepEnded& ended, Checked& check);
 [[nodiscard]] core::Begin get(const wire::Begin& begin, Checked& check);
 [[nodiscard]] core::Decide get(const wire::Decide& decide, Checked& check);

@@ -36,7 +36,7 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: A participant refuses to undo a step of a saga, or to do one that must follow
+            summary: A step of a saga, or its undo, is refused or in doubt and waits for an operator
             runbook_url: {{ $runbook }}#concordatsaganeedshelp
         - alert: ConcordatNodeUnreachable
           expr: max by (job, group, peer) (concordat_raft_peer_connected{{ $job }}) == 0

@@ -80,6 +80,7 @@ struct StepOrder {
     std::optional<std::vector<std::string>> after{};
     std::vector<std::string> uses{}; ///< earlier steps whose results it gets, and comes after
     bool pivot = false; ///< the point of no return: those behind it are tried until they are done
+    std::optional<std::chrono::milliseconds> delay{}; ///< from the end of the steps before it
 };
 
 enum class WaitFor : std::uint8_t {

@@ -45,6 +45,7 @@ enum class BranchPhase : std::uint8_t {
     undoing,
     undone,
     settled,
+    in_doubt,
     other,
 };
 
@@ -66,10 +67,10 @@ template <>
 inline constexpr Spellings<7> spellings<TransactionState>{
     "active", "precommitted", "committing", "aborting", "committed", "aborted", "other"};
 template <>
-inline constexpr Spellings<17> spellings<BranchPhase>{
-    "enlisted",     "preparing",  "prepared",  "read_only", "refused", "precommitting",
-    "precommitted", "committing", "committed", "aborting",  "aborted", "running",
-    "done",         "undoing",    "undone",    "settled",   "other"};
+inline constexpr Spellings<18> spellings<BranchPhase>{
+    "enlisted",     "preparing",  "prepared",  "read_only", "refused",  "precommitting",
+    "precommitted", "committing", "committed", "aborting",  "aborted",  "running",
+    "done",         "undoing",    "undone",    "settled",   "in_doubt", "other"};
 template <>
 inline constexpr Spellings<9> spellings<OutcomeReason>{
     "all_voted_yes",           "participant_refused", "deadline_passed",

@@ -78,6 +78,9 @@ void append_step(std::string& out, const StepOrder& step) {
         object.key("uses");
         append_names(out, step.uses);
     }
+    if (step.delay) {
+        object.text("delay", write_duration(*step.delay));
+    }
     if (step.pivot) {
         object.boolean("pivot", true);
     }

@@ -5,6 +5,7 @@ concordat_add_library(
         acceptor.cpp
         batch.cpp
         branch_routes.cpp
+        call_headers.cpp
         callers.cpp
         delivery.cpp
         metrics.cpp

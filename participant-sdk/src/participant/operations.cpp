@@ -56,12 +56,16 @@ void Operations::stop() {
     patience_.stop();
 }
 
-void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, const Tell& tell) {
+void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, CallHeaders&& headers,
+                     const Tell& tell) {
     if (needs_no_run(order, tell)) {
         return;
     }
     WorkerPool& pool = pool_for(order.operation);
-    Job job{.order = std::move(order), .trace = std::move(trace), .tell = tell};
+    Job job{.order = std::move(order),
+            .trace = std::move(trace),
+            .tell = tell,
+            .headers = std::move(headers)};
     if (!pool.submit([this, job = std::move(job)]() mutable {
             [[maybe_unused]] const wire::Operation operation = job.order.operation;
             run_now(std::move(job));
@@ -90,6 +94,7 @@ void Operations::run_now(Job&& job, bool is_announced) {
     about.operation = job.order.operation;
     about.epoch = job.order.epoch;
     about.capability = job.order.capability;
+    const CallScope call(job.headers);
     const wire::BranchAnswer done =
         run_traced(std::move(job.order), std::move(job.trace), is_announced);
     if (is_prepare) {

@@ -9,6 +9,7 @@
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/batch.hpp"
+#include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/repetitions.hpp"
@@ -30,7 +31,8 @@ public:
 
     Operations(Delivery& delivery, Counters& counters, const ParticipantOptions& options);
 
-    void run(wire::BranchRequest&& order, TraceContext&& trace, const Tell& tell);
+    void run(wire::BranchRequest&& order, TraceContext&& trace, CallHeaders&& headers,
+             const Tell& tell);
     /// As many traces as orders. `answer` gets the body for the whole batch.
     void run_batch(std::vector<wire::BranchRequest>&& orders, std::vector<TraceContext>&& traces,
                    PendingBatch::Answer answer);
@@ -52,6 +54,7 @@ private:
         TraceContext trace;
         Tell tell;
         std::size_t index = 0; ///< in its batch
+        CallHeaders headers{}; ///< none in a batch
     };
     using Jobs = std::vector<Job>;
     using BatchPointer = std::shared_ptr<PendingBatch>;

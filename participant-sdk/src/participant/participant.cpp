@@ -264,7 +264,8 @@ private:
             done.result.resize(is_step ? done.result.size() : 0);
             answer(response_of(done));
         };
-        operations_.run(std::move(*order), tracing::read_headers(request.headers), tell);
+        operations_.run(std::move(*order), tracing::read_headers(request.headers),
+                        participant::own_headers_of(request), tell);
     }
 
     void run_ballot(const BranchRoute& route, const HttpRequest& request, Answer answer) {

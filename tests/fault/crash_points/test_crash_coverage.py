@@ -20,6 +20,8 @@ NO_STEP = {
     # Locks of clients have no branches: the simulator, and test_nightly_jobs.py.
     "open_session": "locks", "end_session": "locks", "claim": "locks", "release": "locks",
     "describe_session": "locks", "note_done": "locks",
+    # Plain services keep no outcomes that the matrix could compare: the simulator, and test_plain_services.py.
+    "step_begun": "plain services",
 }
 
 

@@ -79,7 +79,7 @@ def test_callers_are_told_who_they_are(guarded, role):
 def test_every_route_for_every_role(guarded, method, path, roles):
     """A role outside the list gets 403, nobody and a wrong token get 401, the others get past the door."""
     if roles is None:
-        assert status_of(guarded, method, path, None) == 200
+        assert status_of(guarded, method, path, None) == (400 if path.startswith("/v1/hooks/") else 200)  # a hook needs its token
         return
     assert status_of(guarded, method, path, None) == 401
     assert status_of(guarded, method, path, "wrong") == 401

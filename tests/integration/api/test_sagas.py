@@ -288,3 +288,12 @@ def test_bad_steps_are_refused_with_their_place(api, make_participant, xid, wron
 ])
 def test_steps_belong_to_sagas(api, body, place):
     assert api.problem("POST", "/v1/transactions", 400, "invalid-request", body)["errors"][0]["pointer"] == place
+
+
+def test_a_step_whose_client_does_not_wait_is_answered_once_it_is_logged(api, make_participant, xid):
+    hotel = make_participant()
+    hotel.script("commit-one-phase", hang())
+    api("PUT", f"/v1/transactions/{xid}", {"protocol": "saga", "mode": "interactive"})
+    for name in ("one", "two", "three"):
+        got = api("POST", f"/v1/transactions/{xid}/steps", step(hotel, name), {"Prefer": "wait=0"})
+        assert (got.status, got.json["step"]) == (202, name)

@@ -10,6 +10,7 @@ from itertools import count
 import pytest
 from certificates import Certificates
 from fake_participant import FakeParticipant, answer, hang
+from plain_service import PlainService
 from stack import Cluster, call, metric, program, register_participant, trust, wait_until
 
 MARK = " (a reload takes it)"
@@ -57,6 +58,7 @@ class Scene:
 
     def __enter__(self):
         trust(self.client)
+        self.plain = PlainService()
         self.cluster.start()
         for name, participant in self.participants.items():
             register_participant(self.cluster, name, participant.url)
@@ -64,6 +66,7 @@ class Scene:
 
     def __exit__(self, *_):
         self.cluster.close()
+        self.plain.stop()
         trust(None)
         for participant in self.participants.values():
             participant.close()
@@ -109,6 +112,16 @@ class Scene:
         begun = self.submit("failing", "sound", wait_for="completion")
         return len(self.participants["failing"].of(begun.member("xid"), "commit"))
 
+    def headers_of(self, name, line):
+        (self.folder / "headers").mkdir()
+        self.file(f"headers/{name}", f"{self.plain.url}\n{line}\n")
+        return str(self.folder / "headers")
+
+    def plain_call(self):
+        register_participant(self.cluster, "plain", self.plain.url, plain={"do": {"path": "/do"}})
+        call("POST", f"{self.node.url}/v1/transactions", {"protocol": "saga", "steps": [{"name": "a", "participant": "plain", "payload": {}, "pivot": True}]})
+        return self.plain.calls[-1]
+
     def serial(self):
         with self.connect() as connection:
             return connection.getpeercert()["serialNumber"]
@@ -136,6 +149,7 @@ SIGNS = [
      lambda on: on.submit("strange", timeout="500ms").member("outcome") == "committed"),
     ({"participants.secret_file": lambda on: on.file("secret", "0123456789abcdef0123456789abcdef\n")},
      lambda on: on.submit("sound") and "authorization" in on.participants["sound"].calls[-1].headers),
+    ({"participants.headers_directory": lambda on: on.headers_of("plain", "X-Key: 1")}, lambda on: "x-key" in on.plain_call().headers),
     ({"transactions.default_timeout": "100ms"}, lambda on: on.submit("slow", "sound").member("outcome") == "aborted"),
     ({"transactions.max_timeout": "1h"}, lambda on: on.submit("sound", timeout="2h").status == 400),
     ({"transactions.max_branches": "1"}, lambda on: on.submit("sound", "sound").status == 422),

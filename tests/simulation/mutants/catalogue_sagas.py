@@ -27,7 +27,7 @@ SAGAS: list[Mutant] = [
         "world", ("S",),
         (statement(RUNNER, """
             undo(transaction, plan.to_undo(now));
-            seal(transaction, plan.to_seal(now, silent_steps(transaction)) | now.held);""", """
+            seal(transaction, to_seal | now.held);""", """
             const StepSet open = plan.open(now) | now.held;
             for_each(open, [&](std::size_t step) {
                 calls_.stop(action_of(transaction, step));
@@ -69,4 +69,51 @@ SAGAS: list[Mutant] = [
         "step_of_an_earlier_leader_taken_for_uncalled", "S3", "a new leader takes what it has not called itself for never called",
         "world", ("S",),
         (expression(RUNNER, "step_of(branch) < transaction.saga->steps_taken_over", "false"),)),
+]
+
+PLAIN = "coordinator/core/transactions/saga/plain_steps.cpp"
+PLAIN_CALLS = "coordinator/core/transactions/saga/plain_calls.cpp"
+
+SAGAS += [
+    Mutant(
+        "plain_call_before_the_commit", "E1", "a plain service is called as soon as its announcement is proposed",
+        "plain", ("E1", "S5"),
+        (statement(PLAIN, "return Departure::when_logged;", """
+            plain.is_announcing = false;
+            branch.operation = Operation::commit_one_phase;
+            return Departure::now;"""),)),
+    Mutant(
+        "announcement_taken_back_too_early", "E4", "a refused connection takes back the announcement of a call without an answer",
+        "plain", ("E", "S"),
+        (statement(PLAIN, """
+            if (!branch.plain->is_unanswered) {
+                log(branch, CallStage::none);
+            }""", """
+            branch.plain->is_unanswered = false;
+            log(branch, CallStage::none);"""),)),
+    Mutant(
+        "refusal_counts_at_once", "E4", "a refusal counts while an earlier call may still arrive",
+        "plain", ("E", "S"),
+        (expression(PLAIN, "plain.announced_at < plain.quiet_at", "false"),)),
+    Mutant(
+        "question_asked_at_once", "E1", "a service is asked whether a call happened while that may still arrive",
+        "plain", ("E", "S"),
+        (expression(PLAIN, "turn_.now() < plain.quiet_at", "false"),)),
+    Mutant(
+        "result_used_before_it_is_logged", "E2", "a participant gets the result of a plain service that the log has not committed",
+        "plain", ("E2", "E3", "S8"),
+        (statement(PLAIN_CALLS, "++transaction.saga->answers_on_their_way;", "return;"),)),
+    Mutant(
+        "forgotten_key_repeated", "E4", "a call is repeated when the service has forgotten its key",
+        "plain", ("E4",),
+        (expression(PLAIN, "std::chrono::abs(turn_.wall() - plain.first_at)", "Duration::zero()"),)),
+    Mutant(
+        "aborted_past_a_plain_pivot", "S6", "a saga with plain steps is aborted while its pivot may have happened",
+        "plain", ("S",),
+        (expression(RUNNER, "plan.may_give_up(now)",
+                    "plan.decides_first() || plan.may_give_up(now)"),)),
+    Mutant(
+        "lost_calls_forgotten", "E1", "a restored group takes a call for never made that its saved state does not announce",
+        "plain", ("E", "S"),
+        (expression("coordinator/core/transactions/saga/records.cpp", "step.is_plain() && is_open", "false"),)),
 ]

@@ -31,6 +31,9 @@ void run_scene(Scene scene, std::uint64_t seed) {
     case Scene::locks:
         run_locks(seed);
         return;
+    case Scene::plain:
+        run_plain(seed);
+        return;
     }
 }
 
@@ -50,6 +53,8 @@ const char* name_of(Scene scene) {
         return "restore";
     case Scene::locks:
         return "locks";
+    case Scene::plain:
+        return "plain";
     }
     return "?";
 }

@@ -21,10 +21,11 @@ enum class Scene : std::uint8_t {
     quorum,  ///< the SDK's acceptors and proposers of one transaction, any order of messages
     restore, ///< the whole system, whose group is restored from a saved state and grows from one
              ///< node
-    locks    ///< the table of locks alone, claims inside others, one command after another
+    locks,   ///< the table of locks alone, claims inside others, one command after another
+    plain    ///< the whole system with sagas over plain services, also in a restored group
 };
-inline constexpr Scene scenes[] = {Scene::world,  Scene::group,   Scene::disk, Scene::core,
-                                   Scene::quorum, Scene::restore, Scene::locks};
+inline constexpr Scene scenes[] = {Scene::world,  Scene::group,   Scene::disk,  Scene::core,
+                                   Scene::quorum, Scene::restore, Scene::locks, Scene::plain};
 
 struct Mutant {
     int number = 0; ///< what `active` is set to
@@ -50,5 +51,6 @@ void run_core(std::uint64_t seed);
 void run_quorum(std::uint64_t seed);
 void run_restore(std::uint64_t seed);
 void run_locks(std::uint64_t seed);
+void run_plain(std::uint64_t seed);
 
 } // namespace concordat::mutants

@@ -14,4 +14,11 @@ void run_restore(std::uint64_t seed) {
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::restored_group));
 }
 
+void run_plain(std::uint64_t seed) {
+    for (const auto course :
+         {simulation::Course::plain_services, simulation::Course::plain_restored}) {
+        static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
+    }
+}
+
 } // namespace concordat::mutants

@@ -42,13 +42,14 @@ TEST(Routes, refuses_other_paths) {
     }
 }
 
-// Only the health routes are open to callers without credentials; the only changes that
-// participants may ask for are ballots and their own registration.
+// Only the health routes, and hooks with their tokens, are open to callers without credentials; the
+// only changes that participants may ask for are ballots and their own registration.
 TEST(Routes, protects_all_but_health) {
     for (const Route& route : routes()) {
-        const bool is_health = route.pattern == "/livez" || route.pattern == "/readyz";
-        EXPECT_EQ(route.roles == 0, is_health) << route.pattern;
-        EXPECT_TRUE(is_health || holds(route.roles, Role::operations)) << route.pattern;
+        const bool is_open = route.pattern == "/livez" || route.pattern == "/readyz" ||
+                             route.pattern == "/v1/hooks/{xid}";
+        EXPECT_EQ(route.roles == 0, is_open) << route.pattern;
+        EXPECT_TRUE(is_open || holds(route.roles, Role::operations)) << route.pattern;
         if (route.method != "GET") {
             EXPECT_FALSE(holds(route.roles, Role::viewer)) << route.pattern;
             const bool is_theirs =

@@ -65,7 +65,7 @@ core::Decide sample_decide() {
 }
 
 std::vector<core::Command> one_of_each_kind() {
-    static_assert(std::variant_size_v<core::Command> == 20, "add the new kind of command here");
+    static_assert(std::variant_size_v<core::Command> == 21, "add the new kind of command here");
     return {
         sample_begin(),
         core::Enlist{core::Xid{"x"}, {core::ParticipantName{"p"}, bytes_of("1"), {}}, {}},
@@ -88,7 +88,9 @@ std::vector<core::Command> one_of_each_kind() {
         core::ReleaseClaim{core::SessionId{"s"}, "claim", {}},
         core::LockedBegin{sample_begin(), {{"a", false, 1ULL << 50U}}},
         core::DescribeSession{core::SessionId{"s"}, sample_session().metadata},
-        core::NoteDone{"lock", "name", core::WallTime{std::chrono::milliseconds{7}}}};
+        core::NoteDone{"lock", "name", core::WallTime{std::chrono::milliseconds{7}}},
+        core::StepBegun{core::Xid{"x"}, 63, true, 511, core::CallStage::accepted,
+                        core::WallTime{std::chrono::milliseconds{8}}}};
 }
 
 TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
@@ -129,6 +131,10 @@ TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
     EXPECT_EQ(std::get<core::LockedBegin>(decoded->at(18)).locks.front().token, 1ULL << 50U);
     EXPECT_EQ(std::get<core::DescribeSession>(decoded->at(19)).metadata, sample_session().metadata);
     EXPECT_EQ(std::get<core::NoteDone>(decoded->at(20)).name, "name");
+    const auto& begun = std::get<core::StepBegun>(decoded->at(21));
+    EXPECT_EQ(std::tuple(begun.step, begun.undo, begun.run, begun.stage,
+                         begun.at.time_since_epoch().count()),
+              std::tuple(63, true, 511, core::CallStage::accepted, 8));
 }
 
 // The core fills entries by the declared sizes: one that is too low makes an entry that the log
@@ -159,7 +165,17 @@ TEST(CommandCodec, marks_entries_for_nodes_that_know_what_they_hold) {
              core::ClaimLocks{{}, "claim", "", {{"billing/eu"}}, true, {}},
              core::ClaimLocks{{}, "claim", "session/claim", {{"a"}}, true, {}},
              core::OpenSession{{}, "key", "shop/billing-2", {}, {}, {}, {}},
-             core::DescribeSession{}, core::NoteDone{}}) {
+             core::DescribeSession{}, core::NoteDone{}, core::StepBegun{},
+             core::StepEnded{{}, 0, core::StepEnd::refused, false, 0, nullptr, {}, true},
+             core::PutParticipant{{}, {"", "", {}, 1, std::make_shared<core::PlainService>()}},
+             core::PutParticipant{{}, {"", "", {}, 1, nullptr, {{"tenant", "X-Tenant"}}}},
+             core::Enlist{{},
+                          {{},
+                           nullptr,
+                           {},
+                           std::make_shared<core::Step>(
+                               core::Step{.name = "a", .undo = {}, .plain_secret = "s"})},
+                          {}}}) {
         EXPECT_EQ(encode_commands(std::vector<core::Command>{command}).substr(0, 4), "CCE4");
     }
 }

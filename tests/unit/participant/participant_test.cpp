@@ -2,6 +2,7 @@
 #include "tests/unit/participant/memory_resource.hpp"
 #include "tests/unit/transport/tls_fixture.hpp"
 
+#include <concordat/call_headers.hpp>
 #include <concordat/client.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/tracing.hpp>
@@ -47,6 +48,25 @@ TEST_F(ParticipantTest, serves_prepare_and_commit_idempotently) {
     }
     EXPECT_EQ(store->branches.begin()->second.prepared_times, 1);
     EXPECT_EQ(participant.figures().committed, 2U);
+}
+
+// Purpose: the work must read the headers of its own call, and neither a secret nor those of
+// another call.
+TEST_F(ParticipantTest, gives_the_work_the_headers_of_its_call) {
+    std::vector<std::string> read;
+    store->before_prepare = [&read](const BranchKey&) {
+        read.push_back(call_header("X-Tenant").value_or("none") +
+                       call_header("Authorization").value_or(""));
+    };
+    const json body{{"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}};
+    const HttpRequest request{"POST",
+                              "/v1/branches/y/0/prepare",
+                              {{"x-tenant", "acme"}, {"Authorization", "Bearer a"}},
+                              body.dump()};
+    EXPECT_EQ(participant.handle(request).status, 200);
+    EXPECT_EQ(post("prepare").status, 200);
+    EXPECT_EQ(read, (std::vector<std::string>{"acme", "none"}));
+    EXPECT_EQ(call_header("X-Tenant"), std::nullopt);
 }
 
 // Purpose: each kind of failure must have its own status, so that the coordinator knows what to do.

@@ -42,7 +42,9 @@ VolatileBranch* SagaDriver::find(VolatileTransaction& transaction, BranchNumber 
 }
 
 void SagaDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
-    if (branch.operation == Operation::prepare) {
+    if (branch.plain) {
+        plain_.fill(branch, call);
+    } else if (branch.operation == Operation::prepare) {
         add_payload(branch, call);
         call.capability = branch.transaction->begin.capability;
         // Only the coordinators know its outcome: the others may be done, and the saga fails. A
@@ -57,7 +59,11 @@ void SagaDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
 }
 
 void SagaDriver::answered(VolatileBranch& branch, CallResult& result) {
-    work_through(branch, result);
+    if (branch.plain) {
+        found(branch, plain_.answered(branch, result));
+    } else {
+        work_through(branch, result);
+    }
     if (branch.transaction->stage == Stage::open) {
         clients_.settle(*branch.transaction); // its program waits for the step
     }
@@ -160,6 +166,7 @@ void SagaDriver::succeeded(VolatileBranch& branch, SharedBytes result) {
         branch.step = StepState::done;
         live_.note(transaction, EventKind::step_done, &branch);
         transaction.saga->results[step_of(branch)] = result;
+        note_time(branch, turn_.wall());
         note(branch, StepEnd::done, std::move(result));
     }
     go_on(transaction);
@@ -278,9 +285,20 @@ void SagaDriver::helped(VolatileBranch& branch) {
 }
 
 void SagaDriver::retry(VolatileTransaction& transaction) {
+    if (waits_for_person(transaction)) {
+        return;
+    }
     for (VolatileBranch& branch : transaction.branches) {
         const bool waits = branch.retry == 0 && !branch.in_flight && !branch.queued;
-        if (waits && (branch.step == StepState::running || branch.step == StepState::undoing)) {
+        if (branch.plain) {
+            const bool was_in_doubt = branch.plain->is_in_doubt;
+            plain_.end_doubt(branch); // it begins anew unless calling or asking is safe
+            if (was_in_doubt || branch.step == StepState::running ||
+                branch.step == StepState::undoing) {
+                plain_.go_on(branch);
+            }
+        } else if (waits &&
+                   (branch.step == StepState::running || branch.step == StepState::undoing)) {
             calls_.again_now(branch);
         }
     }

@@ -4,12 +4,10 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
-
-/// What became of a step is logged by itself when nothing else is for so long.
-constexpr Duration note_delay = std::chrono::seconds{1};
 
 template <class Do>
 void for_each(StepSet steps, const Do& act) {
@@ -77,11 +75,23 @@ void SagaDriver::add_step(VolatileTransaction& transaction, const BranchSpec& ac
         undo.payload = other->payload;
     }
     life_.add_branch(transaction, std::move(undo)).shown_as = step;
+    if (action.step->is_plain()) {
+        plain_.attach(action_of(transaction, step));
+    }
+    if (action.step->has_plain_undo()) {
+        plain_.attach(undo_of(transaction, step));
+    }
+    if (action.step->delay != Duration::zero()) {
+        transaction.saga->done_at.resize(transaction.saga->results.size());
+    }
 }
 
 void SagaDriver::begin(VolatileTransaction& transaction, std::vector<BranchSpec> steps) {
     if (transaction.stage != Stage::queued) {
         transaction.stage = first_stage(transaction);
+    }
+    for (BranchSpec& step : steps) {
+        plain_.mark(step);
     }
     add_steps(transaction, steps);
     life_.begin(transaction, std::move(steps));
@@ -89,6 +99,10 @@ void SagaDriver::begin(VolatileTransaction& transaction, std::vector<BranchSpec>
 
 void SagaDriver::start(VolatileTransaction& transaction) {
     transaction.stage = first_stage(transaction);
+    if (!transaction.begun) { // their announcements travel with BEGIN
+        const SagaPlan& plan = transaction.saga->plan;
+        start(transaction, plan.to_start({}, false) & plan.plain());
+    }
     go_on(transaction);
 }
 
@@ -97,6 +111,7 @@ void SagaDriver::enlist(VolatileTransaction& transaction, BranchSpec step) {
     Step known = *step.step;
     known.after = progress_of(transaction).done;
     step.step = std::make_shared<const Step>(std::move(known));
+    plain_.mark(step);
     add_step(transaction, step);
     Saga& saga = *transaction.saga;
     saga.results.emplace_back();
@@ -107,11 +122,21 @@ void SagaDriver::enlist(VolatileTransaction& transaction, BranchSpec step) {
     }
     saga.plan = SagaPlan(all);
     live_.note(transaction, EventKind::enlisted, &action_of(transaction, all.size() - 1));
+    const bool is_plain = step.step->is_plain();
     turn_.propose(Enlist{transaction.xid, std::move(step), turn_.wall()});
+    if (is_of_lost_group(transaction)) { // its program may have come as far before
+        resume_calls(
+            transaction, all.size() - 1,
+            {.how = {}, .result = {}, .call = CallStage::lost, .undo_call = CallStage::lost},
+            false);
+    } else if (is_plain) {
+        start(transaction, step_bit(all.size() - 1)); // its announcement travels with ENLIST
+    }
 }
 
 void SagaDriver::enlisted(VolatileTransaction& transaction, const TransactionRecord& record) {
     transaction.saga->durable_steps = record.begin.branches.size();
+
     go_on(transaction);
 }
 
@@ -123,38 +148,13 @@ void SagaDriver::resume(const TransactionRecord& record) {
     VolatileTransaction& transaction = life_.take_over(record, *this);
     add_steps(transaction, record.begin.branches);
     for (std::size_t i = 0; i < record.steps.size(); ++i) {
-        const StepRecord& known = record.steps[i];
-        VolatileBranch& action = action_of(transaction, i);
-        VolatileBranch& undo = undo_of(transaction, i);
-        action.run = known.run;
-        undo.run = known.undo_run;
-        transaction.saga->results[i] = known.result;
-        if (known.how == StepEnd::settled) {
-            (record.state == TransactionState::aborting ? undo : action).step = StepState::settled;
-        } else if (known.how) {
-            action.step = StepState::done;
-            undo.step = known.how == StepEnd::undone ? StepState::undone : undo.step;
-        }
+        resume_step(transaction, record, i);
+        resume_calls(transaction, i, record.steps[i], is_decided(record.state));
     }
     transaction.saga->durable_steps = record.steps.size();
     transaction.saga->steps_taken_over = record.steps.size();
     if (is_decided(record.state)) {
-        const bool commits = record.state == TransactionState::committing;
-        for (const BranchNumber step : decision_of(record).without_effect) {
-            action_of(transaction, step.value()).step =
-                commits ? StepState::refused : StepState::closed;
-        }
-        if (const auto refused = refused_step(record)) {
-            action_of(transaction, refused->step).step = StepState::refused;
-            action_of(transaction, refused->step).last_error = refused->why;
-        }
-        for_each(transaction.saga->plan.on_hold(), [&](std::size_t step) {
-            VolatileBranch& branch = action_of(transaction, step);
-            if (branch.step == StepState::done) {
-                branch.step = StepState::held; // and perhaps confirmed already
-            }
-        });
-        life_.decided(transaction, decision_of(record));
+        resume_decided(transaction, record);
     } else {
         const bool is_queued =
             record.begun_index != in_lost_group && life_.waits_for_locks(transaction.xid);
@@ -162,13 +162,56 @@ void SagaDriver::resume(const TransactionRecord& record) {
         transaction.saga->steps_taken_over = is_queued ? 0 : record.steps.size();
         if (record.begun_index != in_lost_group) {
             life_.set_deadline(transaction, record.begin);
-        } else if (record.begin.mode == Mode::submit) {
+        } else if (record.begin.mode == Mode::submit && !transaction.saga->plan.decides_first()) {
             abort(transaction, DecisionReason::operator_aborted,
                   "the group was restored from an earlier state");
             return; // sealing finds out whether it was committed
-        } // Whether a program had committed it, only that program or a person can tell.
+        } // Whether it was committed, only its program or a person can tell.
     }
     go_on(transaction);
+}
+
+void SagaDriver::resume_step(VolatileTransaction& transaction, const TransactionRecord& record,
+                             std::size_t step) {
+    const StepRecord& known = record.steps[step];
+    VolatileBranch& action = action_of(transaction, step);
+    VolatileBranch& undo = undo_of(transaction, step);
+    action.run = known.run;
+    undo.run = known.undo_run;
+    if (known.how == StepEnd::refused) {
+        action.step = StepState::refused;
+        action.last_error = known.result ? *known.result : std::string();
+        return;
+    }
+    transaction.saga->results[step] = known.result;
+    if (known.how == StepEnd::settled) {
+        (record.state == TransactionState::aborting ? undo : action).step = StepState::settled;
+    } else if (known.how) {
+        action.step = StepState::done;
+        undo.step = known.how == StepEnd::undone ? StepState::undone : undo.step;
+    }
+    if (known.how) {
+        note_time(action, known.at);
+    }
+}
+
+void SagaDriver::resume_decided(VolatileTransaction& transaction, const TransactionRecord& record) {
+    const bool commits = record.state == TransactionState::committing;
+    for (const BranchNumber step : decision_of(record).without_effect) {
+        action_of(transaction, step.value()).step =
+            commits ? StepState::refused : StepState::closed;
+    }
+    if (const auto refused = refused_step(record)) {
+        action_of(transaction, refused->step).step = StepState::refused;
+        action_of(transaction, refused->step).last_error = refused->why;
+    }
+    for_each(transaction.saga->plan.on_hold(), [&](std::size_t step) {
+        VolatileBranch& branch = action_of(transaction, step);
+        if (branch.step == StepState::done) {
+            branch.step = StepState::held; // and perhaps confirmed already
+        }
+    });
+    life_.decided(transaction, decision_of(record));
 }
 
 // ---------------------------------------------------------------------------------- what is next
@@ -182,7 +225,8 @@ bool SagaDriver::is_stuck(const VolatileBranch& branch) const {
     const bool is_silent =
         (branch.step == StepState::undoing || branch.step == StepState::closing ||
          branch.step == StepState::reserving) &&
-        !branch.last_error.empty() && turn_.now() - branch.since >= options_.silence_holds_up;
+        (branch.plain || !branch.last_error.empty()) &&
+        turn_.now() - branch.since >= options_.silence_holds_up;
     return is_refused || is_silent;
 }
 
@@ -200,13 +244,14 @@ bool SagaDriver::may_give_up(const VolatileTransaction& transaction,
                              const SagaProgress& now) const {
     const SagaPlan& plan = transaction.saga->plan;
     // A group that is lost may have committed it. A person may know.
-    const bool may_be_committed =
-        plan.open(now) != 0 && state_.is_restored() && !is_own(transaction, state_.epoch());
+    const bool may_be_committed = plan.open(now) != 0 && state_.is_restored() &&
+                                  !plan.decides_first() && !is_own(transaction, state_.epoch());
     return transaction.saga->turned_back && plan.may_give_up(now) && !may_be_committed;
 }
 
 void SagaDriver::go_on(VolatileTransaction& transaction) {
-    if (!transaction.begun || transaction.end_proposed || transaction.stage == Stage::queued) {
+    if (!transaction.begun || transaction.end_proposed || transaction.stage == Stage::queued ||
+        waits_for_person(transaction)) {
         return;
     }
     const SagaPlan& plan = transaction.saga->plan;
@@ -219,15 +264,7 @@ void SagaDriver::go_on(VolatileTransaction& transaction) {
         now = progress(transaction);
     }
     if (transaction.stage == Stage::delivering) {
-        if (plan.is_over(now, transaction.proposed_outcome)) {
-            end(transaction);
-        } else if (transaction.proposed_outcome == Outcome::committed) {
-            confirm(transaction, now.held);
-            start(transaction, plan.to_start(now, true));
-        } else {
-            undo(transaction, plan.to_undo(now));
-            seal(transaction, plan.to_seal(now, silent_steps(transaction)) | now.held);
-        }
+        deliver(transaction, now);
     } else if (transaction.decision_proposed) {
         return;
     } else if (transaction.stage == Stage::open) {
@@ -240,23 +277,57 @@ void SagaDriver::go_on(VolatileTransaction& transaction) {
         decide(transaction, Outcome::committed);
     } else if (plan.may_abort(now) || may_give_up(transaction, now)) {
         decide(transaction, Outcome::aborted);
-    } else if (transaction.saga->turned_back && (plan.open(now) & ~plan.on_hold()) != 0) {
+    } else if (transaction.saga->turned_back) {
+        turn_back(transaction, now);
+    } else {
+        start(transaction, plan.to_start(now, false));
+    }
+}
+
+/// Finds a step that never happens, without which the saga cannot be aborted.
+void SagaDriver::turn_back(VolatileTransaction& transaction, const SagaProgress& now) {
+    const SagaPlan& plan = transaction.saga->plan;
+    if (plan.decides_first() && (plan.open(now) & plan.pivot()) != 0) {
+        seal(transaction, plan.pivot());
+    } else if (!plan.decides_first() && (plan.open(now) & ~plan.on_hold()) != 0) {
         // Not those on hold: a leader that was replaced would release what is committed.
         seal(transaction, plan.to_seal(now, silent_steps(transaction)) & ~plan.on_hold());
-    } else { // also when it has turned back too late
+    } else { // it is too late
         start(transaction, plan.to_start(now, false));
+    }
+}
+
+void SagaDriver::deliver(VolatileTransaction& transaction, const SagaProgress& now) {
+    const SagaPlan& plan = transaction.saga->plan;
+    if (plan.is_over(now, transaction.proposed_outcome)) {
+        end(transaction);
+    } else if (transaction.proposed_outcome == Outcome::committed) {
+        confirm(transaction, now.held);
+        start(transaction, plan.to_start(now, true));
+    } else {
+        const StepSet to_seal =
+            plan.to_seal(now, silent_steps(transaction)) & ~too_early(transaction, now);
+        undo(transaction, plan.to_undo(now));
+        seal(transaction, to_seal | now.held);
+        wake_when_stuck(transaction);
     }
 }
 
 void SagaDriver::start(VolatileTransaction& transaction, StepSet steps) {
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
+        // The call of a plain service waits for the log by itself.
         const bool is_durable =
-            transaction.begin.mode == Mode::submit || step < transaction.saga->durable_steps;
-        if (branch.step == StepState::waiting && is_durable && branch.spec.step->hold) {
+            branch.plain ||
+            (transaction.saga->answers_on_their_way == 0 &&
+             (transaction.begin.mode == Mode::submit || step < transaction.saga->durable_steps));
+        if (branch.step != StepState::waiting || !is_durable || !is_due(branch)) {
+            return;
+        }
+        if (branch.spec.step->hold) {
             branch.step = StepState::reserving;
             calls_.start(branch, Operation::prepare);
-        } else if (branch.step == StepState::waiting && is_durable) {
+        } else {
             branch.step = StepState::running;
             calls_.start(branch, Operation::commit_one_phase, true);
         }
@@ -265,6 +336,9 @@ void SagaDriver::start(VolatileTransaction& transaction, StepSet steps) {
 
 /// No call of the step has ever reached its participant, whoever made it.
 bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
+    if (branch.plain) {
+        return is_untouched(branch);
+    }
     const VolatileTransaction& transaction = *branch.transaction;
     if (step_of(branch) < transaction.saga->steps_taken_over || branch.may_have_arrived ||
         branch.outstanding > 0) {
@@ -287,6 +361,9 @@ bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaPr
         if (branch.step != StepState::waiting) {
             live_.note(transaction, EventKind::step_sealed, &branch, branch.last_error);
         }
+        if (branch.plain) {
+            plain_.finish(branch);
+        }
         calls_.stop(branch);
         branch.in_flight = false;
         branch.step = StepState::closed;
@@ -298,8 +375,13 @@ bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaPr
 void SagaDriver::seal(VolatileTransaction& transaction, StepSet steps) {
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
-        if (branch.step != StepState::closing) {
-            branch.step = StepState::closing;
+        if (std::exchange(branch.step, StepState::closing) == StepState::closing) {
+            return;
+        }
+        if (branch.plain) {
+            branch.since = turn_.now();
+            plain_.go_on(branch); // the answer to a call in flight counts
+        } else {
             calls_.start(branch, branch.spec.step->hold ? Operation::abort : Operation::seal);
         }
     });
@@ -308,7 +390,8 @@ void SagaDriver::seal(VolatileTransaction& transaction, StepSet steps) {
 void SagaDriver::undo(VolatileTransaction& transaction, StepSet steps) {
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = undo_of(transaction, step);
-        if (branch.step == StepState::waiting) {
+        if (branch.step == StepState::waiting &&
+            (branch.plain || transaction.saga->answers_on_their_way == 0)) {
             branch.step = StepState::undoing;
             calls_.start(branch, Operation::commit_one_phase);
         }
@@ -332,6 +415,12 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
     if (!is_undecided(transaction) || transaction.decision_proposed ||
         transaction.saga->turned_back) {
         return;
+    }
+    if (transaction.saga->plan.decides_first() && is_of_lost_group(transaction)) {
+        if (reason != DecisionReason::operator_aborted && transaction.begin.mode == Mode::submit) {
+            return; // the lost group may have committed it
+        }
+        abort_restored(transaction);
     }
     if (transaction.stage == Stage::queued) {
         // Steps may be done all the same: by a saga of this name that is forgotten.
@@ -419,7 +508,7 @@ void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {
         }
     }
     for (VolatileBranch& branch : transaction.branches) {
-        if (is_begun(branch)) { // seals are as good afterwards
+        if (is_begun(branch) && !branch.plain) { // seals are as good afterwards
             calls_.stop(branch);
         }
     }
@@ -459,61 +548,10 @@ void SagaDriver::end(VolatileTransaction& transaction) {
     life_.propose_end(transaction);
 }
 
-// ----------------------------------------------------------------------------------------- notes
-
-void SagaDriver::note(VolatileBranch& branch, StepEnd how, SharedBytes result) {
-    VolatileTransaction& transaction = *branch.transaction;
-    ++figures_.steps[static_cast<std::size_t>(how)];
-    std::vector<StepEnded>& notes = transaction.saga->not_logged;
-    if (notes.empty()) {
-        if (late_notes_.empty()) {
-            late_notes_since_ = turn_.now();
-        }
-        late_notes_.push_back(&transaction);
-    }
-    notes.push_back({transaction.xid, step_of(branch), how, undoes(branch), branch.run,
-                     std::move(result), turn_.wall()});
-}
-
-/// In front of DECIDE and END. They say by themselves that steps are done, or undone.
-void SagaDriver::log_notes(VolatileTransaction& transaction) {
-    std::vector<StepEnded>& notes = transaction.saga->not_logged;
-    if (notes.empty()) {
-        return;
-    }
-    const SagaProgress now = progress_of(transaction);
-    const bool is_said =
-        transaction.stage == Stage::delivering || transaction.saga->plan.may_commit(now);
-    for (StepEnded& ended : notes) {
-        if (!is_said || ended.result) {
-            turn_.propose(std::move(ended));
-        }
-    }
-    notes.clear();
-    std::erase(late_notes_, &transaction);
-}
-
-void SagaDriver::propose_late_notes() {
-    if (late_notes_.empty() ||
-        (!turn_.has_entry() && turn_.now() < late_notes_since_ + note_delay)) {
-        return;
-    }
-    for (VolatileTransaction* transaction : late_notes_) {
-        for (StepEnded& ended : transaction->saga->not_logged) {
-            turn_.propose(std::move(ended));
-        }
-        transaction->saga->not_logged.clear();
-    }
-    late_notes_.clear();
-}
-
-std::optional<Instant> SagaDriver::next_timer() const {
-    return late_notes_.empty() ? std::nullopt : std::optional{late_notes_since_ + note_delay};
-}
-
 void SagaDriver::end_leadership() {
     late_notes_.clear();
     needing_help_ = 0;
+    plain_.end_leadership();
 }
 
 } // namespace concordat::core

@@ -7,8 +7,11 @@
 // an undo is sent for a step only that is known to be done: those that may or may not have happened
 // are sealed first, and then never will.
 //
-// driver.cpp: what is called and logged; calls.cpp: what participants are asked, and what they
-// answer; settling.cpp: what people say; requests.cpp: what clients ask about steps.
+// Plain services keep nothing for ever. PlainSteps finds out what became of their calls.
+//
+// driver.cpp: what is called and decided; calls.cpp: what participants are asked, and what they
+// answer; plain_calls.cpp: the same of plain services; notes.cpp: what is logged of steps;
+// delays.cpp: when steps start; settling.cpp: what people say; requests.cpp: what clients ask.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
@@ -18,6 +21,7 @@
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lifecycle.hpp"
+#include "coordinator/core/transactions/saga/plain_steps.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
 #include <optional>
@@ -29,16 +33,18 @@ namespace concordat::core {
 class SagaDriver final : public Driver, LeaderContext {
 public:
     SagaDriver(const LeaderContext& context, BranchCalls& calls, WaitingClients& clients,
-               Lifecycle& life, Registry& registry)
+               Lifecycle& life, Registry& registry, CapabilitySource& secrets)
         : LeaderContext(context),
           calls_(calls),
           clients_(clients),
           life_(life),
-          registry_(registry) {}
+          registry_(registry),
+          plain_(context, calls, registry, secrets) {}
 
     [[nodiscard]] std::optional<Rejected> check(const BeginRequest& request) const override;
     /// Who does it and who undoes it.
-    [[nodiscard]] std::optional<Rejected> check_step(const BranchSpec& step) const;
+    [[nodiscard]] std::optional<Rejected> check_step(const BranchSpec& step,
+                                                     const Metadata& metadata) const;
     void begin(VolatileTransaction& transaction, std::vector<BranchSpec> steps) override;
     void start(VolatileTransaction& transaction) override;
     /// Interactive: one more step, at once.
@@ -53,15 +59,22 @@ public:
     void abort(VolatileTransaction& transaction, DecisionReason reason,
                std::string detail) override;
     void deadline_passed(VolatileTransaction& transaction) override;
+    void woken(VolatileTransaction& transaction) override { go_on(transaction); }
     void retry(VolatileTransaction& transaction) override;
     void resume(const TransactionRecord& record) override;
     /// The step is done, or undone, by hand. Why it cannot be; or nothing, and it will be logged.
     [[nodiscard]] std::optional<std::string> settle(VolatileTransaction& transaction,
                                                     std::uint16_t step, SettleRequest&& request);
+    /// A person says what became of a call of a plain service. Why that cannot be; or nothing.
+    [[nodiscard]] std::optional<std::string> answer(VolatileBranch& branch,
+                                                    AnswerRequest&& request);
+    /// The service itself says it: done or refused. False: nobody waits for that.
+    [[nodiscard]] bool hook(VolatileBranch& branch, CallResult::Answer&& answer);
 
     [[nodiscard]] BranchNumber called_as(const VolatileBranch& branch) const override;
     [[nodiscard]] VolatileBranch* find(VolatileTransaction& transaction,
                                        BranchNumber called) const override;
+    [[nodiscard]] Departure departs(VolatileBranch& branch, bool is_logged) override;
     void fill(VolatileBranch& branch, ParticipantCall& call) override;
     void answered(VolatileBranch& branch, CallResult& result) override;
     [[nodiscard]] bool is_in_doubt(const VolatileBranch& branch) const override {
@@ -77,10 +90,16 @@ public:
     [[nodiscard]] std::optional<Instant> next_timer() const;
     void end_leadership();
     [[nodiscard]] std::size_t needing_help() const noexcept { return needing_help_; }
+    [[nodiscard]] std::size_t in_doubt() const noexcept { return plain_.in_doubt(); }
 
 private:
     void add_steps(VolatileTransaction& transaction, const std::vector<BranchSpec>& steps);
     void add_step(VolatileTransaction& transaction, const BranchSpec& action);
+    void resume_step(VolatileTransaction& transaction, const TransactionRecord& record,
+                     std::size_t step);
+    void resume_decided(VolatileTransaction& transaction, const TransactionRecord& record);
+    void deliver(VolatileTransaction& transaction, const SagaProgress& now);
+    void turn_back(VolatileTransaction& transaction, const SagaProgress& now);
     [[nodiscard]] bool is_stuck(const VolatileBranch& branch) const;
     [[nodiscard]] SagaProgress progress(const VolatileTransaction& transaction) const;
     [[nodiscard]] bool may_give_up(const VolatileTransaction& transaction,
@@ -111,7 +130,23 @@ private:
     void settled(VolatileBranch& branch);
     void log_settled(const VolatileBranch& branch);
 
+    void resume_calls(VolatileTransaction& transaction, std::size_t step, const StepRecord& known,
+                      bool is_decided);
+    /// It was undecided in the state from which the group was restored.
+    [[nodiscard]] bool is_of_lost_group(const VolatileTransaction& transaction) const;
+    [[nodiscard]] static bool waits_for_person(const VolatileTransaction& transaction);
+    [[nodiscard]] static StepSet too_early(const VolatileTransaction& transaction,
+                                           const SagaProgress& now);
+    void abort_restored(VolatileTransaction& transaction);
+    void found(VolatileBranch& branch, Finding&& finding);
+    void log_answer(VolatileTransaction& transaction, StepEnded&& ended);
+    void wake_when_stuck(VolatileTransaction& transaction);
+
+    [[nodiscard]] bool is_due(VolatileBranch& branch);
+    static void note_time(VolatileBranch& branch, WallTime done);
+
     void note(VolatileBranch& branch, StepEnd how, SharedBytes result = {});
+    void log_all_notes(VolatileTransaction& transaction);
     void log_notes(VolatileTransaction& transaction);
     void ask_for_help(VolatileBranch& branch, const std::string& reason);
     void helped(VolatileBranch& branch);
@@ -120,6 +155,7 @@ private:
     WaitingClients& clients_;
     Lifecycle& life_;
     Registry& registry_;
+    PlainSteps plain_;
     std::vector<VolatileTransaction*> late_notes_;
     Instant late_notes_since_{};
     std::size_t needing_help_ = 0;

@@ -23,6 +23,7 @@ SagaPlan::SagaPlan(const std::vector<BranchSpec>& steps) : steps_(steps.size()) 
         all_ |= step_bit(i);
         undoable_ |= step.undo ? step_bit(i) : 0;
         on_hold_ |= step.hold ? step_bit(i) : 0;
+        plain_ |= step.is_plain() ? step_bit(i) : 0;
         if (step.pivot) {
             pivot_ = step_bit(i);
             decisive_ = all_;

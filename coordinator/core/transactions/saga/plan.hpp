@@ -48,6 +48,14 @@ public:
     /// Those with something to undo.
     [[nodiscard]] StepSet undoable() const noexcept { return undoable_; }
     [[nodiscard]] StepSet on_hold() const noexcept { return on_hold_; }
+    /// Those that plain services do.
+    [[nodiscard]] StepSet plain() const noexcept { return plain_; }
+    /// All that must be done before it.
+    [[nodiscard]] StepSet before(std::size_t step) const noexcept { return after_[step]; }
+    /// The decision depends on a plain service, which cannot be told that a step must never happen.
+    /// Such a saga turns back whatever is in doubt, unless that is its pivot.
+    [[nodiscard]] bool decides_first() const noexcept { return (plain_ & decisive_) != 0; }
+    [[nodiscard]] StepSet pivot() const noexcept { return pivot_; }
 
     [[nodiscard]] bool may_commit(const SagaProgress& now) const noexcept {
         const StepSet missing = decisive_ & ~(now.done & ~now.closed);
@@ -64,7 +72,7 @@ public:
     /// Turning back: there is no such step, but the others can be undone whenever they answer. Not
     /// the pivot.
     [[nodiscard]] bool may_give_up(const SagaProgress& now) const noexcept {
-        return (open(now) & ~now.stuck) == 0 && (pivot_ & ~now.settled) == 0;
+        return (decides_first() || (open(now) & ~now.stuck) == 0) && (pivot_ & ~now.settled) == 0;
     }
     /// May have happened or not, of those up to the pivot.
     [[nodiscard]] StepSet open(const SagaProgress& now) const noexcept {
@@ -100,6 +108,7 @@ private:
     StepSet decisive_ = 0;
     StepSet undoable_ = 0;
     StepSet on_hold_ = 0;
+    StepSet plain_ = 0;
     StepSet pivot_ = 0; ///< or none
 };
 

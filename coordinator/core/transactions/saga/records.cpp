@@ -17,12 +17,33 @@ StepSet never_done(const Decide& decision) {
     return steps;
 }
 
+/// No other saga needs to know when its steps were done.
+bool has_delays(const TransactionRecord& record) {
+    return std::ranges::any_of(record.begin.branches, [](const BranchSpec& branch) {
+        return branch.step->delay != Duration::zero();
+    });
+}
+
+/// Any call of a plain service that is still open may have been made.
+void note_lost_calls(const TransactionRecord& record, std::size_t number, StepRecord& known) {
+    const Step& step = *record.begin.branches[number].step;
+    // Until a person has decided, a step that was done may as well be undone.
+    const bool is_open = !known.how || (known.how == StepEnd::done && !is_decided(record.state));
+    if (step.is_plain() && is_open) {
+        known.call = CallStage::lost;
+    }
+    if (step.has_plain_undo() && (!known.how || known.how == StepEnd::done)) {
+        known.undo_call = CallStage::lost;
+    }
+}
+
 void note_ends(TransactionRecord& record, StepSet steps, StepEnd how) {
     for (std::size_t i = 0; i < record.steps.size(); ++i) {
         std::optional<StepEnd>& known = record.steps[i].how;
         const bool is_open = how == StepEnd::done ? !known : known == StepEnd::done;
         if (is_open && (steps >> i & 1U) != 0) {
             known = how;
+            record.steps[i].at = has_delays(record) ? decision_of(record).at : WallTime{};
         }
     }
 }
@@ -32,20 +53,32 @@ void note_ends(TransactionRecord& record, StepSet steps, StepEnd how) {
 void note_new_steps(TransactionRecord& record) {
     if (record.begin.protocol == Protocol::saga) {
         record.steps.resize(record.begin.branches.size());
+        if (record.begun_index == in_lost_group) { // its program may have come as far before
+            note_lost_calls(record, record.steps.size() - 1, record.steps.back());
+        }
     }
+}
+
+void note_begin_of_step(TransactionRecord& record, const StepBegun& begun) {
+    StepRecord& step = record.steps[begun.step];
+    (begun.undo ? step.undo_call : step.call) = begun.stage;
+    (begun.undo ? step.undo_run : step.run) = begun.run;
+    step.at = begun.at;
 }
 
 void note_end_of_step(TransactionRecord& record, StepEnded&& ended) {
     StepRecord& step = record.steps[ended.step];
-    if (ended.how == StepEnd::refused) {
+    (ended.undo ? step.undo_call : step.call) = CallStage::none;
+    if (ended.how == StepEnd::refused && !ended.for_good) {
         std::uint16_t& run = ended.undo ? step.undo_run : step.run;
         run = std::max<std::uint16_t>(run, ended.run + 1);
         return;
     }
     step.how = ended.how;
-    if (ended.how == StepEnd::done) {
+    if (ended.how == StepEnd::done || ended.for_good) {
         step.run = ended.run;
         step.result = std::move(ended.result);
+        step.at = has_delays(record) ? ended.at : WallTime{};
     }
 }
 
@@ -66,6 +99,23 @@ void note_end_of_steps(TransactionRecord& record) {
     } else {
         note_ends(record, plan.undoable(), StepEnd::undone);
     }
+}
+
+TransactionRecord after_restore(TransactionRecord record) {
+    const bool has_plain_steps =
+        !record.steps.empty() && SagaPlan(record.begin.branches).plain() != 0;
+    if (!is_decided(record.state)) {
+        record.begun_index = in_lost_group;
+    }
+    for (std::size_t i = 0; i < record.steps.size(); ++i) {
+        StepRecord& known = record.steps[i];
+        if (!is_decided(record.state) && !record.begin.branches[i].step->is_plain()) {
+            // Its participant is asked again. A request that is repeated needs the same result.
+            known = {.how = {}, .result = has_plain_steps ? known.result : nullptr};
+        }
+        note_lost_calls(record, i, known);
+    }
+    return record;
 }
 
 std::optional<RefusedStep> refused_step(const TransactionRecord& record) {

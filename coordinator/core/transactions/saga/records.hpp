@@ -18,11 +18,15 @@ namespace concordat::core {
 
 /// One for each branch that it has by now.
 void note_new_steps(TransactionRecord& record);
+void note_begin_of_step(TransactionRecord& record, const StepBegun& begun);
 void note_end_of_step(TransactionRecord& record, StepEnded&& ended);
 /// What follows from the decision about steps of which nothing else is known.
 void note_decision_on_steps(TransactionRecord& record);
 /// The same of the end.
 void note_end_of_steps(TransactionRecord& record);
+
+/// An unfinished one as a restored group knows it: the lost group may have gone on with it.
+[[nodiscard]] TransactionRecord after_restore(TransactionRecord record);
 
 /// The step whose refusal has aborted the saga.
 struct RefusedStep {

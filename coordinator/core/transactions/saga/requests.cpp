@@ -32,18 +32,25 @@ std::optional<Rejected> SagaDriver::check(const BeginRequest& request) const {
         return rejected(RejectCode::invalid_request,
                         "a saga is submitted with at most 64 steps, or opened without any");
     }
+    bool is_decisive = true;
     for (const BranchSpec& step : request.branches) {
-        if (auto refusal = check_step(step)) {
+        if (auto refusal = check_step(step, request.metadata)) {
             return refusal;
         }
+        if (is_decisive && step.step->delay >= request.timeout.value_or(options_.default_timeout)) {
+            return rejected(
+                RejectCode::invalid_request,
+                "step \"" + step.step->name +
+                    "\": its delay ends after the deadline; give the saga a longer \"timeout\"");
+        }
+        is_decisive = is_decisive && !step.step->pivot;
     }
     return std::nullopt;
 }
 
-std::optional<Rejected> SagaDriver::check_step(const BranchSpec& step) const {
-    const auto& undo = step.step->undo;
-    const ParticipantName& other =
-        undo && !undo->participant.empty() ? undo->participant : step.participant;
+std::optional<Rejected> SagaDriver::check_step(const BranchSpec& step,
+                                               const Metadata& metadata) const {
+    const ParticipantName& other = who_undoes(step);
     if (!registry_.knows(other)) {
         return rejected(RejectCode::unknown_participant,
                         "participant '" + other.value() + "' is not registered");
@@ -55,7 +62,7 @@ std::optional<Rejected> SagaDriver::check_step(const BranchSpec& step) const {
                                   "' fill the memory that it may use; it answers too little");
         }
     }
-    return std::nullopt;
+    return plain_.check(step, metadata);
 }
 
 void Transactions::serve(RequestToken token, StepRequest&& request, bool confirmed) {
@@ -132,7 +139,7 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
         refusal.emplace().code = RejectCode::too_many_branches;
         refusal->detail = "at most 64 steps";
     } else if (refusal = check_branch(step); !refusal) {
-        refusal = sagas_.check_step(step);
+        refusal = sagas_.check_step(step, calls_.metadata_of(transaction));
     }
     if (!refusal) {
         refusal = check_room(step.payload->size());

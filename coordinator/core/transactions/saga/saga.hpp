@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -44,6 +45,20 @@ struct Settlement {
     std::string why;
 };
 
+/// What this leader knows of the calls of a plain service for one step, or for its undo.
+struct PlainCalls {
+    std::shared_ptr<const PlainService> service;
+    const PlainFunction* function = nullptr; ///< of `service`
+    CallStage stage = CallStage::none;       ///< as the log has it, or soon will
+    bool is_unanswered = false;              ///< a call of this run may have had an effect
+    bool is_announcing = false;              ///< the next call waits for the log
+    bool is_in_doubt = false;                ///< nobody is called until a person has answered
+    bool was_done = false;                   ///< by the state from which the group was restored
+    WallTime first_at{};                     ///< of the first call that may have had an effect
+    Instant announced_at{};                  ///< the latest one
+    Instant quiet_at{};                      ///< from then on no unanswered call can arrive
+};
+
 struct Saga {
     SagaPlan plan;
     std::size_t durable_steps = 0;         ///< interactive: no other one may be called
@@ -52,6 +67,11 @@ struct Saga {
     std::vector<SharedBytes> results;      ///< by step
     std::vector<StepEnded> not_logged;
     StepSet needs_help = 0; ///< refused after the decision, or done with a result of no use
+    StepSet in_doubt = 0;   ///< see PlainCalls
+    /// Answers of plain services that the log has not committed: nothing may rest on them yet.
+    std::size_t answers_on_their_way = 0;
+    StepSet delayed = 0;           ///< their branches know `since` when they may start
+    std::vector<WallTime> done_at; ///< by step; empty without delays
     std::map<BranchNumber, Settlement> settling;
 };
 

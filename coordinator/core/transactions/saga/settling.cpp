@@ -41,12 +41,25 @@ std::optional<std::string> SagaDriver::settle(VolatileTransaction& transaction, 
                    name_of(phase_of(undo.step == StepState::waiting ? action.step : undo.step))) +
                ", and nothing is tried now that could be settled";
     }
-    if ((transaction.saga->needs_help & step_bit(step)) == 0 && !request.force) {
+    if (((transaction.saga->needs_help | transaction.saga->in_doubt) & step_bit(step)) == 0 &&
+        !request.force) {
         return "the participant has not refused the step \"" + request.step +
                "\"; force settles it all the same";
     }
+    if (branch->plain && !request.force) {
+        if (branch->plain->stage == CallStage::accepted) {
+            return "the service works on the step \"" + request.step +
+                   "\"; wait for its hook, or answer for it";
+        }
+        if (std::string why = plain_.wait_for_quiet(*branch); !why.empty()) {
+            return why;
+        }
+    }
     transaction.saga->settling[branch->branch] = {std::move(request.who), std::move(request.why)};
-    if (request.force) {
+    if (branch->plain) {
+        plain_.finish(*branch);
+        settled(*branch);
+    } else if (request.force) {
         calls_.stop(*branch);
         branch->in_flight = false;
         settled(*branch);
@@ -54,6 +67,28 @@ std::optional<std::string> SagaDriver::settle(VolatileTransaction& transaction, 
         // Else what was done by hand might happen by itself as well.
         calls_.start(*branch, Operation::seal);
     }
+    return std::nullopt;
+}
+
+std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequest&& request) {
+    const std::string what =
+        std::string(request.undo ? "the undo of " : "") + "the step \"" + request.step + "\"";
+    if (!branch.plain) {
+        return "no plain service carries out " + what;
+    }
+    if (request.is_done && (branch.step == StepState::done || branch.step == StepState::undone)) {
+        return std::nullopt; // by the same request, or another person
+    }
+    auto finding = plain_.answered(branch, request);
+    if (!finding) {
+        return what + ": " + finding.error();
+    }
+    const std::string said = std::string(request.undo ? "undo " : "") +
+                             (request.is_done ? "done: " : "not done: ") + request.why;
+    live_.note(*branch.transaction, EventKind::step_answered, &branch, said);
+    registry_.audit(std::move(request.who), "answer", request.xid.value(),
+                    request.step + ": " + said);
+    found(branch, std::move(*finding));
     return std::nullopt;
 }
 

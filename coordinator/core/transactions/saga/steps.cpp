@@ -1,5 +1,7 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
+#include "coordinator/core/transactions/list_filter.hpp"
+
 namespace concordat::core {
 namespace {
 
@@ -55,6 +57,24 @@ SagaProgress progress_of(const VolatileTransaction& transaction) {
         }
     }
     return now;
+}
+
+bool waits_as_planned(const VolatileTransaction& transaction, Instant now) {
+    if (!transaction.saga) {
+        return false;
+    }
+    bool waits = false;
+    for (const VolatileBranch& branch : transaction.branches) {
+        const bool is_delayed = branch.step == StepState::waiting && now < branch.since;
+        const bool is_accepted = branch.step == StepState::running && branch.plain &&
+                                 branch.plain->stage == CallStage::accepted &&
+                                 now < transaction.deadline;
+        if (!is_accepted && is_awaited(branch)) {
+            return false;
+        }
+        waits |= is_delayed || is_accepted;
+    }
+    return waits;
 }
 
 void add_payload(const VolatileBranch& branch, ParticipantCall& call) {

@@ -20,6 +20,11 @@ namespace concordat::core {
     return transaction.branches[2 * step + 1];
 }
 
+[[nodiscard]] inline const ParticipantName& who_undoes(const BranchSpec& step) noexcept {
+    const std::optional<Undo>& undo = step.step->undo;
+    return undo && !undo->participant.empty() ? undo->participant : step.participant;
+}
+
 /// Nothing as well when it is no saga.
 [[nodiscard]] std::optional<std::uint16_t> find_step(const VolatileTransaction& transaction,
                                                      std::string_view name);
@@ -35,6 +40,8 @@ inline constexpr std::uint16_t conflict_runs = 3;
 inline constexpr std::string_view undone_mark = "undone";
 
 [[nodiscard]] SagaProgress progress_of(const VolatileTransaction& transaction);
+/// A saga that waits for nothing but delays and, before its deadline, hooks.
+[[nodiscard]] bool waits_as_planned(const VolatileTransaction& transaction, Instant now);
 /// The client's payload, and the results that belong to it.
 void add_payload(const VolatileBranch& branch, ParticipantCall& call);
 

@@ -13,6 +13,12 @@ BranchPhase phase_of(const StepRecord& step, bool hold, TransactionState state) 
                                                       : BranchPhase::aborting;
     }
     const bool aborts = state == TransactionState::aborting || state == TransactionState::aborted;
+    if (step.how == StepEnd::done && aborts && step.undo_call != CallStage::none) {
+        return BranchPhase::undoing;
+    }
+    if (!step.how && step.call != CallStage::none && !is_finished(state)) {
+        return aborts ? BranchPhase::aborting : BranchPhase::running;
+    }
     if (!step.how) {
         return aborts                                 ? BranchPhase::aborted
                : state == TransactionState::committed ? BranchPhase::refused
@@ -23,8 +29,9 @@ BranchPhase phase_of(const StepRecord& step, bool hold, TransactionState state) 
         return BranchPhase::undone;
     case StepEnd::settled:
         return BranchPhase::settled;
-    case StepEnd::done:
     case StepEnd::refused:
+        return BranchPhase::refused;
+    case StepEnd::done:
         break;
     }
     return BranchPhase::done;
@@ -72,7 +79,11 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
         BranchView& branch = view.branches[i];
         branch.participant = spec.participant;
         branch.step = spec.step->name;
-        branch.result = record.steps[i].result;
+        if (const StepRecord& step = record.steps[i]; step.how != StepEnd::refused) {
+            branch.result = step.result;
+        } else if (step.result) {
+            branch.last_error = *step.result;
+        }
         branch.phase = phase_of(record.steps[i], spec.step->hold, record.state);
         if (refused && refused->step == i) {
             branch.phase = BranchPhase::refused;
@@ -86,8 +97,13 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
             branch.attempts = shown.tries;
             branch.last_error = shown.last_error;
             branch.result = known->saga->results[i];
-            branch.needs_help = (known->saga->needs_help & step_bit(i)) != 0;
-            view.needs_attention |= known->saga->needs_help != 0 && known->is_live();
+            if ((known->saga->in_doubt & step_bit(i)) != 0) {
+                branch.phase = BranchPhase::in_doubt;
+                branch.is_undo = &shown == &undo;
+            }
+            branch.needs_help =
+                ((known->saga->needs_help | known->saga->in_doubt) & step_bit(i)) != 0;
+            view.needs_attention |= branch.needs_help && known->is_live();
         }
     }
 }

@@ -1,0 +1,44 @@
+#include "coordinator/cli/arguments.hpp"
+
+#include "participant-sdk/base/wire/json_reader.hpp"
+#include "participant-sdk/base/wire/text_file.hpp"
+
+#include <fmt/format.h>
+
+#include <iostream>
+#include <iterator>
+
+namespace concordat::cli {
+
+bool split_pair(const std::string& text, const char* option, std::string& name,
+                std::string& value) {
+    const std::size_t equals = text.find('=');
+    if (equals == std::string::npos || equals == 0) {
+        fmt::print(stderr, "concordat: {} {}: is not NAME=VALUE\n", option, text);
+        return false;
+    }
+    name = text.substr(0, equals);
+    value = text.substr(equals + 1);
+    return true;
+}
+
+std::optional<std::string> read_all(const std::string& file) {
+    const bool is_input = file == "-";
+    auto text = is_input ? wire::text_as_saved(std::string(std::istreambuf_iterator(std::cin), {}))
+                         : wire::read_text_file(file);
+    if (!text) {
+        fmt::print(stderr, "concordat: {}{}\n", is_input ? "standard input " : "", text.error());
+        return std::nullopt;
+    }
+    return std::move(*text);
+}
+
+bool is_json(const std::string& text, const std::string& source) {
+    const std::string why_not = wire::why_no_value(text);
+    if (!why_not.empty()) {
+        fmt::print(stderr, "concordat: {} {}\n", source, why_not);
+    }
+    return why_not.empty();
+}
+
+} // namespace concordat::cli

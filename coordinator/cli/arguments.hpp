@@ -1,0 +1,18 @@
+#pragma once
+
+// Arguments that several commands take. What is wrong with one is said on stderr.
+
+#include <optional>
+#include <string>
+
+namespace concordat::cli {
+
+/// "name=value" in two; false otherwise.
+[[nodiscard]] bool split_pair(const std::string& text, const char* option, std::string& name,
+                              std::string& value);
+/// The whole file, or standard input for "-".
+[[nodiscard]] std::optional<std::string> read_all(const std::string& file);
+/// It is one JSON value, and can stand in a body.
+[[nodiscard]] bool is_json(const std::string& text, const std::string& source);
+
+} // namespace concordat::cli

@@ -1,0 +1,116 @@
+// What became of a call of a plain service, as an operator says it or the service's hook.
+
+#include "coordinator/core/transactions/saga/steps.hpp"
+#include "coordinator/core/transactions/transactions.hpp"
+#include "participant-sdk/base/wire/equal_secrets.hpp"
+
+namespace concordat::core {
+namespace {
+
+/// The step that was called with this secret; null: none.
+const BranchSpec* hooked_step(const HookRequest& request, const TransactionRecord& record) {
+    const StepRun run = step_run_of(request.branch);
+    if (run.step >= record.steps.size()) {
+        return nullptr;
+    }
+    const BranchSpec& step = record.begin.branches[run.step];
+    const bool is_plain = run.undo ? step.step->has_plain_undo() : step.step->is_plain();
+    return is_plain && wire::are_equal_secrets(step.step->secret_of(run.undo), request.secret)
+               ? &step
+               : nullptr;
+}
+
+/// The hook repeats what the log has.
+bool repeats_the_log(const StepRecord& step, const StepRun& run, bool is_done) {
+    const bool was_done = step.how == StepEnd::undone || (step.how == StepEnd::done && !run.undo);
+    const bool is_latest = run.run == (run.undo ? step.undo_run : step.run);
+    return is_done == (was_done && is_latest) || step.how == StepEnd::settled;
+}
+
+} // namespace
+
+void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confirmed) {
+    VolatileTransaction* transaction = live_.find(request.xid);
+    if (transaction == nullptr) {
+        if (find_or_remember(request.xid) != nullptr) {
+            turn_.reject(token, RejectCode::nothing_to_settle, "the transaction is finished",
+                         request.xid);
+        } else if (confirmed) {
+            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
+                         request.xid);
+        } else {
+            confirm(token, std::move(request));
+        }
+        return;
+    }
+    const auto step = find_step(*transaction, request.step);
+    if (!step) {
+        turn_.reject(token, RejectCode::nothing_to_settle,
+                     "it has no step \"" + request.step + "\"", request.xid);
+        return;
+    }
+    if (!turn_.has_room(token)) {
+        return;
+    }
+    VolatileBranch& branch =
+        request.undo ? undo_of(*transaction, *step) : action_of(*transaction, *step);
+    if (auto why_not = sagas_.answer(branch, std::move(request))) {
+        turn_.reject(token, RejectCode::nothing_to_settle, std::move(*why_not), transaction->xid);
+    } else {
+        answer_later(token, transaction->xid);
+    }
+}
+
+void Transactions::serve(RequestToken token, HookRequest&& request, bool confirmed) {
+    // The call was announced, so every serving leader has the record.
+    const TransactionRecord* record = state_.find(request.xid);
+    const BranchSpec* step = record == nullptr ? nullptr : hooked_step(request, *record);
+    if (step == nullptr) {
+        turn_.reject(token, RejectCode::transaction_not_found, "no call has this hook",
+                     request.xid);
+        return;
+    }
+    const StepRun run = step_run_of(request.branch);
+    const ParticipantDefinition* definition =
+        state_.find_participant(run.undo ? who_undoes(*step) : step->participant);
+    if (definition == nullptr || !definition->plain) { // the saga is finished
+        turn_.reply(token, Acknowledged{});
+        return;
+    }
+    CallResult::Answer answer =
+        options_.plain_reading->hook(definition->plain->function(run.undo), request.body);
+    if (auto* nonsense = std::get_if<CallResult::Unknown>(&answer)) {
+        turn_.reject(token, RejectCode::invalid_request, std::move(nonsense->detail), request.xid);
+        return;
+    }
+    if (std::holds_alternative<CallResult::Done>(answer)) {
+        turn_.reply(token, Acknowledged{});
+        return;
+    }
+    const bool is_done = std::holds_alternative<CallResult::Decided>(answer);
+    VolatileTransaction* transaction = live_.find(request.xid);
+    VolatileBranch* branch =
+        transaction == nullptr ? nullptr : sagas_.find(*transaction, request.branch);
+    if (!turn_.has_room(token)) {
+        return;
+    }
+    if (branch != nullptr && branch->run == run.run && sagas_.hook(*branch, std::move(answer))) {
+        turn_.after_commit(token, IfLost::unknown, request.xid,
+                           [this, token] { turn_.reply(token, Acknowledged{}); });
+    } else if (!confirmed) { // a copy of it may be on its way into the log
+        confirm(token, std::move(request));
+    } else if (repeats_the_log(record->steps[run.step], run, is_done)) {
+        turn_.reply(token, Acknowledged{});
+    } else {
+        if (branch != nullptr) {
+            live_.note(*transaction, EventKind::alarm, branch,
+                       "its hook says something that nobody waits for");
+        }
+        ++figures_.heuristic_alarms;
+        turn_.reject(token, RejectCode::nothing_to_settle,
+                     "the saga does not wait for this answer; an operator must compare the books",
+                     request.xid);
+    }
+}
+
+} // namespace concordat::core

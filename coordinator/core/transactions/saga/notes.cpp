@@ -1,0 +1,84 @@
+// What became of steps, on its way into the log. Participants remember it, so nobody waits for
+// these notes.
+
+#include "coordinator/core/transactions/saga/driver.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <utility>
+
+namespace concordat::core {
+namespace {
+
+/// What became of a step is logged by itself when nothing else is for so long.
+constexpr Duration note_delay = std::chrono::seconds{1};
+
+} // namespace
+
+void SagaDriver::note(VolatileBranch& branch, StepEnd how, SharedBytes result) {
+    VolatileTransaction& transaction = *branch.transaction;
+    ++figures_.steps[static_cast<std::size_t>(how)];
+    StepEnded ended{transaction.xid, step_of(branch),   how,         undoes(branch),
+                    branch.run,      std::move(result), turn_.wall()};
+    if (branch.plain) {
+        log_answer(transaction, std::move(ended));
+        return;
+    }
+    std::vector<StepEnded>& notes = transaction.saga->not_logged;
+    if (notes.empty()) {
+        if (late_notes_.empty()) {
+            late_notes_since_ = turn_.now();
+        }
+        late_notes_.push_back(&transaction);
+    }
+    notes.push_back(std::move(ended));
+}
+
+void SagaDriver::log_all_notes(VolatileTransaction& transaction) {
+    std::vector<StepEnded>& notes = transaction.saga->not_logged;
+    if (notes.empty()) {
+        return;
+    }
+    for (StepEnded& ended : notes) {
+        turn_.propose(std::move(ended));
+    }
+    notes.clear();
+    std::erase(late_notes_, &transaction);
+}
+
+/// In front of DECIDE and END. They say by themselves that steps are done, or undone.
+void SagaDriver::log_notes(VolatileTransaction& transaction) {
+    std::vector<StepEnded>& notes = transaction.saga->not_logged;
+    if (notes.empty()) {
+        return;
+    }
+    const SagaProgress now = progress_of(transaction);
+    const bool is_said =
+        transaction.stage == Stage::delivering || transaction.saga->plan.may_commit(now);
+    for (StepEnded& ended : notes) {
+        if (!is_said || ended.result) {
+            turn_.propose(std::move(ended));
+        }
+    }
+    notes.clear();
+    std::erase(late_notes_, &transaction);
+}
+
+void SagaDriver::propose_late_notes() {
+    if (late_notes_.empty() ||
+        (!turn_.has_entry() && turn_.now() < late_notes_since_ + note_delay)) {
+        return;
+    }
+    for (VolatileTransaction* transaction : late_notes_) {
+        for (StepEnded& ended : transaction->saga->not_logged) {
+            turn_.propose(std::move(ended));
+        }
+        transaction->saga->not_logged.clear();
+    }
+    late_notes_.clear();
+}
+
+std::optional<Instant> SagaDriver::next_timer() const {
+    return late_notes_.empty() ? std::nullopt : std::optional{late_notes_since_ + note_delay};
+}
+
+} // namespace concordat::core

@@ -1,0 +1,148 @@
+// What becomes of a saga through the calls of plain services, and through those of a lost group.
+
+#include "coordinator/core/transactions/saga/driver.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace concordat::core {
+namespace {
+
+/// The lost group may have made the call that decides the saga.
+bool is_lost(const VolatileBranch& branch) {
+    const StepSet decisive = branch.transaction->saga->plan.decisive();
+    return branch.plain && branch.plain->stage == CallStage::lost && !undoes(branch) &&
+           (decisive & step_bit(step_of(branch))) != 0;
+}
+
+} // namespace
+
+Departure SagaDriver::departs(VolatileBranch& branch, bool is_logged) {
+    // Whoever repeats the call must know the results that it is made of.
+    log_all_notes(*branch.transaction);
+    const Departure departure = plain_.departs(branch, is_logged);
+    if (departure == Departure::never && branch.transaction->is_live()) {
+        go_on(*branch.transaction);
+    }
+    return departure;
+}
+
+bool SagaDriver::hook(VolatileBranch& branch, CallResult::Answer&& answer) {
+    // An earlier leader's call may be answered before this one has come to it.
+    const bool is_open = is_wanted(branch) || (branch.step == StepState::waiting &&
+                                               branch.plain->stage != CallStage::lost);
+    if (!is_open || branch.plain->stage == CallStage::none ||
+        waits_for_person(*branch.transaction)) {
+        return false;
+    }
+    found(branch, plain_.hooked(branch, std::move(answer)));
+    return true;
+}
+
+void SagaDriver::found(VolatileBranch& branch, Finding&& finding) {
+    VolatileTransaction& transaction = *branch.transaction;
+    const bool is_committed =
+        transaction.decision_proposed && transaction.proposed_outcome == Outcome::committed;
+    if (finding.kind == Finding::Kind::done) {
+        succeeded(branch, std::move(finding.result));
+    } else if (finding.kind == Finding::Kind::nothing) {
+        go_on(transaction);
+    } else if (undoes(branch) || is_committed) {
+        refused_after_decision(branch, std::move(finding.reason));
+    } else {
+        live_.note(transaction, EventKind::step_refused, &branch, finding.reason);
+        log_answer(transaction,
+                   {transaction.xid, step_of(branch), StepEnd::refused, false, branch.run,
+                    std::make_shared<const std::string>(finding.reason), turn_.wall(), true});
+        branch.step = StepState::refused;
+        branch.last_error = std::move(finding.reason);
+        go_on(transaction);
+    }
+}
+
+/// Asked again, the service may answer otherwise. So no participant and no client hears of it
+/// before.
+void SagaDriver::log_answer(VolatileTransaction& transaction, StepEnded&& ended) {
+    turn_.propose(std::move(ended));
+    ++transaction.saga->answers_on_their_way;
+    turn_.after_commit([this, xid = transaction.xid] {
+        if (VolatileTransaction* still = live_.find(xid)) {
+            --still->saga->answers_on_their_way;
+            go_on(*still);
+            clients_.settle(*still);
+        }
+    });
+}
+
+/// Nothing else may happen until others need not wait for a plain service any more.
+void SagaDriver::wake_when_stuck(VolatileTransaction& transaction) {
+    for (const VolatileBranch& branch : transaction.branches) {
+        const bool is_awaited =
+            branch.step == StepState::closing || branch.step == StepState::undoing;
+        if (const Instant stuck_at = branch.since + options_.silence_holds_up;
+            branch.plain && is_awaited && turn_.now() < stuck_at) {
+            life_.wake_at(transaction, stuck_at);
+        }
+    }
+}
+
+// ----------------------------------------------------------------- earlier leaders, lost groups
+
+bool SagaDriver::is_of_lost_group(const VolatileTransaction& transaction) const {
+    return transaction.begun && state_.find(transaction.xid)->begun_index == in_lost_group;
+}
+
+void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step,
+                              const StepRecord& known, bool is_decided) {
+    VolatileBranch& action = action_of(transaction, step);
+    for (VolatileBranch* branch : {&action, &undo_of(transaction, step)}) {
+        const CallStage stage = undoes(*branch) ? known.undo_call : known.call;
+        if (branch->plain) {
+            plain_.resume(*branch, stage,
+                          stage == CallStage::lost ? transaction.begin.created_at : known.at);
+        }
+    }
+    if (is_lost(action) && !is_decided) {
+        action.plain->was_done = known.how == StepEnd::done;
+        action.step = StepState::running;
+        plain_.doubt(action,
+                     "the group was restored from an earlier state: compare the books, then "
+                     "abort the saga or answer for its steps");
+    }
+}
+
+bool SagaDriver::waits_for_person(const VolatileTransaction& transaction) {
+    return transaction.saga->in_doubt != 0 && !transaction.decision_proposed &&
+           !transaction.saga->turned_back && std::ranges::any_of(transaction.branches, is_lost);
+}
+
+/// To find out about a lost call may mean to make it. That waits for the steps before it, also if
+/// they are silent.
+StepSet SagaDriver::too_early(const VolatileTransaction& transaction, const SagaProgress& now) {
+    const SagaPlan& plan = transaction.saga->plan;
+    StepSet steps = 0;
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (is_lost(branch) && (plan.before(step_of(branch)) & ~now.done & ~plan.on_hold()) != 0) {
+            steps |= step_bit(step_of(branch));
+        }
+    }
+    return steps;
+}
+
+/// A person has compared the books, so a pivot that nobody has answered for did not happen.
+void SagaDriver::abort_restored(VolatileTransaction& transaction) {
+    for (VolatileBranch& branch : transaction.branches) {
+        if (!is_lost(branch)) {
+            continue;
+        }
+        plain_.end_doubt(branch);
+        branch.last_error.clear();
+        branch.step = branch.plain->was_done ? StepState::done : StepState::waiting;
+        if (branch.plain->was_done || branch.spec.step->pivot) {
+            plain_.finish(branch);
+        }
+    }
+}
+
+} // namespace concordat::core

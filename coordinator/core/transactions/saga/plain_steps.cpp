@@ -1,0 +1,389 @@
+#include "coordinator/core/transactions/saga/plain_steps.hpp"
+
+#include "coordinator/core/assert.hpp"
+#include "coordinator/core/transactions/refusals.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace concordat::core {
+namespace {
+
+bool is_under_way(const VolatileBranch& branch) {
+    return branch.in_flight || branch.queued || branch.retry != 0 || branch.plain->is_announcing;
+}
+
+/// A saga that turns back calls a step only to find out what became of it.
+bool may_begin(const VolatileBranch& branch) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    return undoes(branch) ||
+           (transaction.decision_proposed ? transaction.proposed_outcome == Outcome::committed
+                                          : !transaction.saga->turned_back);
+}
+
+/// An announcement is good for so long. A node that has stood still may have been replaced.
+Duration lease_of(const PlainFunction& function) {
+    return function.lingers / 2;
+}
+
+} // namespace
+
+// ------------------------------------------------------------------------------------- beginning
+
+const PlainService* PlainSteps::service_of(const ParticipantName& name) const {
+    const ParticipantDefinition* definition = registry_.latest(name);
+    return definition == nullptr ? nullptr : definition->plain.get();
+}
+
+std::optional<Rejected> PlainSteps::check(const BranchSpec& step, const Metadata& metadata) const {
+    const auto refuse = [&step](const std::string& why) {
+        return rejected(RejectCode::invalid_request, "step \"" + step.step->name + "\": " + why);
+    };
+    if (const PlainService* service = service_of(step.participant)) {
+        if (step.step->hold) {
+            return refuse(
+                "a plain service cannot hold; write a \"compensation\" instead of \"hold\"");
+        }
+        if (const std::string why =
+                options_.plain_reading->objection(service->action, *step.payload, metadata);
+            !why.empty()) {
+            return refuse("the function \"do\" of '" + step.participant.value() + "' " + why);
+        }
+    }
+    const std::optional<Undo>& undo = step.step->undo;
+    const ParticipantName& name = who_undoes(step);
+    const PlainService* service = undo ? service_of(name) : nullptr;
+    if (service == nullptr) {
+        return std::nullopt;
+    }
+    if (!service->undo) {
+        return refuse("the plain service '" + name.value() +
+                      "' has no function \"undo\"; register one, or say \"compensation\": null");
+    }
+    const std::string why = options_.plain_reading->objection(
+        *service->undo, undo->payload ? *undo->payload : *step.payload, metadata);
+    return why.empty()
+               ? std::nullopt
+               : std::optional{refuse("the function \"undo\" of '" + name.value() + "' " + why)};
+}
+
+void PlainSteps::mark(BranchSpec& step) {
+    const bool is_plain = service_of(step.participant) != nullptr;
+    const bool has_plain_undo = step.step->undo && service_of(who_undoes(step)) != nullptr;
+    if (!is_plain && !has_plain_undo) {
+        return;
+    }
+    Step marked = *step.step;
+    if (is_plain) {
+        marked.plain_secret = secrets_.next();
+    }
+    if (marked.undo && has_plain_undo) {
+        marked.undo->plain_secret = secrets_.next();
+    }
+    step.step = std::make_shared<const Step>(std::move(marked));
+}
+
+void PlainSteps::attach(VolatileBranch& branch) const {
+    // A registration stays while an unfinished transaction names it, and so do its functions.
+    const ParticipantDefinition* definition = registry_.latest(branch.spec.participant);
+    CONCORDAT_ASSERT(definition != nullptr && definition->plain != nullptr);
+    const PlainService& service = *definition->plain;
+    branch.plain = std::make_unique<PlainCalls>();
+    branch.plain->service = definition->plain;
+    branch.plain->function = &service.function(undoes(branch));
+}
+
+void PlainSteps::resume(VolatileBranch& branch, CallStage stage, WallTime first_at) {
+    PlainCalls& plain = *branch.plain;
+    plain.stage = stage;
+    plain.first_at = first_at;
+    plain.is_unanswered = stage == CallStage::announced || stage == CallStage::lost;
+    if (plain.is_unanswered) {
+        plain.quiet_at = turn_.now() + reach(branch);
+    }
+}
+
+Duration PlainSteps::reach(const VolatileBranch& branch) const {
+    const PlainFunction& function = *branch.plain->function;
+    const Duration timeout =
+        branch.spec.call_timeout.value_or(registry_.latest(branch.spec.participant)->call_timeout);
+    return lease_of(function) + timeout + function.lingers;
+}
+
+// --------------------------------------------------------------------------------------- calling
+
+void PlainSteps::go_on(VolatileBranch& branch) {
+    if (!is_under_way(branch)) {
+        calls_.again_now(branch);
+    }
+}
+
+Departure PlainSteps::departs(VolatileBranch& branch, bool is_logged) {
+    PlainCalls& plain = *branch.plain;
+    plain.is_announcing = plain.is_announcing && !is_logged;
+    if (!is_wanted(branch) || plain.is_in_doubt || plain.is_announcing || branch.in_flight) {
+        return Departure::never;
+    }
+    if (plain.stage == CallStage::accepted) {
+        if (branch.step == StepState::closing) {
+            branch.last_error = "the service has accepted the call, and has not posted to its hook";
+        }
+        return Departure::never;
+    }
+    if (is_logged) {
+        return send_announced(branch);
+    }
+    if (plain.is_unanswered) {
+        return find_out(branch);
+    }
+    return may_begin(branch) ? announce(branch) : Departure::never;
+}
+
+/// The service still knows its key when the call arrives. Time is that of the nodes' clocks.
+bool PlainSteps::may_repeat(const VolatileBranch& branch) const {
+    const PlainCalls& plain = *branch.plain;
+    return std::chrono::abs(turn_.wall() - plain.first_at) + reach(branch) <
+           plain.function->remembers;
+}
+
+Departure PlainSteps::find_out(VolatileBranch& branch) {
+    const PlainCalls& plain = *branch.plain;
+    if (may_repeat(branch)) {
+        return announce(branch);
+    }
+    const std::string cause =
+        branch.last_error.empty() ? "an earlier leader may have called" : branch.last_error;
+    if (!plain.function->can_be_asked) {
+        const bool has_keys = plain.function->remembers != Duration::zero();
+        doubt(branch, has_keys ? "no call was answered, and the service may have forgotten the key"
+                               : cause);
+        return Departure::never;
+    }
+    if (turn_.now() < plain.quiet_at) {
+        calls_.again_after(branch, cause, plain.quiet_at - turn_.now());
+        return Departure::never;
+    }
+    branch.operation = Operation::learn;
+    return Departure::now;
+}
+
+Departure PlainSteps::announce(VolatileBranch& branch) {
+    PlainCalls& plain = *branch.plain;
+    if (!plain.is_unanswered) {
+        plain.first_at = turn_.wall();
+    }
+    plain.announced_at = turn_.now();
+    plain.is_announcing = true;
+    log(branch, CallStage::announced);
+    return Departure::when_logged;
+}
+
+Departure PlainSteps::send_announced(VolatileBranch& branch) {
+    const PlainCalls& plain = *branch.plain;
+    if (plain.stage != CallStage::announced) { // a hook or a person has answered meanwhile
+        go_on(branch);
+        return Departure::never;
+    }
+    const bool is_late = turn_.now() > plain.announced_at + lease_of(*plain.function);
+    if (is_late || !(plain.is_unanswered || may_begin(branch))) {
+        nothing_was_done(branch);
+        if (is_late) {
+            calls_.again_later(
+                branch, "not sent: the log took more than half of \"lingers\" to announce it");
+        }
+        return Departure::never;
+    }
+    branch.operation = Operation::commit_one_phase;
+    return Departure::now;
+}
+
+void PlainSteps::fill(const VolatileBranch& branch, ParticipantCall& call) const {
+    const PlainCalls& plain = *branch.plain;
+    const Step& step = *action_of(*branch.transaction, step_of(branch)).spec.step;
+    add_payload(branch, call);
+    call.plain = std::make_shared<const PlainInput>(PlainInput{
+        plain.service, step.name, undoes(branch), step.secret_of(undoes(branch)), branch.tries,
+        branch.operation == Operation::learn ? Instant::max()
+                                             : plain.announced_at + lease_of(*plain.function)});
+}
+
+void PlainSteps::log(VolatileBranch& branch, CallStage stage) {
+    branch.plain->stage = stage;
+    turn_.propose(StepBegun{branch.transaction->xid, step_of(branch), undoes(branch), branch.run,
+                            stage, branch.plain->first_at});
+}
+
+/// By the latest call.
+void PlainSteps::nothing_was_done(VolatileBranch& branch) {
+    if (!branch.plain->is_unanswered) {
+        log(branch, CallStage::none);
+    }
+}
+
+// --------------------------------------------------------------------------------------- answers
+
+Finding PlainSteps::answered(VolatileBranch& branch, CallResult& result) {
+    const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
+    if (std::holds_alternative<CallResult::Done>(result.answer)) {
+        end_doubt(branch);
+        branch.plain->is_unanswered = false;
+        branch.last_error.clear();
+        log(branch, CallStage::accepted);
+        live_.note(*branch.transaction, EventKind::step_accepted, &branch);
+        go_on(branch);
+        return {};
+    }
+    if (decided != nullptr && decided->outcome == Outcome::committed) {
+        return hooked(branch, std::move(result.answer));
+    }
+    return branch.operation == Operation::learn ? question_answered(branch, result)
+                                                : call_answered(branch, result);
+}
+
+Finding PlainSteps::call_answered(VolatileBranch& branch, CallResult& result) {
+    PlainCalls& plain = *branch.plain;
+    if (auto* refusal = std::get_if<CallResult::Refused>(&result.answer)) {
+        return refusal_heard(branch, std::move(refusal->reason), result.was_sent);
+    }
+    if (std::holds_alternative<CallResult::Later>(result.answer)) {
+        nothing_was_done(branch);
+    } else {
+        plain.is_unanswered = true;
+        plain.quiet_at = std::max(plain.quiet_at, turn_.now() + plain.function->lingers);
+    }
+    calls_.again_later(branch, result);
+    return {};
+}
+
+/// Not `was_sent`: no request can be made of what the saga has.
+Finding PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason, bool was_sent) {
+    const PlainCalls& plain = *branch.plain;
+    if (plain.is_unanswered && !was_sent) {
+        doubt(branch, std::move(reason));
+        return {};
+    }
+    if (plain.is_unanswered && plain.announced_at < plain.quiet_at) {
+        calls_.again_after(branch, reason + ", but an earlier call may still arrive",
+                           std::max(plain.quiet_at - turn_.now(), Duration::zero()));
+        return {};
+    }
+    finish(branch);
+    return {.kind = Finding::Kind::refused, .reason = std::move(reason)};
+}
+
+/// It was asked when no call could arrive any more.
+Finding PlainSteps::question_answered(VolatileBranch& branch, CallResult& result) {
+    if (std::holds_alternative<CallResult::Decided>(result.answer)) {
+        branch.plain->is_unanswered = false;
+        nothing_was_done(branch);
+        calls_.again_later(branch, "the service says that the call did not happen");
+    } else if (!std::holds_alternative<CallResult::Refused>(result.answer)) {
+        calls_.again_later(branch, result);
+    } else if (result.was_sent) {
+        return hooked(branch, std::move(result.answer));
+    } else {
+        doubt(branch, std::move(std::get<CallResult::Refused>(result.answer).reason));
+    }
+    return {};
+}
+
+/// The service speaks of a call that it has got. So no other one is on its way, or it knows the
+/// key.
+Finding PlainSteps::hooked(VolatileBranch& branch, CallResult::Answer&& answer) {
+    if (auto* refusal = std::get_if<CallResult::Refused>(&answer)) {
+        finish(branch);
+        return {.kind = Finding::Kind::refused, .reason = std::move(refusal->reason)};
+    }
+    auto& told = std::get<CallResult::Decided>(answer).result;
+    if (!told && !undoes(branch)) {
+        branch.plain->is_unanswered = true;
+        doubt(branch, std::move(told.error()));
+        return {};
+    }
+    finish(branch);
+    return {.kind = Finding::Kind::done, .result = told ? std::move(*told) : nullptr};
+}
+
+// ---------------------------------------------------------------------------------------- people
+
+std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
+                                                         const AnswerRequest& person) {
+    PlainCalls& plain = *branch.plain;
+    if (!is_wanted(branch) || !(plain.is_unanswered || plain.stage == CallStage::accepted)) {
+        return std::unexpected("no answer of the service is missing");
+    }
+    if (person.is_done) {
+        const SharedBytes& known = branch.transaction->saga->results[step_of(branch)];
+        const SharedBytes& result = plain.was_done ? known : person.result;
+        if (!result && !undoes(branch) && plain.function->has_result) {
+            return std::unexpected("its function has a \"result\": say that too, as the function "
+                                   "would have picked it");
+        }
+        finish(branch);
+        return Finding{.kind = Finding::Kind::done, .result = undoes(branch) ? nullptr : result};
+    }
+    if (plain.was_done) {
+        return std::unexpected(
+            "it was done before the state was saved; if it is undone since, abort the saga");
+    }
+    if (std::string why = wait_for_quiet(branch); !why.empty()) {
+        return std::unexpected(std::move(why));
+    }
+    finish(branch);
+    if (plain.function->remembers != Duration::zero()) { // it may have saved an error under the key
+        branch.run = std::min<std::uint16_t>(branch.run + 1, last_run);
+    }
+    log(branch, CallStage::none);
+    branch.last_error.clear();
+    branch.step =
+        undoes(branch) || branch.step == StepState::closing ? branch.step : StepState::waiting;
+    if (is_wanted(branch)) {
+        go_on(branch);
+    }
+    return Finding{};
+}
+
+std::string PlainSteps::wait_for_quiet(VolatileBranch& branch) {
+    const PlainCalls& plain = *branch.plain;
+    const bool is_calling = branch.in_flight && branch.operation == Operation::commit_one_phase;
+    const Instant quiet_at = is_calling ? plain.announced_at + reach(branch) : plain.quiet_at;
+    if (!is_calling && (!plain.is_unanswered || turn_.now() >= quiet_at)) {
+        return {};
+    }
+    if (plain.is_unanswered) {
+        doubt(branch, "an operator looks into the service's books");
+    }
+    const auto seconds = std::chrono::ceil<std::chrono::seconds>(quiet_at - turn_.now()).count();
+    return "a call may still arrive at the service; look into its books again in " +
+           std::to_string(std::max<std::int64_t>(seconds, 1)) + " s, and say it then";
+}
+
+void PlainSteps::doubt(VolatileBranch& branch, std::string why) {
+    if (std::exchange(branch.plain->is_in_doubt, true)) {
+        return;
+    }
+    ++in_doubt_;
+    branch.transaction->saga->in_doubt |= step_bit(step_of(branch));
+    calls_.stop(branch);
+    live_.note(*branch.transaction, EventKind::step_in_doubt, &branch, why);
+    branch.last_error = std::move(why);
+}
+
+void PlainSteps::end_doubt(VolatileBranch& branch) {
+    if (std::exchange(branch.plain->is_in_doubt, false)) {
+        --in_doubt_;
+        branch.transaction->saga->in_doubt &= ~step_bit(step_of(branch));
+    }
+}
+
+void PlainSteps::finish(VolatileBranch& branch) {
+    end_doubt(branch);
+    calls_.stop(branch);
+    branch.in_flight = false;
+    branch.plain->stage = CallStage::none;
+    branch.plain->is_unanswered = false;
+    branch.plain->was_done = false;
+}
+
+} // namespace concordat::core

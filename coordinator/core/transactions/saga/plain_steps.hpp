@@ -1,0 +1,109 @@
+#pragma once
+
+// Steps and undos that plain services carry out. A participant remembers what became of each call,
+// and can be told that one must never happen. A plain service does neither, so the log does it:
+//
+//   its turn ──▶ StepBegun is committed ──▶ call ──▶ done, refused ──▶ StepEnded
+//      ▲                                      │ └──▶ accepted ──▶ its hook says which
+//      ├── taken back ◀── nothing was done ◀──┤
+//      │                                      ▼ no answer
+//      └── it did not happen ◀──── the same call again, a question, or a person
+//
+// The rules (docs/internals/plain-steps.md, model: tests/models/plain_steps.py):
+//   1. Each call is announced. What is not announced was never called.
+//   2. An answer is committed before anything rests on it.
+//   3. A call that did nothing says nothing about the calls before it.
+//   4. A no counts only when no call that was given up can arrive any more.
+//   5. A saga is not aborted while its pivot may have happened.
+//   6. In a restored group any call may have been made.
+
+#include "coordinator/core/random.hpp"
+#include "coordinator/core/registry.hpp"
+#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/driver.hpp"
+#include "coordinator/core/transactions/leader_context.hpp"
+
+#include <expected>
+#include <optional>
+#include <string>
+
+namespace concordat::core {
+
+/// What is known for good of a step or an undo, after an answer.
+struct Finding {
+    enum class Kind : std::uint8_t { nothing, done, refused };
+    Kind kind = Kind::nothing;
+    SharedBytes result{}; ///< done
+    std::string reason{}; ///< refused
+};
+
+/// The saga waits for what becomes of it.
+[[nodiscard]] inline bool is_wanted(const VolatileBranch& branch) noexcept {
+    return branch.transaction->is_live() &&
+           (branch.step == StepState::running || branch.step == StepState::undoing ||
+            branch.step == StepState::closing);
+}
+/// No call of it has had an effect, and none is on its way.
+[[nodiscard]] inline bool is_untouched(const VolatileBranch& branch) noexcept {
+    return branch.plain->stage == CallStage::none && !branch.plain->is_announcing;
+}
+
+class PlainSteps : LeaderContext {
+public:
+    PlainSteps(const LeaderContext& context, BranchCalls& calls, const Registry& registry,
+               CapabilitySource& secrets)
+        : LeaderContext(context), calls_(calls), registry_(registry), secrets_(secrets) {}
+
+    /// Why the step cannot be done or undone by the plain services that it names.
+    [[nodiscard]] std::optional<Rejected> check(const BranchSpec& step,
+                                                const Metadata& metadata) const;
+    /// Before it is logged: the step says from now on who is a plain service.
+    void mark(BranchSpec& step);
+    /// The branch is one of a plain service.
+    void attach(VolatileBranch& branch) const;
+    /// What an earlier leader has announced. `first_at`: see StepBegun.
+    void resume(VolatileBranch& branch, CallStage stage, WallTime first_at);
+
+    /// Unless that is under way: it is called, or somebody is asked what became of it.
+    void go_on(VolatileBranch& branch);
+    [[nodiscard]] Departure departs(VolatileBranch& branch, bool is_logged);
+    void fill(const VolatileBranch& branch, ParticipantCall& call) const;
+
+    [[nodiscard]] Finding answered(VolatileBranch& branch, CallResult& result);
+    /// The error: why the answer cannot be taken.
+    [[nodiscard]] std::expected<Finding, std::string> answered(VolatileBranch& branch,
+                                                               const AnswerRequest& person);
+    [[nodiscard]] Finding hooked(VolatileBranch& branch, CallResult::Answer&& answer);
+    /// Why nobody can know yet that a call will not take effect; empty: one can. No further call is
+    /// made.
+    [[nodiscard]] std::string wait_for_quiet(VolatileBranch& branch);
+
+    void doubt(VolatileBranch& branch, std::string why);
+    void end_doubt(VolatileBranch& branch);
+    /// Whatever is on its way concerns nobody any more.
+    void finish(VolatileBranch& branch);
+
+    [[nodiscard]] std::size_t in_doubt() const noexcept { return in_doubt_; }
+    void end_leadership() { in_doubt_ = 0; }
+
+private:
+    [[nodiscard]] const PlainService* service_of(const ParticipantName& name) const;
+    /// From an announcement until its call has arrived, or never will.
+    [[nodiscard]] Duration reach(const VolatileBranch& branch) const;
+    [[nodiscard]] bool may_repeat(const VolatileBranch& branch) const;
+    [[nodiscard]] Departure find_out(VolatileBranch& branch);
+    [[nodiscard]] Departure announce(VolatileBranch& branch);
+    [[nodiscard]] Departure send_announced(VolatileBranch& branch);
+    [[nodiscard]] Finding call_answered(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] Finding question_answered(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] Finding refusal_heard(VolatileBranch& branch, std::string reason, bool was_sent);
+    void nothing_was_done(VolatileBranch& branch);
+    void log(VolatileBranch& branch, CallStage stage);
+
+    BranchCalls& calls_;
+    const Registry& registry_;
+    CapabilitySource& secrets_;
+    std::size_t in_doubt_ = 0;
+};
+
+} // namespace concordat::core

@@ -1,0 +1,22 @@
+#pragma once
+
+// What the answer of a plain service means. Whatever does not say clearly that a call was carried
+// out, or was not, is unknown.
+//
+// Threading: pure functions.
+
+#include "coordinator/core/participant_calls.hpp"
+#include "coordinator/http/plain/function.hpp"
+#include "participant-sdk/base/transport/message.hpp"
+
+namespace concordat::http::plain {
+
+/// `operation`: see core::PlainInput.
+[[nodiscard]] core::CallResult::Answer answer_from(const Function& function,
+                                                   core::Operation operation,
+                                                   const transport::Response& response);
+
+/// For the core's options.
+extern const core::PlainReading reading;
+
+} // namespace concordat::http::plain

@@ -1,0 +1,211 @@
+#include "coordinator/http/plain/requests.hpp"
+
+#include "coordinator/http/body_reading.hpp"
+#include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/templates.hpp"
+#include "coordinator/http/query_reading.hpp"
+#include "coordinator/http/reply_text.hpp"
+#include "participant-sdk/base/transport/sha256.hpp"
+#include "participant-sdk/base/wire/hex.hpp"
+#include "participant-sdk/base/wire/json_text.hpp"
+
+#include <utility>
+
+namespace concordat::http::plain {
+namespace {
+
+constexpr std::size_t longest_header_value = 4096;
+
+std::string json_string(std::string_view text) {
+    std::string out;
+    wire::append_json_string(out, text);
+    return out;
+}
+
+/// A UUID of version 8 (RFC 9562), because some services take no other key. The xids that a server
+/// makes begin anew in a group that is founded again, so there the step's secret tells them apart.
+std::string key_of(const core::ParticipantCall& call, std::string_view cluster_name) {
+    std::string content;
+    append_field(content, cluster_name);
+    append_field(content, call.key.xid.value());
+    append_field(content, std::to_string(call.key.branch.value()));
+    append_field(content,
+                 core::parse_server_xid(call.key.xid) ? call.plain->secret : std::string());
+    std::string hex = wire::to_hex(transport::sha256(content));
+    hex[12] = '8';
+    hex[16] = '8';
+    return hex.substr(0, 8) + '-' + hex.substr(8, 4) + '-' + hex.substr(12, 4) + '-' +
+           hex.substr(16, 4) + '-' + hex.substr(20, 12);
+}
+
+std::string hook_of(const core::ParticipantCall& call) {
+    std::string_view base = call.plain->service->hooks_url;
+    base.remove_suffix(base.ends_with('/') ? 1 : 0);
+    return std::string(base) + "/v1/hooks/" + call.key.xid.value() +
+           "?token=" + std::to_string(call.key.branch.value()) + '.' + call.plain->secret;
+}
+
+Values values_of(const std::string& payload, const core::Metadata& metadata) {
+    Values values{{"payload", payload}};
+    append_metadata(values["metadata"], metadata);
+    return values;
+}
+
+/// Results that are null are left out: no request is made of them.
+Values values_of(const core::ParticipantCall& call, const std::string& key) {
+    Values values = values_of(*call.payload, call.metadata);
+    values["xid"] = json_string(call.key.xid.value());
+    values["step"] = json_string(call.plain->step);
+    values["key"] = json_string(key);
+    values["hook"] = json_string(hook_of(call));
+    if (const auto* undo = std::get_if<core::UndoInput>(&call.input);
+        undo != nullptr && undo->result) {
+        values["result"] = *undo->result;
+    }
+    std::string& results = values["results"];
+    wire::ObjectWriter writer(results);
+    if (const auto* step = std::get_if<core::StepInput>(&call.input)) {
+        for (const auto& [name, result] : step->results) {
+            if (result) {
+                writer.key(name);
+                results += *result;
+            }
+        }
+    }
+    writer.end();
+    return values;
+}
+
+Filled header_of(const std::string& name, const std::string& text, const Values& values) {
+    const Filled filled = fill_json(text, values);
+    if (!filled) {
+        return filled;
+    }
+    const auto value = text_of_value(*filled);
+    if (!value || value->size() > longest_header_value) {
+        return std::unexpected("needs a number or a text of at most 4096 bytes for the header " +
+                               name);
+    }
+    return header_value(*value);
+}
+
+Filled body_of(const Function& function, const Values& values) {
+    const Filled json =
+        function.body ? fill_json(*function.body, values) : Filled{values.at("payload")};
+    return json && function.is_form ? as_form(*json) : json;
+}
+
+/// The end of a sentence, or empty.
+std::string fill_request(transport::OutboundRequest& request, const Function& function, bool asks,
+                         const Values& values) {
+    request.method = asks ? "GET" : function.method;
+    Filled target = fill_path(asks && function.ask ? function.ask->path : function.path, values);
+    if (!target) {
+        return target.error();
+    }
+    request.target = std::move(*target);
+    for (const auto& [name, text] : function.headers) {
+        const Filled value = header_of(name, text, values);
+        if (!value) {
+            return value.error();
+        }
+        request.headers.set(name, *value);
+    }
+    if (!asks && function.sends_body()) {
+        Filled body = body_of(function, values);
+        if (!body) {
+            return body.error();
+        }
+        request.body = std::move(*body);
+        request.content_type =
+            function.is_form ? "application/x-www-form-urlencoded" : "application/json";
+    }
+    return {};
+}
+
+/// The client has said what the pointer leads to. All else is known later.
+bool is_from_client(std::string_view pointer) {
+    return root_of(pointer) == "payload" || root_of(pointer) == "metadata";
+}
+
+std::string objection_to_segments(const std::string& path, const Values& values) {
+    for (const std::string& pointer : pointers_in_path(path)) {
+        if (const Filled segment =
+                is_from_client(pointer) ? fill_segment(pointer, values) : Filled{};
+            !segment) {
+            return segment.error();
+        }
+    }
+    return {};
+}
+
+} // namespace
+
+std::expected<transport::OutboundRequest, std::string> request_of(const core::ParticipantCall& call,
+                                                                  const Function& function,
+                                                                  std::string_view cluster_name) {
+    const bool asks = call.key.operation == core::Operation::learn;
+    const std::string key = key_of(call, cluster_name);
+    transport::OutboundRequest request;
+    request.headers.add("Accept", "application/json");
+    request.headers.add("User-Agent", "concordat");
+    add_metadata_headers(call, request.headers);
+    const Values values = values_of(call, key);
+    std::string why_not = fill_request(request, function, asks, values);
+    if (why_not.empty() && function.ask) { // nothing is called of which nobody could ask
+        const Filled question = fill_path(function.ask->path, values);
+        why_not = question ? std::string() : question.error();
+    }
+    if (!why_not.empty()) {
+        return std::unexpected("no request can be made: the function " + why_not);
+    }
+    if (!asks && !function.key_header.empty()) {
+        request.headers.set(function.key_header, key);
+    }
+    if (!asks && function.waits()) {
+        request.headers.add("Concordat-Hook", hook_of(call));
+    }
+    request.headers.add("Concordat-Step", call.key.xid.value() + ' ' + call.plain->step + ' ' +
+                                              std::to_string(call.plain->attempt));
+    request.timeout = std::chrono::ceil<std::chrono::milliseconds>(call.timeout);
+    request.idempotent = asks; // only the core repeats a call
+    return request;
+}
+
+std::string objection_to_payload(const core::PlainFunction& registered, const std::string& payload,
+                                 const core::Metadata& metadata) {
+    const Function function = function_of(registered);
+    const Values values = values_of(payload, metadata);
+    for (const std::string& path :
+         {function.path, function.ask ? function.ask->path : std::string()}) {
+        if (std::string why = objection_to_segments(path, values); !why.empty()) {
+            return why;
+        }
+    }
+    for (const auto& [name, text] : function.headers) {
+        const std::vector<std::string> pointers = pointers_in_json(text);
+        if (const Filled value = header_of(name, text, values);
+            !value && (pointers.empty() || is_from_client(pointers.front()))) {
+            return value.error();
+        }
+    }
+    for (const std::string& pointer : pointers_in_json(function.body.value_or("null"))) {
+        if (is_from_client(pointer) && !find_value(values, pointer)) {
+            return "finds nothing at " + pointer;
+        }
+    }
+    const bool sends_payload_as_form = function.is_form && !function.body && function.sends_body();
+    const Filled form = sends_payload_as_form ? as_form(payload) : Filled{};
+    return form ? std::string() : form.error();
+}
+
+std::optional<HookToken> parse_hook_token(std::string_view token) {
+    const std::size_t dot = token.find('.');
+    const auto branch = parse_number<std::uint16_t>(token.substr(0, dot));
+    if (!branch || dot == std::string_view::npos) {
+        return std::nullopt;
+    }
+    return HookToken{core::BranchNumber{*branch}, std::string(token.substr(dot + 1))};
+}
+
+} // namespace concordat::http::plain

@@ -1,0 +1,36 @@
+#pragma once
+
+// A call of the core as a request to a plain service. Every node makes the same bytes of it, so a
+// new leader repeats what an earlier one has sent.
+//
+// Threading: pure functions.
+
+#include "coordinator/core/participant_calls.hpp"
+#include "coordinator/http/plain/function.hpp"
+#include "participant-sdk/base/transport/client.hpp"
+
+#include <expected>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace concordat::http::plain {
+
+/// Its target is still without the path of the base URL. The error is a sentence.
+[[nodiscard]] std::expected<transport::OutboundRequest, std::string>
+request_of(const core::ParticipantCall& call, const Function& function,
+           std::string_view cluster_name);
+
+/// See core::PlainReading.
+[[nodiscard]] std::string objection_to_payload(const core::PlainFunction& registered,
+                                               const std::string& payload,
+                                               const core::Metadata& metadata);
+
+/// What the token of a hook's address says; nothing when it is none.
+struct HookToken {
+    core::BranchNumber branch;
+    std::string secret;
+};
+[[nodiscard]] std::optional<HookToken> parse_hook_token(std::string_view token);
+
+} // namespace concordat::http::plain

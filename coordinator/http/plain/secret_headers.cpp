@@ -1,0 +1,102 @@
+#include "coordinator/http/plain/secret_headers.hpp"
+
+#include "coordinator/core/ids.hpp"
+#include "coordinator/http/calls/header_fields.hpp"
+#include "participant-sdk/base/wire/text_file.hpp"
+
+#include <filesystem>
+#include <sstream>
+
+namespace concordat::http::plain {
+namespace {
+
+constexpr std::size_t largest_headers_file = 16UL << 10;
+
+std::string without_blanks(std::string_view text) {
+    const std::size_t first = text.find_first_not_of(" \t");
+    return first == std::string_view::npos
+               ? std::string()
+               : std::string(text.substr(first, text.find_last_not_of(" \t") + 1 - first));
+}
+
+/// The end of a sentence, or empty.
+std::string take_line(const std::string& line, SecretHeaders& secret) {
+    if (secret.origin.host.empty()) {
+        const auto url = transport::parse_base_url(line);
+        if (!url || !url->base_path.empty()) {
+            return "must be the origin that gets the headers, without a path: "
+                   "https://api.pay.example";
+        }
+        secret.origin = url->origin;
+        return {};
+    }
+    const std::size_t colon = line.find(':');
+    const std::string value =
+        colon == std::string::npos ? std::string() : without_blanks(line.substr(colon + 1));
+    if (value.empty() || header_value(value) != value) {
+        return "must be a header in printable ASCII: Authorization: Bearer <key>";
+    }
+    std::string name = without_blanks(line.substr(0, colon));
+    std::string objection = objection_to_header(name, HeaderSource::secret_file);
+    secret.headers.emplace_back(std::move(name), value);
+    return objection;
+}
+
+std::expected<SecretHeaders, std::string> read_headers_file(const std::string& path) {
+    const auto text = wire::read_text_file(path, wire::OtherBytes::refused, largest_headers_file);
+    if (!text) {
+        return std::unexpected(text.error());
+    }
+    SecretHeaders secret;
+    std::istringstream lines(*text);
+    std::size_t number = 0;
+    for (std::string line; std::getline(lines, line);) {
+        ++number;
+        line = without_blanks(line);
+        if (const std::string why =
+                line.empty() || line.starts_with('#') ? std::string() : take_line(line, secret);
+            !why.empty()) {
+            return std::unexpected(std::string(path)
+                                       .append(", line ")
+                                       .append(std::to_string(number))
+                                       .append(": it ")
+                                       .append(why));
+        }
+    }
+    if (secret.headers.empty()) {
+        return std::unexpected(
+            path + " has no header: write the origin, and below it Authorization: Bearer <key>");
+    }
+    return secret;
+}
+
+} // namespace
+
+std::expected<Secrets, std::string> read_secret_headers(const std::string& directory) {
+    Secrets secrets;
+    std::error_code error;
+    for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
+         file.increment(error)) {
+        const std::string name = file->path().filename();
+        if (name.starts_with('.') || name.ends_with('~')) { // of Kubernetes, and of editors
+            continue;
+        }
+        if (!core::parse_participant_name(name)) {
+            return std::unexpected(
+                file->path().string() +
+                " is not named as a participant: [a-z0-9-]{1,63}, without an ending");
+        }
+        auto secret = read_headers_file(file->path());
+        if (!secret) {
+            return std::unexpected(secret.error());
+        }
+        secrets.emplace(name, std::move(*secret));
+    }
+    if (error) {
+        return std::unexpected(directory + std::string(wire::cannot_be_read) + ": " +
+                               error.message());
+    }
+    return secrets;
+}
+
+} // namespace concordat::http::plain

@@ -1,0 +1,26 @@
+"""An operator answers for the calls of a plain service in the console."""
+
+from plain_service import PlainService
+from playwright.sync_api import expect
+from stack import Cluster, call, register_participant
+
+
+def test_an_operator_says_what_became_of_a_call(tmp_path, look):
+    with Cluster(1, tmp_path) as group, PlainService() as mail:
+        group.start()
+        url = group.urls[0]
+        register_participant(group, "mail", mail.url, plain={"do": {"path": "/do"}})
+        mail.script("silent")
+        call("PUT", f"{url}/v1/transactions/letter-1",
+             {"protocol": "saga", "timeout": "10m", "steps": [{"name": "send", "participant": "mail", "payload": {}, "pivot": True}]},
+             headers={"Prefer": "respond-async"})
+        page = look(f"{url}/console/")
+        expect(page.get_by_role("row", name="letter-1")).to_contain_text("An operator must say whether send (mail) happened.")
+        page.get_by_role("link", name="letter-1").click()
+        expect(page.get_by_role("button", name="Mark send")).to_have_text(["Mark send as done…", "Mark send as not done…"])
+        page.get_by_role("button", name="Mark send as done").click()
+        page.get_by_role("textbox", name="Result").fill('{"id": 7}')
+        page.get_by_role("textbox").last.fill("in the outbox")
+        page.keyboard.press("Enter")
+        expect(page.locator(".sentence")).to_contain_text("Committed")
+        assert (call("GET", f"{url}/v1/transactions/letter-1").json["branches"][0]["result"], len(mail.calls)) == ({"id": 7}, 1)

@@ -1,0 +1,27 @@
+"""The rules of plain steps keep the books equal in every order of events, and none of them can be left out."""
+
+import itertools
+import sys
+from pathlib import Path
+
+import pytest
+
+sys.path.insert(0, str(Path(__file__).resolve().parent))
+
+from plain_steps import KINDS, RULES, Model, explore
+
+MODELS = [Model(*two) for two in itertools.product(KINDS, repeat=2)] + [Model(kind, kind, pivot) for kind in KINDS for pivot in (*KINDS, "contract")]
+
+
+@pytest.mark.parametrize("model", MODELS, ids=lambda model: "-".join(model[:3]))
+def test_the_books_agree(model):
+    states, problem = explore(model)
+    assert (problem, states > 100) == ("", True)
+
+
+@pytest.mark.parametrize(("rule", "kind", "harm"), [
+    ("announced", "neither", "it takes effect twice"), ("unsent", "key", "over, and the books differ"), ("patience", "key", "over, and the books differ"),
+    ("patience", "ask", "over, and the books differ"), ("pivot", "key", "the decision is not that of the pivot"),
+    ("restored", "neither", "over, and the books differ"), ("known", "key", "undone, but not done")])
+def test_each_rule_is_needed(rule, kind, harm):
+    assert explore(Model(kind, kind, "contract" if rule == "pivot" else "", RULES - {rule}))[1].startswith(harm)

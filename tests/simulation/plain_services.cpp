@@ -1,0 +1,251 @@
+#include "tests/simulation/plain_services.hpp"
+
+#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/http/plain/requests.hpp"
+#include "coordinator/http/registry/registry_requests.hpp"
+
+#include <memory>
+#include <utility>
+
+namespace concordat::simulation {
+namespace {
+
+constexpr Milliseconds plain_remembers = 20'000;
+
+PlainServices::Work work_of(const core::CallKey& call) {
+    const core::StepRun run = core::step_run_of(call.branch);
+    return {call.xid.value(), run.step, run.undo};
+}
+
+std::string words_for(const core::ParticipantCall& call) {
+    return call.key.xid.value() + (call.plain->is_undo ? ", undo of " : ", ") + call.plain->step +
+           " at " + call.participant.value();
+}
+
+transport::Response response_of(int status, std::string body = "{}") {
+    transport::Response response;
+    response.status = status;
+    response.body = std::move(body);
+    return response;
+}
+
+} // namespace
+
+core::ParticipantDefinition plain_definition(const std::string& name) {
+    const std::string repeats = R"("repeats":"Key","remembers":"20s",)";
+    const std::string ask = R"("ask":{"path":"/find?xid={/xid}&step={/step}","found":"/0"},)";
+    const std::map<std::string, std::string> promises{
+        {"keys", repeats},
+        {"asks", ask},
+        {"mute", ""},
+        {"both", repeats + ask},
+        {"jobs", repeats + R"("answers":{"202":"wait"},)"}};
+    const std::string common = promises.at(name) + R"("lingers":"2s",)";
+    return http::decode_participant(
+               R"({"base_url":"http://)" + name +
+               R"(","call_timeout":"1s","max_concurrent_calls":4,)" +
+               R"("plain":{"hooks_url":"http://nodes","do":{)" + common +
+               R"("path":"/do","body":{"amount":{"$":"/payload"},"results":{"$":"/results"}},"result":{"$":"/body/id"}},)" +
+               R"("undo":{)" + common + R"("path":"/undo/{/xid}"}}})")
+        .value();
+}
+
+// ---------------------------------------------------------------- the way there and back
+
+void PlainServices::call(const core::ParticipantCall& call, const Answer& answer) {
+    Timeline& timeline = means_.timeline;
+    const auto request = http::plain::request_of(
+        call, http::plain::function_of(call.plain->function()), "simulation");
+    if (!request) {
+        throw Violation("E2: " + request.error() + ": " + words_for(call));
+    }
+    check(call, *request);
+    Milliseconds& down_until = down_until_[call.participant.value()];
+    if (misbehaves(15)) {
+        down_until = timeline.now() +
+                     (timeline.chance(100) ? plain_remembers : timeline.between(100, 4'000));
+    }
+    if (is_faulty_ && timeline.now() < down_until) {
+        timeline.after(1, [answer, key = call.key] {
+            answer({key, core::CallResult::Later{std::nullopt, "connection refused"}, false});
+        });
+        return;
+    }
+    // Whatever comes first, the answer or the end of patience.
+    const auto is_open = std::make_shared<bool>(true);
+    const Answer first = [is_open, answer](core::CallResult result) {
+        if (std::exchange(*is_open, false)) {
+            answer(std::move(result));
+        }
+    };
+    const bool breaks = misbehaves(100); // a proxy gives up, and the request goes on
+    timeline.after(breaks ? timeline.between(1, 50) : 1'000, [first, key = call.key] {
+        first({key, core::CallResult::Unknown{"no answer"}});
+    });
+    if (!misbehaves(50)) {
+        deliver(call, *request, first);
+    }
+}
+
+void PlainServices::deliver(const core::ParticipantCall& call,
+                            const transport::OutboundRequest& request, const Answer& answer) {
+    Timeline& timeline = means_.timeline;
+    const unsigned counts = call.key.operation == core::Operation::learn ? 0 : 1;
+    ++under_way_;
+    books_[work_of(call.key)].copies_under_way += counts;
+    const Milliseconds way = timeline.between(1, misbehaves(250) ? plain_lingers : 10);
+    timeline.after(way, [this, call, request, answer, counts] {
+        --under_way_;
+        books_[work_of(call.key)].copies_under_way -= counts;
+        const transport::Response response = serve(call, request);
+        means_.timeline.tell(call.key.xid.value(), call.participant.value(), request.target,
+                             call.plain->step + " " + std::to_string(response.status));
+        if (!misbehaves(120)) {
+            const auto function = http::plain::function_of(call.plain->function());
+            means_.timeline.after(
+                means_.timeline.between(1, 10),
+                [answer, key = call.key,
+                 heard = http::plain::answer_from(function, call.key.operation, response)] {
+                    answer({key, heard, true, true});
+                });
+        }
+    });
+}
+
+// ---------------------------------------------------------------- the services
+
+transport::Response PlainServices::serve(const core::ParticipantCall& call,
+                                         const transport::OutboundRequest& request) {
+    if (misbehaves(80)) {
+        transport::Response busy = response_of(429);
+        busy.headers.add("Retry-After", "1");
+        return busy;
+    }
+    if (call.key.operation == core::Operation::learn) {
+        return tell(work_of(call.key));
+    }
+    const auto name = request.headers.find("Key");
+    Key* key = name ? &keys_[std::string(*name)] : nullptr;
+    if (key != nullptr && key->answer &&
+        !(forgets_keys_ && means_.timeline.now() > key->since + plain_remembers)) {
+        const auto& result = books_[work_of(call.key)].result;
+        // Asked again, it uses other words.
+        return key->answer->status == 201 && result
+                   ? response_of(201, R"({"id":)" + std::to_string(++words_) + "}")
+                   : *key->answer;
+    }
+    transport::Response response = work_on(call, key);
+    if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_refusals_))) {
+        key->answer = response;
+        key->since = means_.timeline.now();
+    }
+    return response.status == 201 && misbehaves(80) ? response_of(500) : response;
+}
+
+transport::Response PlainServices::work_on(const core::ParticipantCall& call, Key* key) {
+    // The manual asks a person to look at what a lost group has run again under another key.
+    const bool may_refuse = !keeps_refusals_ || key != nullptr;
+    if (may_refuse && misbehaves(call.plain->is_undo ? 80 : 200)) {
+        means_.sagas.ended(call.key.xid.value(), call.key.branch, core::Outcome::aborted);
+        return response_of(402);
+    }
+    if (misbehaves(40)) {
+        return response_of(500);
+    }
+    if (call.participant.value() != "jobs") {
+        return response_of(201, R"({"id":)" + take_effect(call) + "}");
+    }
+    if (std::exchange(books_[work_of(call.key)].is_running, true)) {
+        throw Violation("E4: a job is begun twice: " + words_for(call));
+    }
+    ++under_way_;
+    means_.timeline.after(means_.timeline.pick(means_.timeline.chance(300) ? 5 : 3'000),
+                          [this, call] { finish_job(call); });
+    return response_of(202);
+}
+
+transport::Response PlainServices::tell(const Work& work) const {
+    const auto result = look_up(work);
+    return response_of(200, result ? R"([{"id":)" + *result + "}]" : "[]");
+}
+
+std::string PlainServices::take_effect(const core::ParticipantCall& call) {
+    Book& book = books_[work_of(call.key)];
+    if (book.result) {
+        throw Violation("E4: it takes effect twice: " + words_for(call));
+    }
+    means_.sagas.ended(call.key.xid.value(), call.key.branch, core::Outcome::committed);
+    return book.result.emplace(std::to_string(++words_));
+}
+
+void PlainServices::finish_job(const core::ParticipantCall& call) {
+    --under_way_;
+    books_[work_of(call.key)].is_running = false;
+    const bool fails = misbehaves(150);
+    if (fails) {
+        means_.sagas.ended(call.key.xid.value(), call.key.branch, core::Outcome::aborted);
+    }
+    const std::string body =
+        fails ? R"({"done":false})" : R"({"done":true,"id":)" + take_effect(call) + "}";
+    post({call.key.xid, call.key.branch, call.plain->secret, body}, 30);
+}
+
+/// As senders of web hooks do: again until it is taken, and not for ever.
+void PlainServices::post(const core::HookRequest& hook, unsigned tries_left) {
+    const auto is_taken = std::make_shared<bool>(false);
+    means_.post(hook, [is_taken](const core::Reply& reply) {
+        *is_taken = std::holds_alternative<core::Acknowledged>(reply);
+    });
+    means_.timeline.after(500, [this, hook, tries_left, is_taken] {
+        if (!*is_taken && tries_left > 0) {
+            post(hook, tries_left - 1);
+        }
+    });
+}
+
+// ---------------------------------------------------------------- the books
+
+void PlainServices::check(const core::ParticipantCall& call,
+                          const transport::OutboundRequest& request) {
+    if (call.key.operation == core::Operation::learn) {
+        return;
+    }
+    ++calls_;
+    Book& book = books_[work_of(call.key)];
+    if (book.announcements-- == 0) {
+        throw Violation("E1: a call that the log has not announced: " + words_for(call));
+    }
+    const auto name = request.headers.find("Key");
+    if (!name && (book.result || book.copies_under_way > 0)) {
+        throw Violation("E1: it is called again, and an earlier call may take effect: " +
+                        words_for(call));
+    }
+    if (name) {
+        const std::string bytes = request.method + ' ' + request.target + ' ' + request.body;
+        std::string& first = keys_[std::string(*name)].request;
+        if (!first.empty() && first != bytes && !was_restored_) {
+            throw Violation("E2: one key, and two requests: " + words_for(call) + ": " + first +
+                            ", " + bytes);
+        }
+        first = bytes;
+    }
+}
+
+void PlainServices::applied(const core::Command& command) {
+    if (const auto* begun = std::get_if<core::StepBegun>(&command)) {
+        books_[{begun->xid.value(), begun->step, begun->undo}].announcements +=
+            begun->stage == core::CallStage::announced ? 1 : 0;
+    }
+}
+
+std::optional<std::string> PlainServices::look_up(const Work& work) const {
+    const auto book = books_.find(work);
+    return book == books_.end() ? std::nullopt : book->second.result;
+}
+
+bool PlainServices::is_running(const Work& work) const {
+    const auto book = books_.find(work);
+    return book != books_.end() && (book->second.is_running || book->second.copies_under_way > 0);
+}
+
+} // namespace concordat::simulation
