@@ -117,6 +117,18 @@ private:
                             both_tables, sql_where(key_))};
     }
 
+    /// Whether SHOW PROCESSLIST has the branch's XA PREPARE. The server lists the branch before
+    /// that statement has released it. An XA COMMIT or XA ROLLBACK in between succeeds without
+    /// effect, and the rows stay locked until the server restarts.
+    [[nodiscard]] bool is_being_prepared(const MysqlResult& sessions) const {
+        constexpr std::size_t statement_column = 7;
+        constexpr std::size_t shown_characters = 100;
+        const std::string statement = xa("PREPARE").sql.substr(0, shown_characters);
+        return std::ranges::any_of(sessions.rows, [&](const auto& row) {
+            return row.size() > statement_column && row[statement_column] == statement;
+        });
+    }
+
     /// State::fresh: it is not prepared.
     ///
     /// XA RECOVER also lists a transaction during its XA COMMIT ONE PHASE: that of a step, of a
@@ -128,6 +140,7 @@ private:
         const auto seen = session_.ask({{read_uncommitted},
                                         attempt,
                                         {"XA RECOVER"},
+                                        {"SHOW PROCESSLIST"},
                                         {read_uncommitted},
                                         select(),
                                         {read_uncommitted},
@@ -138,11 +151,11 @@ private:
         }
         const auto& before = (*seen)[1].rows;
         const std::vector<BranchKey> listed = prepared_in((*seen)[2], session_);
-        const auto& row = (*seen)[4].rows;
-        const auto& after = (*seen)[6].rows;
-        const auto& committed = (*seen)[7].rows;
+        const auto& row = (*seen)[5].rows;
+        const auto& after = (*seen)[7].rows;
+        const auto& committed = (*seen)[8].rows;
         if (before.empty() || before != after || row.empty() || !committed.empty() ||
-            std::ranges::find(listed, key_) == listed.end()) {
+            std::ranges::find(listed, key_) == listed.end() || is_being_prepared((*seen)[3])) {
             return Facts{};
         }
         Facts facts = facts_in(row[0]);
@@ -346,28 +359,41 @@ private:
         return facts;
     }
 
+    /// False: the server has no such prepared transaction.
+    static std::expected<bool, NotDone> end_prepared(const XaBranch& branch, Outcome decided) {
+        const auto ended = branch.session().ask(
+            {branch.xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK")});
+        if (!ended && ended.error().code != code::unknown_xid) {
+            return std::unexpected(effect_unknown(ended.error()));
+        }
+        return ended.has_value();
+    }
+
     static std::expected<void, NotDone> decide(const XaBranch& branch, const BranchKey& key,
                                                Outcome decided) {
         const bool commits = decided == Outcome::committed;
         Session& session = branch.session();
-        for (int attempt = 0; attempt < xa_attempts; ++attempt) {
+        // A commit follows a yes. An abort may overtake the XA PREPARE, so it reads the branch
+        // first.
+        for (int attempt = commits ? 0 : -1; attempt < xa_attempts; ++attempt) {
             pause_before(attempt);
-            const auto ended = session.ask({branch.xa(commits ? "COMMIT" : "ROLLBACK")});
-            if (ended && commits) {
-                return {};
+            const auto ended =
+                attempt < 0 ? std::expected<bool, NotDone>(false) : end_prepared(branch, decided);
+            if (!ended) {
+                return std::unexpected(ended.error());
             }
-            if (!ended && ended.error().code != code::unknown_xid) {
-                return std::unexpected(effect_unknown(ended.error()));
+            if (*ended && commits) {
+                return {};
             }
             const auto facts = branch.look();
             if (!facts) {
-                return std::unexpected(ended || facts.error().is_lost
+                return std::unexpected(*ended || facts.error().is_lost
                                            ? effect_unknown(facts.error())
                                            : nothing_done(facts.error()));
             }
             const State state = facts->state;
             if (state == State::prepared) {
-                continue; // its work was still running a moment ago
+                continue;
             }
             if (state == State::read_only ||
                 state == (commits ? State::committed : State::aborted)) {
