@@ -118,6 +118,7 @@ export const chinese = {
   noneFailed: "没有事务被中止。",
   firstSteps: "尚未注册任何参与者。入门步骤：",
   flowing: "实时决定",
+  noDecisions: "打开此页面以来还没有新的决定。",
   moreEvents: "另有 {n} 个事件",
   noEvents: "无法接收事件：{why}",
 

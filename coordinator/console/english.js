@@ -117,6 +117,7 @@ export const english = {
   noneFailed: "No transaction was aborted.",
   firstSteps: "No participant is registered yet. The first steps:",
   flowing: "Live decisions",
+  noDecisions: "No decision since this page was opened.",
   moreEvents: "and {n} more events",
   noEvents: "No events: {why}",
 

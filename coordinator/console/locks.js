@@ -31,6 +31,12 @@ export function listed(locks) {
       : lock.token > 0 && freeing(lock.name, lock.name, lock.token)]), t("noLocks"));
 }
 
+/** @param {string} ttl as the API writes it: "90s", "1m" */
+function lease(ttl) {
+  const [, n, unit] = /^(\d+)(ms|s|m|h|d)$/.exec(ttl) || [];
+  return unit ? t(/** @type {any} */ (unit === "m" ? "min" : unit), { n: Number(n) }) : ttl;
+}
+
 /** @param {any} page */
 function noteIfCut(page) {
   return page.next_cursor && element("p", { class: "none" }, t("firstOnly", { n: LIMIT }));
@@ -49,7 +55,7 @@ export async function show(place, live) {
     draw(place, element("h1", {}, t("locks")), element("div", {}, listed(held.locks), noteIfCut(held)),
       element("h2", {}, t("sessions")),
       table(t("sessions"), [t("owner"), t("for"), t("lease"), t("actions")], open.sessions.map((/** @type {any} */ session) => [
-        session.owner, since(session.opened_at), session.ttl, session.session && caller.roles.includes("operator") && button({
+        session.owner, since(session.opened_at), lease(session.ttl), session.session && caller.roles.includes("operator") && button({
           name: t("endName", { name: session.owner }), path: `v1/sessions/${encodeURIComponent(session.session)}`, method: "DELETE", reason: "none", does: t("endDoes"),
         }, t("end"))]), open.refused || t("noSessions")), noteIfCut(open));
   });

@@ -72,7 +72,7 @@ function aboutWaiting({ people, help, waiting }) {
 
 /** Decisions as they happen. @param {import("./main.js").Life} live */
 function flowing(live) {
-  const lines = element("ol", { class: "flowing" });
+  const lines = element("ol", { class: "flowing", "data-none": t("noDecisions") });
   const add = (/** @type {any[]} */ ...what) => {
     if (getSelection()?.type !== "Range" || !getSelection()?.containsNode(lines, true)) {
       lines.prepend(element("li", {}, what));
