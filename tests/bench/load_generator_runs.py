@@ -15,11 +15,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import median
+from unittest.mock import patch
 
 SOURCE = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(SOURCE / "tests" / "integration" / "harness"), str(SOURCE / "tests" / "fault")]
@@ -33,6 +34,20 @@ LOADS = ((1, True), (64, True), (64, False))  # clients, participants take batch
 NODES = (1, 3)
 PROTOCOLS = ("2pc", "3pc", "saga")
 HANDSHAKE_SECONDS = 8  # until all connections are open: with some curves a handshake costs as much as 60 transactions
+
+
+@contextmanager
+def programs_of(build: Path | None) -> Iterator[None]:
+    """Nodes and services that are created meanwhile come from this build directory. None: from the usual one."""
+    with patch.dict(os.environ, {"CONCORDAT_BUILD_DIR": str(build)} if build else {}):
+        yield
+
+
+def compared(pairs: list[tuple[float, float]]) -> str:
+    """Rates of this build and of the other one, a pair for each round."""
+    ratios = [now / before for now, before in pairs]
+    now, before = map(median, zip(*pairs, strict=True))
+    return f"{now:.0f}/s, before {before:.0f}/s: {median(ratios):.2f} times ({min(ratios):.2f} to {max(ratios):.2f})"
 
 
 @dataclass
@@ -57,6 +72,7 @@ class Runs:
     rounds: int
     folder: Path
     certificates: Certificates | None = None  # None: plain
+    build: Path | None = None  # of the nodes
     rows: list[Row] = field(default_factory=list)
 
     def ceiling(self, clients: int) -> float:
@@ -95,7 +111,9 @@ class Runs:
         """A group, and what the load generator has to know about it."""
         folder = Path(tempfile.mkdtemp(prefix=f"{count}-nodes-", dir=self.folder))
         made = self.certificates
-        with Cluster(count, folder, {**(made.settings() if made else {}), **(settings or {})}, scheme="https" if made else "http") as cluster:
+        with programs_of(self.build):
+            cluster = Cluster(count, folder, {**(made.settings() if made else {}), **(settings or {})}, scheme="https" if made else "http")
+        with cluster:
             cluster.start()
             leader = cluster.wait_for_leader()
             # Clients talk to the leader: what a forwarding follower adds is a figure of its own.
@@ -121,6 +139,18 @@ def cost_of_tls(runs: Runs) -> None:
         costs = [median([sum(load["cpu_ms_per_transaction"]) for load in loads]) for loads in (plain, encrypted)]
         print(f"{count} nodes, 64 clients: {rates[0]:.0f}/s plain, {rates[1]:.0f}/s with TLS ({rates[1] / rates[0]:.0%}); "
               f"{costs[0]:.3f} and {costs[1]:.3f} ms CPU per transaction ({costs[0] / costs[1]:.0%})", flush=True)
+
+
+def compare_builds(runs: Runs, before: Path) -> None:
+    """Each load of the table with these nodes and with those of another build, in turns."""
+    def rate(build: Path | None, *load) -> float:
+        runs.build = build
+        return runs.load(*load, "--warm-up", 0.5)["per_second"]
+
+    for count in NODES:
+        for clients, batch in LOADS:
+            pairs = [(rate(None, count, clients, batch), rate(before, count, clients, batch)) for _ in range(runs.rounds)]
+            print(f"{count} nodes, {clients} clients{'' if batch else ', no batches'}: {compared(pairs)}", flush=True)
 
 
 def overload(runs: Runs) -> None:
@@ -212,11 +242,13 @@ def main() -> int:
     parser.add_argument("--overload", action="store_true", help="measure only what becomes of too many requests")
     parser.add_argument("--tls", action="store_true", help="measure only what TLS costs")
     parser.add_argument("--protocols", action="store_true", help="measure only what each protocol costs")
+    parser.add_argument("--before", type=Path, metavar="BUILD", help="only compare with the nodes of this build directory")
     options = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="concordat-bench-", dir=options.directory))
     runs = Runs(options.seconds, max(1, options.rounds), folder)
     try:
-        for is_wanted, measure in ((options.tls, cost_of_tls), (options.overload, overload), (options.protocols, compare_protocols)):
+        for is_wanted, measure in ((options.tls, cost_of_tls), (options.overload, overload), (options.protocols, compare_protocols),
+                                   (options.before, lambda runs: compare_builds(runs, options.before))):
             if is_wanted:
                 measure(runs)
                 return 0

@@ -1,12 +1,13 @@
 """How many orders a second the example services place, beside what their databases do alone with the same statements.
 
     build/venv/bin/python tests/bench/orders.py [--clients 1 8 32 128] [--protocols 2pc 3pc] [--seconds 8] [--rounds 3]
-        [--peer-url http://127.0.0.1:9000/orders]
+        [--peer-url http://127.0.0.1:9000/orders] [--before BUILD]
 
 One node, the order service, the inventory service and one PostgreSQL with both databases share this machine. The ceiling sends
 the business statements of an order, PREPARE TRANSACTION and COMMIT PREPARED straight to the databases. Both run in turns; the
 round with the median share counts. --peer-url names another coordinator's service that runs already, with databases of its own: it gets
 each order as a POST, like the order service's own `POST /orders`, and is measured in turns with both. Build concordat_load, orders_ceiling, concordatd and both services first.
+--before compares with the node and the services of another build directory instead, in turns.
 """
 
 from __future__ import annotations
@@ -15,9 +16,11 @@ import argparse
 import json
 import subprocess
 import tempfile
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
-from load_generator_runs import machine  # also makes the harness known
+from load_generator_runs import compared, machine, programs_of  # also finds the harness
 from postgres import PostgresCluster
 from shop import Shop
 from stack import Cluster, program
@@ -84,6 +87,21 @@ class Bench:
                 + f" {alone['cpu_ms_per_transaction'][0]:>6.2f} {cost[0] / alone['cpu_ms_per_transaction'][0]:>5.1f}")
 
 
+@contextmanager
+def started(seconds: float, build: Path | None = None) -> Iterator[Bench]:
+    settings = {"max_connections": 400, "max_prepared_transactions": 400}
+    with tempfile.TemporaryDirectory() as folder, PostgresCluster(**settings) as postgres:
+        with programs_of(build):
+            cluster = Cluster(1, Path(folder))
+            shop = Shop(cluster, postgres, Path(folder), in_a_hurry=False)
+        with cluster, closing(shop):
+            cluster.start()
+            shop.start()
+            bench = Bench(shop, seconds)
+            bench.fill()
+            yield bench
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--clients", type=int, nargs="+", default=[1, 8, 32, 128])
@@ -91,26 +109,23 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=8, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--peer-url", help="another coordinator's service, for comparison")
+    parser.add_argument("--before", type=Path, metavar="BUILD", help="another build directory, for comparison")
     chosen = parser.parse_args()
-    settings = {"max_connections": 400, "max_prepared_transactions": 400}
-    with (tempfile.TemporaryDirectory() as folder, PostgresCluster(**settings) as postgres,
-          Cluster(1, Path(folder)) as cluster):
-        cluster.start()
-        shop = Shop(cluster, postgres, Path(folder), in_a_hurry=False)
-        try:
-            shop.start()
-            bench = Bench(shop, chosen.seconds)
-            bench.fill()
-            print(f"machine: {machine()}\n"
-                  "                  orders a second       p50 in ms       p99  processor time of an order in ms\n"
-                  f"clients protocol  placed  alone share  placed  alone   in ms {' '.join(PROCESSES)}  alone times", flush=True)
-            for protocol in chosen.protocols:
-                for clients in chosen.clients:
-                    print(bench.row(clients, protocol, chosen.rounds), flush=True)
-                    if chosen.peer_url:
-                        print(bench.peer(clients, chosen.peer_url), flush=True)
-        finally:
-            shop.close()
+    loads = [(clients, protocol) for protocol in chosen.protocols for clients in chosen.clients]
+    print(f"machine: {machine()}", flush=True)
+    with started(chosen.seconds) as bench:
+        if chosen.before:
+            with started(chosen.seconds, chosen.before) as before:
+                for load in loads:
+                    pairs = [(bench.orders(*load)["per_second"], before.orders(*load)["per_second"]) for _ in range(chosen.rounds)]
+                    print(f"{load[0]} clients, {load[1]}: {compared(pairs)}", flush=True)
+            return
+        print("                  orders a second       p50 in ms       p99  processor time of an order in ms\n"
+              f"clients protocol  placed  alone share  placed  alone   in ms {' '.join(PROCESSES)}  alone times", flush=True)
+        for clients, protocol in loads:
+            print(bench.row(clients, protocol, chosen.rounds), flush=True)
+            if chosen.peer_url:
+                print(bench.peer(clients, chosen.peer_url), flush=True)
 
 
 if __name__ == "__main__":

@@ -1,9 +1,9 @@
 """What a transaction costs a node that remembers a million others, beside one that remembers 50,000.
 
-    build/venv/bin/python tests/bench/remembered.py [--before PROGRAM]
+    build/venv/bin/python tests/bench/remembered.py [--before BUILD]
 
 The nodes run side by side and get the load of 64 clients in turns, so that changes of the machine's speed hit all alike.
-The young node is a new one in each round. --before adds another concordatd with a million, such as a released one.
+The young node is a new one in each round. --before adds a node of another build directory, also with a million.
 """
 
 from __future__ import annotations
@@ -75,9 +75,9 @@ def main() -> None:
     parser.add_argument("--transactions", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--seconds", type=float, default=2)
-    parser.add_argument("--before", type=Path, help="another concordatd")
+    parser.add_argument("--before", type=Path, metavar="BUILD", help="another build directory")
     options = parser.parse_args()
-    programs = {"many": program("concordatd"), **({"many, before": options.before} if options.before else {})}
+    programs = {"many": program("concordatd"), **({"many, before": options.before / "bin" / "concordatd"} if options.before else {})}
     samples: dict[str, list[Sample]] = {name: [] for name in ("few", *programs)}
     with tempfile.TemporaryDirectory(prefix="concordat-bench-") as folder, ExitStack() as processes:
         old = {name: Subject(processes, Path(folder), path).fill(options.transactions) for name, path in programs.items()}
