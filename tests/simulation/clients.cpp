@@ -488,6 +488,9 @@ void World::end_doubts() {
                 (ledger_.sagas().knows(xid) && !ledger_.sagas().is_left_to_people(xid))) {
                 continue;
             }
+            if (ledger_.sagas().is_left_to_people(xid)) {
+                ledger_.left_to_people(xid);
+            }
             PendingRequest pending;
             pending.kind = PendingRequest::Kind::interference;
             pending.xid = xid;

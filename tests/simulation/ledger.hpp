@@ -46,6 +46,9 @@ public:
     /// is void; what participants did is not.
     void restored(core::SnapshotContent content);
 
+    /// A person corrects its books, whatever its client was told.
+    void left_to_people(const std::string& xid) { told_.erase(xid); }
+
     /// A node is about to call a participant: what it says must be in the log already.
     void calling(const core::ParticipantCall& call);
 

@@ -96,6 +96,9 @@ void World::look_after(const core::TransactionView& saga) {
             continue;
         }
         const auto result = plain_->look_up(work);
+        if (!result && group_may_be_restored_ && !plain_->was_restored()) {
+            continue; // the next call would have a key that the restored group does not know
+        }
         ++questions_;
         tell_leader(core::AnswerRequest{
             saga.xid, saga.branches[i].step, undo, result.has_value(),

@@ -130,12 +130,12 @@ transport::Response PlainServices::serve(const core::ParticipantCall& call,
         !(forgets_keys_ && means_.timeline.now() > key->since + plain_remembers)) {
         const auto& result = books_[work_of(call.key)].result;
         // Asked again, it uses other words.
-        return key->answer->status == 201 && result
+        return key->answer->status == 201 && result && !keeps_answers_
                    ? response_of(201, R"({"id":)" + std::to_string(++words_) + "}")
                    : *key->answer;
     }
     transport::Response response = work_on(call, key);
-    if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_refusals_))) {
+    if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_answers_))) {
         key->answer = response;
         key->since = means_.timeline.now();
     }
@@ -144,7 +144,7 @@ transport::Response PlainServices::serve(const core::ParticipantCall& call,
 
 transport::Response PlainServices::work_on(const core::ParticipantCall& call, Key* key) {
     // The manual asks a person to look at what a lost group has run again under another key.
-    const bool may_refuse = !keeps_refusals_ || key != nullptr;
+    const bool may_refuse = !keeps_answers_ || key != nullptr;
     if (may_refuse && misbehaves(call.plain->is_undo ? 80 : 200)) {
         means_.sagas.ended(call.key.xid.value(), call.key.branch, core::Outcome::aborted);
         return response_of(402);
@@ -223,7 +223,7 @@ void PlainServices::check(const core::ParticipantCall& call,
     if (name) {
         const std::string bytes = request.method + ' ' + request.target + ' ' + request.body;
         std::string& first = keys_[std::string(*name)].request;
-        if (!first.empty() && first != bytes && !was_restored_) {
+        if (!first.empty() && first != bytes) {
             throw Violation("E2: one key, and two requests: " + words_for(call) + ": " + first +
                             ", " + bytes);
         }

@@ -46,7 +46,7 @@ public:
     /// With a clock that jumps, or a group that is lost, they keep to what the manual asks for
     /// then.
     void keep_keys() noexcept { forgets_keys_ = false; }
-    void keep_refusals() noexcept { keeps_refusals_ = true; }
+    void keep_answers() noexcept { keeps_answers_ = true; }
 
     /// Exactly one answer follows.
     void call(const core::ParticipantCall& call, const Answer& answer);
@@ -61,6 +61,7 @@ public:
     [[nodiscard]] bool is_running(const Work& work) const;
     /// No request is on its way, and no job runs.
     [[nodiscard]] bool is_quiet() const noexcept { return under_way_ == 0; }
+    [[nodiscard]] bool was_restored() const noexcept { return was_restored_; }
     [[nodiscard]] std::size_t calls() const noexcept { return calls_; }
 
 private:
@@ -99,7 +100,7 @@ private:
     std::uint64_t words_ = 0; ///< no two answers are the same
     bool is_faulty_ = false;
     bool forgets_keys_ = true;
-    bool keeps_refusals_ = false;
+    bool keeps_answers_ = false;
     bool was_restored_ = false;
 };
 

@@ -197,7 +197,7 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    if (first != sent && !saga.was_restored) {
+    if (first != sent) {
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
     if (saga.uses > 1) {

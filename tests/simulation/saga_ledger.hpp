@@ -115,8 +115,7 @@ private:
         bool has_ended = false;
         std::optional<core::Outcome> decision;
         bool was_committed = false; ///< perhaps by a group that is lost
-        /// It has plain steps, and a restored group finds out about them: by calls in any order,
-        /// with new results.
+        /// It has plain steps, and a restored group finds out about them: by calls in any order.
         bool was_restored = false;
         Milliseconds decided_at = 0;
         bool is_left_to_people = false;

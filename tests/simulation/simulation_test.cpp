@@ -171,6 +171,14 @@ TEST(Simulation, finds_out_what_became_of_calls_of_plain_services) {
     EXPECT_GT(sums.questions, count);
 }
 
+// Rarely met: a step uses a result that the restored group has still to find out, and a participant
+// without `seal` cannot say that the lost group has undone its step.
+TEST(Simulation, finds_out_about_lost_steps_in_their_order) {
+    for (const std::uint64_t seed : {285U, 546U}) {
+        EXPECT_NO_THROW(World(seed, Bug::none).run(Course::plain_restored)) << seed;
+    }
+}
+
 // The same seed gives the same run, event by event; otherwise no failure could be replayed.
 TEST(Simulation, repeats_a_run_exactly) {
     std::set<std::uint64_t> seen;

@@ -125,7 +125,7 @@ void World::lose_a_majority() {
 void World::lose_all_and_restore() {
     group_may_be_restored_ = true;
     if (plain_) {
-        plain_->keep_refusals();
+        plain_->keep_answers();
     }
     bring_up();
     faults_on_ = true;

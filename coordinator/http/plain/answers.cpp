@@ -116,7 +116,7 @@ Heard::Answer answer_to_call(const Function& function, const transport::Response
 }
 
 Heard::Answer answer_to_question(const Function& function, const transport::Response& response) {
-    const Heard::Decided did_not_happen{core::Outcome::aborted, {}};
+    Heard::Decided did_not_happen{core::Outcome::aborted, {}};
     if (response.status == 404) {
         return did_not_happen;
     }

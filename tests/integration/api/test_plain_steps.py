@@ -6,7 +6,23 @@ import time
 import pytest
 from api_client import Api
 from fake_participant import answer
-from plain_stage import ASK, KEY, NEITHER, answer_when_quiet, begin, command, ended, events, functions, in_doubt, phases, read, services, step, until
+from plain_stage import (
+    ASK,
+    KEY,
+    NEITHER,
+    answer_when_quiet,
+    begin,
+    command,
+    ended,
+    events,
+    functions,
+    in_doubt,
+    phases,
+    read,
+    services,
+    step,
+    until,
+)
 from stack import Cluster, call, metric, wait_until
 
 PICKS_ID = {"result": {"id": {"$": "/body/id"}}}
@@ -229,12 +245,15 @@ def test_who_dies_in_a_call_leaves_its_announcement(own, xid):
     assert (len(mail.calls), len(cards.calls), len({one.headers["idempotency-key"] for one in cards.calls})) == (1, 2, 1)
 
 
-def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, tmp_path, specification):
+def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_participant, tmp_path, specification):
     group, api, make = own
     cards, rooms = make(functions(KEY)), make(functions(KEY))
     cards.script("held", "held")
-    for xid in ("kept", "undone"):
-        begin(api, xid, step(cards, xid), step(rooms, xid + "-room"), timeout="5m")
+    seats = make_participant(register_at=group)
+    seats.script("prepare", answer(200, vote="yes"), answer(409, outcome="committed", reason="with another payload"))
+    seat = {"name": "seat", "participant": seats.name, "payload": {}, "hold": True, "uses": ["kept"]}
+    for xid, more in (("kept", [seat]), ("undone", [])):
+        begin(api, xid, step(cards, xid), step(rooms, xid + "-room"), *more, timeout="5m")
     wait_until(lambda: len(cards.calls) == 2, "both are called")
     api("PUT", "/v1/transactions/program", {"protocol": "saga", "mode": "interactive", "timeout": "5m"})
     assert command(api.url, "cluster", "save", str(tmp_path / "saved")).returncode == 0
@@ -250,7 +269,7 @@ def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, tmp_path,
         del node.command[-2:]
         restored.start()
         api = Api(node.url, specification)
-        assert [phases(read(api, xid)) for xid in ("kept", "undone")] == [["in_doubt"] * 2] * 2
+        assert [phases(read(api, xid))[:2] for xid in ("kept", "undone")] == [["in_doubt"] * 2] * 2
         assert api("POST", "/v1/transactions/kept/abort", {}, {"Prefer": "wait=0"}).status == 202, "a client cannot know"
         for name in ("kept", "kept-room"):
             api("POST", "/v1/transactions/kept/answer", {"step": name, "done": True, "reason": "books"})

@@ -77,7 +77,7 @@ class PlainService:
                 head = "".join(f"{name}: {value}\r\n" for name, value in {"Content-Length": len(text), **headers}.items())
                 self.wfile.write(f"HTTP/1.1 {status} -\r\n{head}\r\n".encode() + text)
 
-            do_GET = do_POST = do_PUT = do_DELETE = serve  # noqa: N815
+            do_GET = do_POST = do_PUT = do_DELETE = serve
 
             def log_message(self, *_):
                 pass

@@ -179,7 +179,10 @@ void SagaDriver::hold_answered(VolatileBranch& branch, CallResult& result) {
     auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
     const bool is_held = (vote != nullptr && vote->vote != Vote::no) ||
-                         (decided != nullptr && decided->outcome == Outcome::committed);
+                         (decided != nullptr && decided->outcome == Outcome::committed) ||
+                         // It uses a result that a person has spelled otherwise.
+                         (refusal != nullptr && refusal->outcome == Outcome::committed &&
+                          is_of_lost_group(*branch.transaction));
     if (is_held) { // one that is committed already was so by a group that is lost
         branch.step = StepState::held;
         branch.last_error.clear();
@@ -337,6 +340,9 @@ void SagaDriver::learn_answered(VolatileBranch& branch, CallResult& result) {
     if (decided != nullptr && decided->outcome == Outcome::committed) {
         calls_.start(branch, Operation::commit_one_phase);
     } else if (decided != nullptr) {
+        if (!undoes(branch) && is_of_lost_group(*branch.transaction)) {
+            branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
+        }
         closed(branch, {}, false);
     } else if (std::holds_alternative<CallResult::Done>(result.answer) ||
                std::holds_alternative<CallResult::NotKnown>(result.answer)) {

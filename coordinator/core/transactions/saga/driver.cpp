@@ -364,6 +364,9 @@ bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaPr
         if (branch.plain) {
             plain_.finish(branch);
         }
+        if (branch.plain && branch.step != StepState::waiting && transaction.decision_proposed) {
+            wait_for_log(transaction); // without its take-back the next leader would call it
+        }
         calls_.stop(branch);
         branch.in_flight = false;
         branch.step = StepState::closed;
@@ -502,7 +505,9 @@ void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {
     // No leader need seal these again. The first is the one that `detail` speaks of.
     for (const StepState state : {StepState::refused, StepState::closed}) {
         for (const VolatileBranch& branch : transaction.branches) {
-            if (branch.step == state) {
+            if (branch.step == state &&
+                (state == StepState::refused ||
+                 (transaction.saga->may_be_undone & step_bit(step_of(branch))) == 0)) {
                 decision.without_effect.emplace_back(step_of(branch));
             }
         }

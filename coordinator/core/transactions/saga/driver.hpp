@@ -135,11 +135,13 @@ private:
     /// It was undecided in the state from which the group was restored.
     [[nodiscard]] bool is_of_lost_group(const VolatileTransaction& transaction) const;
     [[nodiscard]] static bool waits_for_person(const VolatileTransaction& transaction);
-    [[nodiscard]] static StepSet too_early(const VolatileTransaction& transaction,
-                                           const SagaProgress& now);
+    [[nodiscard]] StepSet too_early(const VolatileTransaction& transaction,
+                                    const SagaProgress& now) const;
     void abort_restored(VolatileTransaction& transaction);
     void found(VolatileBranch& branch, Finding&& finding);
     void log_answer(VolatileTransaction& transaction, StepEnded&& ended);
+    /// No participant is called before all is committed that was proposed so far.
+    void wait_for_log(VolatileTransaction& transaction);
     void wake_when_stuck(VolatileTransaction& transaction);
 
     [[nodiscard]] bool is_due(VolatileBranch& branch);

@@ -65,6 +65,10 @@ void SagaDriver::found(VolatileBranch& branch, Finding&& finding) {
 /// before.
 void SagaDriver::log_answer(VolatileTransaction& transaction, StepEnded&& ended) {
     turn_.propose(std::move(ended));
+    wait_for_log(transaction);
+}
+
+void SagaDriver::wait_for_log(VolatileTransaction& transaction) {
     ++transaction.saga->answers_on_their_way;
     turn_.after_commit([this, xid = transaction.xid] {
         if (VolatileTransaction* still = live_.find(xid)) {
@@ -119,11 +123,17 @@ bool SagaDriver::waits_for_person(const VolatileTransaction& transaction) {
 
 /// To find out about a lost call may mean to make it. That waits for the steps before it, also if
 /// they are silent.
-StepSet SagaDriver::too_early(const VolatileTransaction& transaction, const SagaProgress& now) {
+StepSet SagaDriver::too_early(const VolatileTransaction& transaction,
+                              const SagaProgress& now) const {
     const SagaPlan& plan = transaction.saga->plan;
     StepSet steps = 0;
     for (const VolatileBranch& branch : transaction.branches) {
-        if (is_lost(branch) && (plan.before(step_of(branch)) & ~now.done & ~plan.on_hold()) != 0) {
+        // A participant may be asked by the step itself, which needs the results that it uses.
+        const bool lacks_result =
+            !undoes(branch) && (branch.spec.step->uses & plan.plain() & ~now.done) != 0;
+        if ((is_lost(branch) &&
+             (plan.before(step_of(branch)) & ~now.done & ~plan.on_hold()) != 0) ||
+            (lacks_result && is_of_lost_group(transaction))) {
             steps |= step_bit(step_of(branch));
         }
     }

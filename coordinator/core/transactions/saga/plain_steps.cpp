@@ -53,8 +53,8 @@ std::optional<Rejected> PlainSteps::check(const BranchSpec& step, const Metadata
     }
     const std::optional<Undo>& undo = step.step->undo;
     const ParticipantName& name = who_undoes(step);
-    const PlainService* service = undo ? service_of(name) : nullptr;
-    if (service == nullptr) {
+    const PlainService* service = service_of(name);
+    if (!undo || service == nullptr) {
         return std::nullopt;
     }
     if (!service->undo) {
@@ -309,7 +309,7 @@ Finding PlainSteps::hooked(VolatileBranch& branch, CallResult::Answer&& answer) 
 
 std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
                                                          const AnswerRequest& person) {
-    PlainCalls& plain = *branch.plain;
+    const PlainCalls& plain = *branch.plain;
     if (!is_wanted(branch) || !(plain.is_unanswered || plain.stage == CallStage::accepted)) {
         return std::unexpected("no answer of the service is missing");
     }

@@ -58,6 +58,7 @@ std::optional<std::string> SagaDriver::settle(VolatileTransaction& transaction, 
     transaction.saga->settling[branch->branch] = {std::move(request.who), std::move(request.why)};
     if (branch->plain) {
         plain_.finish(*branch);
+        wait_for_log(transaction);
         settled(*branch);
     } else if (request.force) {
         calls_.stop(*branch);

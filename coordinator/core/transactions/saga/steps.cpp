@@ -49,6 +49,9 @@ SagaProgress progress_of(const VolatileTransaction& transaction) {
             now.closed |= step;
             break;
         case StepState::closed:
+            now.done |= step & transaction.saga->may_be_undone; // others may have come after it
+            now.closed |= step;
+            break;
         case StepState::undone:
             now.closed |= step;
             break;
