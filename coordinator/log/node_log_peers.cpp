@@ -252,7 +252,9 @@ void NodeLogImpl::say_condition(core::Instant now) {
         unready_said_ = true;
         spdlog::warn("decision log: this node is not ready: {}", condition);
     }
-    if (transport_ && condition != told_condition_) {
+    // A node that cannot store a new term may send no Raft message. It repeats its condition
+    // instead, so the others can tell a full disk from a process that hangs.
+    if (transport_ && (condition != told_condition_ || disk_.no_space())) {
         told_condition_ = std::move(condition);
         transport_->tell_condition(told_condition_);
     }

@@ -179,15 +179,22 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
     subprocess.run([*needs.ROOT, "umount", "--lazy", folder], check=True)
 
 
-def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look) -> None:
+@pytest.mark.parametrize("leader", [1, 3], ids=["of a follower", "of the leader"])
+def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look, leader: int) -> None:
+    """A leader with a full disk hands over. It cannot store the new term, and may therefore not answer the new leader."""
     with ExitStack() as stack:
-        cluster = stack.enter_context(Cluster(3, tmp_path, {"log.segment_size": "64KiB"}))
-        # The disk of a follower fills up. After an election the node could not store the term, and would be silent instead.
-        for node, timeout in zip(cluster.nodes, ("5s", "5s", "50s"), strict=True):
-            node.command += ["--set", f"log.election_timeout={timeout}"]
+        cluster = stack.enter_context(Cluster(3, tmp_path, {"log.segment_size": "64KiB", "log.election_timeout": "300ms"}))
         cluster.start()
         shop = Shop(cluster)
         stack.callback(shop.close)
+
+        def leads() -> bool:
+            now = cluster.wait_for_leader()
+            if now.number != leader:
+                call("POST", f"{now.url}/v1/cluster/transfer", {"to": leader, "reason": "test"})
+            return now.number == leader
+
+        wait_until(leads, f"node {leader} leads", explain=cluster.log_tails)
         with suppress(OSError):
             (small_disk / "ballast").write_bytes(bytes(8 << 20))
 
@@ -195,7 +202,13 @@ def test_is_a_disk_full(small_disk: Path, tmp_path: Path, look: Look) -> None:
             call("POST", f"{cluster.nodes[0].url}/v1/transactions", {"branches": [{"participant": "orders", "payload": "x" * 30_000}]})
             return "is full" in call("GET", f"{cluster.nodes[2].url}/readyz").text
 
+        def is_known_to_last() -> bool:
+            """The leader says this later than it would call a silent node unreachable."""
+            return "takes no entries: the disk" in call("GET", f"{cluster.wait_for_leader().url}/v1/cluster").text
+
         wait_until(is_noticed, "the log needs a new segment", explain=cluster.log_tails)
+        if leader == 3:
+            wait_until(is_known_to_last, "the new leader knows why node 3 confirms nothing", explain=cluster.log_tails)
         pages = overviews(cluster, look)
         for page in pages:
             expect(part(page, "Group")).to_contain_text("The disk of node 3 is full.")
