@@ -16,7 +16,8 @@
 namespace concordat::log {
 namespace {
 
-constexpr std::size_t read_block_bytes = 64UL << 10;
+/// Cleared before each read, so it is small. The rest of a larger frame is read at once.
+constexpr std::size_t read_block_bytes = 16UL << 10;
 constexpr std::size_t max_write_bytes = 1UL << 20;
 constexpr std::size_t snapshot_piece_bytes = 64UL << 10;
 /// What the operating system keeps beyond what is on its way: heartbeats wait behind it.

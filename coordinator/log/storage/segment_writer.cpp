@@ -3,10 +3,15 @@
 #include <algorithm>
 #include <cerrno>
 #include <span>
+#include <string>
 #include <vector>
 
 namespace concordat::log {
 namespace {
+
+/// The first sync of allocated space also writes metadata of the file system, which is a further
+/// trip to the disk. Zeros are therefore written ahead, and one sync pays for a whole stretch.
+constexpr std::uint64_t stretch_bytes = 128UL << 10;
 
 /// Reading finds what the system remembers, also where writing it to the disk has failed. A sync
 /// would not try that again.
@@ -71,7 +76,12 @@ IoResult<SegmentWriter> SegmentWriter::resume(FileSystem& files, const FileSyste
 
 IoResult<void> SegmentWriter::write(std::string_view records) {
     auto written = file_->write_at(offset_, records);
+    const std::uint64_t stretch_before = offset_ / stretch_bytes;
     offset_ += records.size();
+    if (written && offset_ / stretch_bytes != stretch_before) {
+        const std::uint64_t rest = std::min(room(), stretch_bytes - offset_ % stretch_bytes);
+        written = file_->write_at(offset_, std::string(rest, '\0'));
+    }
     return written;
 }
 

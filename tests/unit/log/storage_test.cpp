@@ -26,6 +26,33 @@ TEST(Storage, recovers_what_was_appended_across_segments) {
     EXPECT_GT(files.contents().size(), 6U);
 }
 
+TEST(Storage, writes_zeros_ahead_of_its_records_and_within_the_segment) {
+    constexpr std::size_t segment_bytes = 300'000; // it ends within a stretch of 128 KiB
+    const std::string text(7'000, 't');
+    MemoryFileSystem files;
+    StorageOptions options = small_options();
+    options.segment_bytes = segment_bytes;
+    auto opened = Storage::open(files, options, first_state());
+    ASSERT_TRUE(opened) << opened.error();
+    std::size_t writes = 0;
+    files.fault = [&writes](MemoryFileSystem::Operation operation, const FileSystem::Path&) {
+        writes += operation == MemoryFileSystem::Operation::write ? 1 : 0;
+        return 0;
+    };
+    for (Index index = 2; index < 42; ++index) {
+        ASSERT_TRUE(append(*opened->storage, batch(index, 1, 1, text)));
+    }
+    EXPECT_EQ(writes, 40U + 40U + 2U) << "records, marks, and stretches of zeros";
+    for (const auto& [path, content] : files.contents()) {
+        EXPECT_LE(content.size(), segment_bytes) << path;
+    }
+    opened = std::unexpected("closed");
+    opened = Storage::open(files, options, first_state());
+    ASSERT_TRUE(opened) << opened.error();
+    ASSERT_EQ(opened->recovered.entries.size(), 41U);
+    EXPECT_EQ(opened->recovered.entries.back(), batch(41, 1, 1, text).front());
+}
+
 TEST(Storage, drops_what_a_snapshot_covers_and_starts_from_it) {
     // Compaction removes whole segments; the rest still joins the snapshot.
     MemoryFileSystem files;
