@@ -13,6 +13,8 @@ namespace {
 /// new is begun.
 constexpr Instant tried_again = Instant::max();
 constexpr Duration refused_append_waits = std::chrono::milliseconds{2};
+/// The next entry gets room for as many commands as the last one had, up to this number.
+constexpr std::size_t usual_entry_commands = 128;
 
 std::size_t size_of(const std::vector<Command>& commands) {
     std::size_t bytes = 0;
@@ -140,6 +142,7 @@ std::vector<Command> Turn::take_entry() {
                               std::make_move_iterator(proposed_.end()));
     proposed_.erase(split, proposed_.end());
     std::vector<Command> entry = std::exchange(proposed_, std::move(rest));
+    proposed_.reserve(std::min(entry.size(), usual_entry_commands));
     proposed_bytes_ = size_of(proposed_);
     for_entries_.emplace_back();
     if (proposed_.empty()) {

@@ -84,9 +84,14 @@ Ending unpack(const FinishedNames::Entry& entry) noexcept {
             static_cast<DecisionReason>(bits >> reason_bit & reason_mask), at};
 }
 
+/// Where the search for `name` begins.
+std::size_t home_of(const FinishedNames::Entries& places, std::uint64_t name) noexcept {
+    return (name >> 32U) * places.size() >> 32U;
+}
+
 /// The place of `name`, or the empty one where it belongs. `places` has an empty one.
 std::size_t place_of(const FinishedNames::Entries& places, std::uint64_t name) noexcept {
-    std::size_t place = (name >> 32U) * places.size() >> 32U;
+    std::size_t place = home_of(places, name);
     while (places[place].name != 0 && places[place].name != name) {
         place = place + 1 == places.size() ? 0 : place + 1;
     }
@@ -116,6 +121,10 @@ void FinishedNames::remember(Kind kind, std::string_view name, const Digest& dig
 std::optional<FinishedNames::Found> FinishedNames::find(Kind kind, std::string_view name,
                                                         const Digest& digest) const {
     const std::uint64_t hash = hash_of(kind, name);
+    // A new name is searched in every page, and each is a cache miss. This way they overlap.
+    for (const Page& page : pages_) {
+        __builtin_prefetch(page.places->data() + home_of(*page.places, hash));
+    }
     for (auto page = pages_.rbegin(); page != pages_.rend(); ++page) {
         const Entry& entry = (*page->places)[place_of(*page->places, hash)];
         if (entry.name == 0) {

@@ -13,12 +13,26 @@ constexpr Applied no_effect() noexcept {
     return {Applied::Effect::no_effect, nullptr};
 }
 
+/// Each neighbour in a bucket is a cache miss, because most records are old.
+constexpr float entries_per_bucket = 0.25F;
+
+/// Asks the processor for memory that is needed soon and was last used long ago.
+void prefetch(const TransactionRecord& record) noexcept {
+    constexpr std::size_t cache_line = 64;
+    for (std::size_t at = 0; at < sizeof record; at += cache_line) {
+        __builtin_prefetch(reinterpret_cast<const char*>(&record) + at);
+    }
+}
+
 } // namespace
 
 TransactionTable::TransactionTable(RetentionLimits limits)
     : limits_(limits),
       names_(limits.remembered_names),
-      aborts_(limits.finished_transactions, limits.finished_bytes / 4) {}
+      aborts_(limits.finished_transactions, limits.finished_bytes / 4) {
+    transactions_.max_load_factor(entries_per_bucket);
+    by_key_.max_load_factor(entries_per_bucket);
+}
 
 std::pair<const std::shared_ptr<TransactionRecord>&, bool>
 TransactionTable::find_or_make(const Xid& xid) {
@@ -222,6 +236,8 @@ std::size_t text_bytes(const TransactionRecord& record) noexcept {
 
 void TransactionTable::forget_oldest() {
     const auto place = transactions_.find(finished_.front()->begin.xid);
+    finished_.pop_front();
+    prefetch(*finished_.front()); // the next one to be forgotten; the newest always stays
     CONCORDAT_ASSERT(place != transactions_.end() && is_finished(place->second->state));
     const TransactionRecord& record = *place->second;
     const Decide& decision = decision_of(record);
@@ -241,7 +257,6 @@ void TransactionTable::forget_oldest() {
         aborts_.remember(place->second);
     }
     transactions_.erase(place);
-    finished_.pop_front();
 }
 
 const TransactionRecord* TransactionTable::find(const Xid& xid) const {

@@ -12,6 +12,8 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 
 #include <algorithm>
+#include <ranges>
+#include <tuple>
 #include <utility>
 
 namespace concordat::http {
@@ -170,6 +172,25 @@ const std::string& place_of(const core::ParticipantDefinition& participant, std:
     return joined = participant.base_url + " " + participant.tls_name;
 }
 
+/// Participants at one place travel apart: each has a secret of its own. Calls keep their order.
+std::vector<std::vector<core::ParticipantCall>>
+by_participant(std::vector<core::ParticipantCall> calls) {
+    using Receiver = std::tuple<std::string_view, std::string_view, std::string_view>;
+    std::map<Receiver, std::vector<core::ParticipantCall*>> members;
+    for (core::ParticipantCall& call : calls) {
+        members[{call.participant.value(), call.target.base_url, call.target.tls_name}].push_back(
+            &call);
+    }
+    std::vector<std::vector<core::ParticipantCall>> groups;
+    for (const auto& its_calls : members | std::views::values) {
+        groups.emplace_back().reserve(its_calls.size());
+        for (core::ParticipantCall* call : its_calls) {
+            groups.back().push_back(std::move(*call));
+        }
+    }
+    return groups;
+}
+
 } // namespace
 
 ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOptions options,
@@ -227,20 +248,25 @@ std::string ParticipantCaller::authorization_for(const std::string& participant)
 }
 
 void ParticipantCaller::call(Calls calls) {
-    // Participants at one place travel apart: each has a secret of its own.
-    std::map<std::pair<std::string, core::ParticipantName>, Calls> groups;
-    std::string joined;
-    for (core::ParticipantCall& call : calls) {
-        groups[{place_of(call.target, joined), call.participant}].push_back(std::move(call));
-    }
-    // Encoding happens on the io threads: the core thread only hands over.
-    for (auto& [place, group] : groups) {
-        threads_.post([weak = weak_from_this(), waiting = std::move(group)]() mutable {
-            if (const auto self = weak.lock()) {
-                self->send_group(std::move(waiting));
-            }
-        });
-    }
+    // The core thread only hands over. An io thread sorts the calls, sends the first group, and
+    // shares the other groups with the other threads.
+    threads_.post([weak = weak_from_this(), all = std::move(calls)]() mutable {
+        const auto self = weak.lock();
+        if (!self) {
+            return;
+        }
+        std::vector<Calls> groups = by_participant(std::move(all));
+        for (Calls& group : groups | std::views::drop(1)) {
+            self->threads_.post([weak, waiting = std::move(group)]() mutable {
+                if (const auto caller = weak.lock()) {
+                    caller->send_group(std::move(waiting));
+                }
+            });
+        }
+        if (!groups.empty()) {
+            self->send_group(std::move(groups.front()));
+        }
+    });
 }
 
 ParticipantCaller::TargetPtr

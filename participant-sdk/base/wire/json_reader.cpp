@@ -11,6 +11,9 @@
 namespace concordat::wire {
 namespace {
 
+/// Of levels in a document, and of members in an object: one allocation holds them.
+constexpr std::size_t usual_count = 8;
+
 bool is_digit(char c) noexcept {
     return c >= '0' && c <= '9';
 }
@@ -100,6 +103,7 @@ bool JsonReader::open(char bracket, std::string_view type) {
     if (path_.size() > max_depth) {
         return fail("is nested too deeply");
     }
+    path_.reserve(usual_count);
     ++at_;
     return true;
 }
@@ -131,6 +135,7 @@ bool JsonReader::next_member(std::string& decoded, std::vector<std::string>* see
     if (std::find(seen->begin(), seen->end(), content_) != seen->end()) {
         complain_about(content_, "appears more than once");
     }
+    seen->reserve(usual_count);
     seen->emplace_back(content_);
     return true;
 }

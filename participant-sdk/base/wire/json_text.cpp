@@ -1,5 +1,6 @@
 #include "participant-sdk/base/wire/json_text.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -12,6 +13,14 @@ constexpr std::string_view hex_digits = "0123456789abcdef";
 bool is_continuation(char c) noexcept {
     return (static_cast<unsigned char>(c) & 0xC0U) == 0x80U;
 }
+
+/// ASCII that needs no escape.
+constexpr std::array<bool, 256> is_written_as_it_is = [] {
+    std::array<bool, 256> table{};
+    std::fill(table.begin() + 0x20, table.begin() + 0x7F, true);
+    table['"'] = table['\\'] = false;
+    return table;
+}();
 
 void append_escaped(std::string& out, char c) {
     switch (c) {
@@ -74,7 +83,9 @@ void append_json_string(std::string& out, std::string_view text) {
     const auto flush = [&] { out.append(text.substr(plain, at - plain)); };
     while (at < text.size()) {
         const auto value = static_cast<unsigned char>(text[at]);
-        if (value >= 0x80) {
+        if (is_written_as_it_is[value]) {
+            ++at;
+        } else if (value >= 0x80) {
             const std::size_t length = utf8_length(text, at);
             if (length == 0) {
                 flush();
@@ -83,12 +94,10 @@ void append_json_string(std::string& out, std::string_view text) {
             } else {
                 at += length;
             }
-        } else if (value < 0x20 || value == '"' || value == '\\' || value == 0x7F) {
+        } else {
             flush();
             append_escaped(out, text[at]);
             plain = ++at;
-        } else {
-            ++at;
         }
     }
     flush();
