@@ -10,6 +10,7 @@ import snippets
 from stack import SOURCE, build_directory, free_ports
 
 PAGES = SOURCE / "docs/sdk"
+FIRST_PAGE = PAGES / "participant.md"
 
 
 def shell(script: str, folder: Path, **variables: str) -> str:
@@ -27,21 +28,62 @@ def installed(tmp_path_factory) -> Path:
     return prefix
 
 
-@pytest.mark.parametrize("compiler", ["g++", "clang++-19"])
-def test_an_empty_folder_becomes_a_committed_transaction(compiler, installed, postgres, cluster, tmp_path):
-    page, folder = PAGES / "participant.md", tmp_path / "empty"
+@pytest.fixture
+def service(tmp_path) -> Path:
+    """A folder with the two files of the first participant."""
+    folder = tmp_path / "service"
     folder.mkdir()
+    (folder / "main.cpp").write_text(snippets.of(FIRST_PAGE)[0], encoding="utf-8")
+    (folder / "CMakeLists.txt").write_text(snippets.of(FIRST_PAGE, "cmake")[0], encoding="utf-8")
+    return folder
+
+
+def commit_a_transaction(service: Path, postgres, cluster, **variables: str) -> None:
+    """Builds the service, starts it and submits a transaction."""
     postgres.create_database("inventory")
-    (folder / "main.cpp").write_text(snippets.of(page)[0], encoding="utf-8")
-    (folder / "CMakeLists.txt").write_text(snippets.of(page, "cmake")[0], encoding="utf-8")
-    script = (snippets.of(page, "sh")[0].replace("postgresql://shop@127.0.0.1:5433/inventory", postgres.url("inventory"))
+    script = (snippets.of(FIRST_PAGE, "sh")[0].replace("postgresql://shop@127.0.0.1:5433/inventory", postgres.url("inventory"))
               .replace("http://127.0.0.1:8700", cluster.urls[0]).replace(":8082", f":{free_ports(1)[0]}"))
-    began = time.monotonic()
-    told = shell(f"trap 'kill $!' EXIT\n{script}", folder, CXX=compiler, CMAKE_PREFIX_PATH=str(installed),
-                 CONCORDAT_SERVER=cluster.urls[0], PATH=f"{build_directory() / 'bin'}:{os.environ['PATH']}")
-    print(f"{compiler}: {time.monotonic() - began:.0f} s from the two files to the commit")
+    told = shell(f"trap 'kill $!' EXIT\n{script}", service, CONCORDAT_SERVER=cluster.urls[0],
+                 PATH=f"{build_directory() / 'bin'}:{os.environ['PATH']}", **variables)
     assert "committed" in told
     assert postgres.execute("inventory", "SELECT quantity FROM stock") == [(1,)]
+
+
+@pytest.mark.parametrize("compiler", ["g++", "clang++-19"])
+def test_an_empty_folder_becomes_a_committed_transaction(compiler, installed, service, postgres, cluster):
+    began = time.monotonic()
+    commit_a_transaction(service, postgres, cluster, CXX=compiler, CMAKE_PREFIX_PATH=str(installed))
+    print(f"{compiler}: {time.monotonic() - began:.0f} s from the two files to the commit")
+
+
+def with_conan(tmp_path: Path) -> tuple[dict[str, str], str]:
+    """The variables for a Conan that has the recipe and no remote, and the commands that build a service."""
+    export, build = (script for script in snippets.of(PAGES / "install.md", "sh") if script.startswith("conan"))
+    variables = {"CONAN_HOME": str(tmp_path / "conan"), "PATH": f"{SOURCE / 'build/tools/conan/bin'}:{os.environ['PATH']}"}
+    shell(f"conan remote remove '*'\n{export}", SOURCE, **variables)
+    return variables, build
+
+
+@pytest.mark.timeout(3000)
+def test_conan_builds_the_sdk_for_a_service(service, postgres, cluster, tmp_path):
+    variables, build = with_conan(tmp_path)
+    (service / "conanfile.txt").write_text(snippets.of(PAGES / "install.md", "ini")[0], encoding="utf-8")
+    shell(build, service, **variables)
+    assert f"concordat_DIR:PATH={variables['CONAN_HOME']}" in (service / "build/CMakeCache.txt").read_text(encoding="utf-8")
+    assert not list(Path(variables["CONAN_HOME"]).rglob("libconcordat_inbox.a")), "only the named components are built"
+    commit_a_transaction(service, postgres, cluster)
+
+
+@pytest.mark.parametrize(("mistake", "message"), [
+    ("--settings compiler.cppstd=20", "required C++ standard (23)"),
+    ("--settings compiler.libcxx=libstdc++", "needs compiler.libcxx=libstdc++11"),
+    ("--options 'concordat/*:components=,'", "'components' is empty"),
+    ("--options 'concordat/*:components=client,postgress'", "no part 'postgress'"),
+])
+def test_conan_names_a_wrong_setting(mistake, message, tmp_path):
+    variables, _ = with_conan(tmp_path)
+    told = shell(f"! conan install --requires 'concordat/[*]' --build missing --settings compiler.cppstd=23 {mistake}", tmp_path, **variables)
+    assert message in told
 
 
 @pytest.mark.parametrize("boost", os.environ.get("CONCORDAT_BOOSTS", "/usr/include").split())
