@@ -65,7 +65,9 @@ void World::look_into_books() {
 }
 
 void World::look_after(const core::TransactionView& saga) {
-    const core::TransactionRecord* record = node(leader()).state().find(saga.xid);
+    // With each request the leader has a turn, in which it may step down.
+    const core::TransactionRecord* record =
+        leader() == 0 ? nullptr : node(leader()).state().find(saga.xid);
     if (record == nullptr || record->steps.size() != saga.branches.size()) {
         return;
     }
@@ -109,7 +111,7 @@ void World::look_after(const core::TransactionView& saga) {
 
 /// At once, or never: what a person has seen is true only now.
 void World::tell_leader(core::ClientRequest request) {
-    if (!node(leader()).is_paused()) {
+    if (leader() != 0 && !node(leader()).is_paused()) {
         node(leader()).request(core::RequestToken{++last_token_}, std::move(request));
     }
 }
