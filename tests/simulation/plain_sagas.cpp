@@ -14,7 +14,7 @@ constexpr Milliseconds hook_patience = 5'000;
 } // namespace
 
 void World::use_plain_services() {
-    plain_.emplace(PlainServices::Means{
+    plain_ = std::make_unique<PlainServices>(PlainServices::Means{
         timeline_, ledger_.sagas(),
         [this](core::HookRequest hook, std::function<void(const core::Reply&)> hear) {
             inquire(leader() != 0 ? leader() : some_voter(), std::move(hook), std::move(hear));

@@ -134,7 +134,7 @@ transport::Response PlainServices::serve(const core::ParticipantCall& call,
                    ? response_of(201, R"({"id":)" + std::to_string(++words_) + "}")
                    : *key->answer;
     }
-    transport::Response response = work_on(call, key);
+    const transport::Response response = work_on(call, key);
     if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_answers_))) {
         key->answer = response;
         key->since = means_.timeline.now();

@@ -232,7 +232,7 @@ private:
     std::deque<MemberChange> changes_;                       ///< the first one is under way
     std::map<std::string, std::unique_ptr<Participant>> participants_;
     std::unique_ptr<Locker> lockers_[3];
-    std::optional<PlainServices> plain_;                         ///< in their courses only
+    std::unique_ptr<PlainServices> plain_;                       ///< in their courses only
     std::map<PlainServices::Work, Milliseconds> waits_for_hook_; ///< since when
     std::size_t questions_ = 0;
     bool has_had_faults_ = false;
