@@ -48,6 +48,9 @@ def test_a_snapshot_takes_its_time_on_a_slow_cable(tmp_path):
             answer = call("PUT", f"{leader.url}/v1/transactions/waits-{number}", body,
                           headers={"Prefer": "respond-async"})
             assert answer.status == 202, answer.text
+        # On a busy machine the leader may still be writing it, and would send an earlier one first.
+        wait_until(lambda: call("GET", f"{leader.url}/v1/cluster").member("snapshot_index") > WAITING - 21,  # 21 fill snapshot_after
+                   "the leader has a snapshot of most of it", explain=cluster.log_tails)
         behind.machine.slow_down(megabits=24)
         before = behind.machine.received_bytes()
         behind.start()
