@@ -120,6 +120,8 @@ public:
                 if (is_final && !is_same_again(last, call)) {
                     co_return std::unexpected(finished(std::move(last), call, may_have_had_effect));
                 }
+            } else if (last.http_status != 0 && Clock::now() >= deadline) {
+                last.effect = result.error().effect; // the last answer says more than our deadline
             } else {
                 last.code = "unreachable";
                 last.http_status = 0;

@@ -41,22 +41,44 @@ TEST(Client, repeats_a_submission_under_its_first_xid) {
     EXPECT_TRUE(requests[0].starts_with("PUT /v1/transactions/"));
 }
 
+// The error of a submission that ends at its deadline. The deadline grows until the node gets that
+// many requests in time, so that a slow machine changes no result.
+ClientError error_at_deadline(const std::deque<Node::Scripted>& script, std::size_t requests) {
+    for (std::chrono::milliseconds deadline = 100ms;; deadline *= 2) {
+        Node node(script);
+        const auto failed = Client(options_for({node.url()}, deadline)).submit(submission());
+        if (failed || node.requests().size() >= requests) {
+            return failed ? ClientError{} : failed.error();
+        }
+    }
+}
+
 // Purpose: once an attempt may have had an effect, a later failure must not claim there was none.
 TEST(Client, reports_an_unknown_effect_after_any_unknown_attempt) {
-    Node node({{504, unknown}, {503, no_leader}});
-    Client client(options_for({node.url()}, 200ms));
-    const auto failed = client.submit(submission());
-    ASSERT_FALSE(failed);
-    EXPECT_EQ(failed.error().code, "no-leader");
-    EXPECT_EQ(failed.error().effect, Effect::unknown);
-    EXPECT_EQ(failed.error().xid, "x");
-    Node never({{503, no_leader}});
-    Client other(options_for({never.url()}, 100ms));
-    auto refused = other.submit(submission());
-    while (refused.error().code != "no-leader") { // a slow machine cut the last attempt off
-        refused = other.submit(submission());
+    const ClientError error = error_at_deadline({{504, unknown}, {503, no_leader}}, 3);
+    EXPECT_EQ(error.code, "no-leader");
+    EXPECT_EQ(error.effect, Effect::unknown);
+    EXPECT_EQ(error.xid, "x");
+}
+
+// Purpose: if the nodes refuse every attempt until the deadline, the call has had no effect.
+TEST(Client, reports_no_effect_after_refusals) {
+    const Node node({{503, no_leader}});
+    ClientOptions options = options_for({node.url()}, 100ms);
+    options.backoff_initial = options.backoff_cap = 1000h; // the deadline comes in a pause
+    ClientError error;
+    for (; error.code != "no-leader"; options.deadline *= 2) {
+        error = Client(options).submit(submission()).error();
     }
-    EXPECT_EQ(refused.error().effect, Effect::none);
+    EXPECT_EQ(error.effect, Effect::none);
+}
+
+// Purpose: an attempt that the client's own deadline cuts off must not hide what the nodes said.
+TEST(Client, keeps_the_last_answer_when_its_deadline_ends_an_attempt) {
+    const ClientError error = error_at_deadline({{503, no_leader}, {silence, ""}}, 2);
+    EXPECT_EQ(error.code, "no-leader");
+    EXPECT_EQ(error.http_status, 503);
+    EXPECT_EQ(error.effect, Effect::unknown);
 }
 
 // Purpose: an enlistment that may have happened must not be repeated: it could enlist two branches.
