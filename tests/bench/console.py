@@ -45,6 +45,15 @@ SHOWN = """selector => new Promise((resolve) => {
   look();
 })"""
 
+# The same from a click on the link to a page, until the browser has drawn it.
+CLICKED = """([path, selector]) => new Promise((resolve) => {
+  const began = performance.now();
+  const drawn = () => setTimeout(() => resolve(performance.now() - began));
+  const look = () => document.querySelector(`#main ${selector}`) ? drawn() : requestAnimationFrame(look);
+  addEventListener("hashchange", () => requestAnimationFrame(look), { once: true });
+  document.querySelector(`#pages a[href="#/${path}"]`).click();
+})"""
+
 
 @contextmanager
 def load(url: str, *options: str | float) -> Iterator[None]:
@@ -74,6 +83,18 @@ def first_looks(browser: Browser, url: str) -> None:
             times.append(page.evaluate(SHOWN, selector))
             context.close()
         print(f"  {path or 'overview':14}{median(times):5.0f} ms, at most {max(times):.0f}", flush=True)
+
+
+def clicks(browser: Browser, url: str) -> None:
+    """From page to page of a console that is open."""
+    page = browser.new_page()
+    page.goto(f"{url}/console/#/actions")
+    page.evaluate(SHOWN, PAGES["actions"])
+    rounds = [{path: page.evaluate(CLICKED, [path, selector]) for path, selector in PAGES.items()} for _ in range(LOOKS)]
+    for path in PAGES:
+        times = [one[path] for one in rounds]
+        print(f"  {path or 'overview':14}{median(times):5.0f} ms, at most {max(times):.0f}, after a click", flush=True)
+    page.close()
 
 
 def searches(url: str) -> None:
@@ -178,10 +199,12 @@ def main() -> None:
             decisions = decided(leader.url) / (time.monotonic() - began)
             print(f"{chosen.transactions} transactions are there, and 64 clients place more", flush=True)
             first_looks(browser, leader.url)
+            clicks(browser, leader.url)
             searches(leader.url)
             growth(browser, leader.url)
         print("the same while nothing else happens", flush=True)
         first_looks(browser, leader.url)
+        clicks(browser, leader.url)
         searches(leader.url)
         print(f"what {OPEN} open consoles take of a core of the leader", flush=True)
         cost(browser, leader, decisions)
