@@ -2,9 +2,11 @@
 // 64 clients at a time, on one thread, with a log that commits at once. Each function without a
 // class is a stage, whose instructions test_hot_paths.py counts.
 //
-//   hot_paths 2pc|3pc TRANSACTIONS PAYLOAD_BYTES
+//   hot_paths 2pc|3pc TRANSACTIONS PAYLOAD_BYTES [REMEMBERED]
 //
-// prints how often memory was asked for that can hold a payload, for each payload: a copy needs it.
+// runs REMEMBERED transactions first, which nothing counts. It prints two numbers: the allocations
+// that can hold a payload, for each payload (a copy needs one), and all allocations of a
+// transaction.
 
 #include "coordinator/core/coordinator.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
@@ -14,6 +16,8 @@
 #include "coordinator/log/encoding/command_codec.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
 
+#include <valgrind/callgrind.h>
+
 #include <cstdio>
 #include <cstdlib>
 #include <new>
@@ -22,10 +26,12 @@ namespace {
 
 std::size_t payload_bytes = SIZE_MAX;
 std::size_t large_buffers = 0;
+std::size_t allocations = 0;
 
 } // namespace
 
 void* operator new(std::size_t bytes) {
+    ++allocations;
     large_buffers += bytes >= payload_bytes ? 1 : 0;
     if (void* const memory = std::malloc(bytes)) {
         return memory;
@@ -170,20 +176,26 @@ private:
     core::Coordinator core_;
 };
 
-int run(const std::string& protocol, std::size_t transactions) {
+int run(const std::string& protocol, std::size_t transactions, std::size_t remembered) {
     const std::string payload = '"' + std::string(payload_bytes, 'p') + '"';
     const std::string body = R"({"protocol":")" + protocol +
                              R"(","branches":[{"participant":"orders","payload":)" + payload +
                              R"(},{"participant":"inventory","payload":)" + payload + "}]}";
     Leader leader;
     static_cast<void>(transport::sha256({})); // OpenSSL prepares itself outside the stages
+    for (std::size_t earlier = 0; earlier < remembered;) {
+        earlier += leader.serve_clients(body);
+    }
+    CALLGRIND_START_INSTRUMENTATION;
     large_buffers = 0;
+    allocations = 0;
     std::size_t committed = 0;
     while (committed < transactions) {
         committed += leader.serve_clients(body);
     }
-    std::printf("%.2f\n",
-                static_cast<double>(large_buffers) / static_cast<double>(committed * branches));
+    std::printf("%.2f %zu\n",
+                static_cast<double>(large_buffers) / static_cast<double>(committed * branches),
+                allocations / committed);
     return 0;
 }
 
@@ -191,10 +203,11 @@ int run(const std::string& protocol, std::size_t transactions) {
 } // namespace concordat
 
 int main(int count, char** words) {
-    if (count != 4) {
-        std::fputs("hot_paths 2pc|3pc TRANSACTIONS PAYLOAD_BYTES\n", stderr);
+    if (count != 4 && count != 5) {
+        std::fputs("hot_paths 2pc|3pc TRANSACTIONS PAYLOAD_BYTES [REMEMBERED]\n", stderr);
         return 2;
     }
     payload_bytes = std::strtoull(words[3], nullptr, 10);
-    return concordat::run(words[1], std::strtoull(words[2], nullptr, 10));
+    return concordat::run(words[1], std::strtoull(words[2], nullptr, 10),
+                          count == 5 ? std::strtoull(words[4], nullptr, 10) : 0);
 }
