@@ -144,11 +144,11 @@ function(concordat_add_library target)
         # For <concordat/component.hpp>. The project's own targets link what they need.
         string(TOUPPER "CONCORDAT_LINKED_${ARG_INSTALL}" linked)
         if(PROJECT_IS_TOP_LEVEL)
-            set(linked "$<INSTALL_INTERFACE:CONCORDAT_LINKED>" "$<INSTALL_INTERFACE:${linked}>")
+            target_compile_definitions(
+                ${target} INTERFACE "$<INSTALL_INTERFACE:CONCORDAT_LINKED>" "$<INSTALL_INTERFACE:${linked}>")
         else()
-            list(PREPEND linked CONCORDAT_LINKED)
+            target_compile_definitions(${target} PUBLIC CONCORDAT_LINKED ${linked})
         endif()
-        target_compile_definitions(${target} INTERFACE ${linked})
     endif()
 endfunction()
 

@@ -190,6 +190,10 @@ def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     targets = run("ninja", "-t", "targets", "all", cwd=tmp_path / "build")
     archives = re.findall(r"^lib/libconcordat_(\w+)\.a:", targets, re.MULTILINE)
     assert set(archives) == {component, *others, "tracing", "transport", "wire"}
+    # Otherwise the component warns that it does not link itself.
+    commands = run("ninja", "-t", "commands", f"concordat_{component}", cwd=tmp_path / "build").splitlines()
+    own = [command for command in commands if f"/concordat_{component}.dir/" in command and " -c " in command]
+    assert own and all(f"-DCONCORDAT_LINKED_{component.upper()} " in command for command in own)
 
 
 def test_an_unknown_component_is_refused(installed, tmp_path):
@@ -221,6 +225,15 @@ def test_a_forgotten_component_is_named_at_the_call(installed, tmp_path):
     run("cmake", "-S", tmp_path, "-B", tmp_path / "build", "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={installed}", cwd=tmp_path)
     told = re.findall(r"warning: .*does not link its component: (\S+)", run("cmake", "--build", tmp_path / "build", cwd=tmp_path))
     assert told == ["concordat::client"]
+
+
+@pytest.mark.parametrize("compiler", ["g++", "clang++-19"])
+def test_headers_compile_in_a_target_that_links_none_of_their_components(compiler, installed, tmp_path):
+    """Clang refuses the warning of component.hpp on any declaration of a function but the first."""
+    headers = [path for path in sorted((installed / "include/concordat").glob("*.hpp")) if "CONCORDAT_OF_" in path.read_text(encoding="utf-8")]
+    assert len(headers) > 5
+    (tmp_path / "main.cpp").write_text("".join(f"#include <concordat/{path.name}>\n" for path in headers), encoding="utf-8")
+    run(compiler, "-std=c++23", "-fsyntax-only", "-Wall", "-Werror", "-DCONCORDAT_LINKED", f"-I{installed}/include", "main.cpp", cwd=tmp_path)
 
 
 def test_public_headers_are_installed_and_internal_ones_are_not(installed):

@@ -31,7 +31,8 @@ def built(request) -> Path:
     c, cxx = COMPILERS[request.param]
     subprocess.run(["cmake", "-S", Path(__file__).parent, "-B", folder, "-G", "Ninja", f"-DCMAKE_C_COMPILER={c}",
                     f"-DCMAKE_CXX_COMPILER={cxx}", f"-DCMAKE_CXX_FLAGS=-g1 -fsanitize={request.param}"], check=True)
-    subprocess.run(["cmake", "--build", folder], check=True)
+    done = subprocess.run(["cmake", "--build", folder], stdout=subprocess.PIPE, text=True, check=False)
+    assert done.returncode == 0 and "warning:" not in done.stdout, done.stdout
     return folder
 
 

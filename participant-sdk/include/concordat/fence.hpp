@@ -10,7 +10,6 @@
 //
 // Needs migration 000012. Threading: that of the branch.
 
-#include <concordat/component.hpp>
 #include <concordat/postgres.hpp>
 
 #include <cstdint>
@@ -21,7 +20,6 @@ namespace concordat {
 /// Throws pqxx::sql_error, which makes the vote a no: with SQLSTATE LK409 when a newer holder was
 /// here. A branch at repeatable read or serializable may be refused as retryable when it is the
 /// first one of its holder.
-CONCORDAT_OF_POSTGRES void fence(const PostgresBranch& branch, const std::string& lock,
-                                 std::uint64_t token);
+void fence(const PostgresBranch& branch, const std::string& lock, std::uint64_t token);
 
 } // namespace concordat
