@@ -1,34 +1,47 @@
 #include "participant-sdk/src/mysql/session_pool.hpp"
 
+#include <algorithm>
+#include <iterator>
+
 namespace concordat::mysql {
 
-std::expected<SessionPool::Lease, SqlError> SessionPool::acquire() {
+SessionPool::SessionPool(MysqlOptions options, Style style)
+    : options_(std::move(options)), style_(style) {
+    const std::size_t all =
+        std::max<std::size_t>(options_.max_connections, style == Style::xa ? 2 : 1);
+    const std::size_t ending = style == Style::xa ? std::max<std::size_t>(all / 3, 1) : 0;
+    share_of(Use::ending_prepared).limit = ending;
+    share_of(Use::work).limit = all - ending;
+}
+
+std::expected<SessionPool::Lease, SqlError> SessionPool::acquire(Use use) {
+    Share& share = share_of(use);
     std::unique_ptr<Session> idle;
     {
         std::unique_lock lock(mutex_);
-        if (!returned_.wait_for(lock, options_.acquire_timeout,
-                                [this] { return in_use_ < options_.max_connections; })) {
+        if (!share.returned.wait_for(lock, options_.acquire_timeout,
+                                     [&] { return share.in_use < share.limit; })) {
             return std::unexpected(
                 SqlError{code::too_many_connections, "all database connections are in use"});
         }
-        ++in_use_;
-        if (!idle_.empty()) {
-            idle = std::move(idle_.back());
-            idle_.pop_back();
+        ++share.in_use;
+        if (!share.idle.empty()) {
+            idle = std::move(share.idle.back());
+            share.idle.pop_back();
         }
     }
     if (idle && !idle->was_closed()) {
-        return Lease(idle.release(), {this});
+        return Lease(idle.release(), {this, use});
     }
     auto opened = Session::open(options_);
     if (opened && style_ == Style::xa && !(*opened)->why_no_xa().empty()) {
         opened = std::unexpected(SqlError{0, (*opened)->why_no_xa()});
     }
     if (!opened) {
-        give_back(nullptr);
+        give_back(nullptr, use);
         return std::unexpected(std::move(opened.error()));
     }
-    return Lease(opened->release(), {this});
+    return Lease(opened->release(), {this, use});
 }
 
 Answers SessionPool::ask(const Queries& queries) {
@@ -39,10 +52,13 @@ Answers SessionPool::ask(const Queries& queries) {
 void SessionPool::close_idle() {
     std::vector<std::unique_ptr<Session>> stale; // closed outside the lock
     const std::scoped_lock lock(mutex_);
-    stale.swap(idle_);
+    for (Share& share : shares_) {
+        std::ranges::move(std::exchange(share.idle, {}), std::back_inserter(stale));
+    }
 }
 
-void SessionPool::give_back(Session* leased) {
+void SessionPool::give_back(Session* leased, Use use) {
+    Share& share = share_of(use);
     std::unique_ptr<Session> session(leased);
     const bool is_usable = session && session->reset();
     if (session && !is_usable) {
@@ -50,12 +66,12 @@ void SessionPool::give_back(Session* leased) {
     }
     {
         const std::scoped_lock lock(mutex_);
-        --in_use_;
+        --share.in_use;
         if (is_usable) {
-            idle_.push_back(std::move(session));
+            share.idle.push_back(std::move(session));
         }
     }
-    returned_.notify_one();
+    share.returned.notify_one();
 }
 
 } // namespace concordat::mysql

@@ -190,13 +190,11 @@ public:
     }
 
     std::expected<void, NotDone> commit(const BranchKey& key) override {
-        return on_branch(
-            key, [&](const XaBranch& branch) { return decide(branch, key, Outcome::committed); });
+        return twice([&] { return decide(key, Outcome::committed); });
     }
 
     std::expected<void, NotDone> abort(const BranchKey& key) override {
-        return on_branch(
-            key, [&](const XaBranch& branch) { return decide(branch, key, Outcome::aborted); });
+        return twice([&] { return decide(key, Outcome::aborted); });
     }
 
     // Not repeated: a rule may remember what it has seen.
@@ -360,56 +358,76 @@ private:
     }
 
     /// False: the server has no such prepared transaction.
-    static std::expected<bool, NotDone> end_prepared(const XaBranch& branch, Outcome decided) {
-        const auto ended = branch.session().ask(
-            {branch.xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK")});
+    std::expected<bool, NotDone> end_prepared(const BranchKey& key, Outcome decided) {
+        const auto session = pool_.acquire(Use::ending_prepared);
+        if (!session) {
+            return std::unexpected(nothing_done(session.error()));
+        }
+        const auto ended = (*session)->ask(
+            {XaBranch(**session, key).xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK")});
         if (!ended && ended.error().code != code::unknown_xid) {
             return std::unexpected(effect_unknown(ended.error()));
         }
         return ended.has_value();
     }
 
-    static std::expected<void, NotDone> decide(const XaBranch& branch, const BranchKey& key,
-                                               Outcome decided) {
+    std::expected<void, NotDone> decide(const BranchKey& key, Outcome decided) {
         const bool commits = decided == Outcome::committed;
-        Session& session = branch.session();
         // A commit follows a yes. An abort may overtake the XA PREPARE, so it reads the branch
         // first.
         for (int attempt = commits ? 0 : -1; attempt < xa_attempts; ++attempt) {
             pause_before(attempt);
             const auto ended =
-                attempt < 0 ? std::expected<bool, NotDone>(false) : end_prepared(branch, decided);
+                attempt < 0 ? std::expected<bool, NotDone>(false) : end_prepared(key, decided);
             if (!ended) {
                 return std::unexpected(ended.error());
             }
             if (*ended && commits) {
                 return {};
             }
-            const auto facts = branch.look();
-            if (!facts) {
-                return std::unexpected(*ended || facts.error().is_lost
-                                           ? effect_unknown(facts.error())
-                                           : nothing_done(facts.error()));
+            const auto is_settled = settle(key, decided, *ended);
+            if (!is_settled) {
+                return std::unexpected(is_settled.error());
             }
-            const State state = facts->state;
-            if (state == State::prepared) {
-                continue;
-            }
-            if (state == State::read_only ||
-                state == (commits ? State::committed : State::aborted)) {
+            if (*is_settled) {
                 return {};
             }
-            if (commits || state == State::committed) {
-                return std::unexpected(contradiction(session, key, decided, state));
-            }
-            const auto done =
-                session.ask(branch.and_end({branch.insert("aborted", was_aborted)}, Phases::one));
-            if (!done) {
-                return std::unexpected(effect_unknown(done.error()));
-            }
-            return {};
         }
         return std::unexpected(store::later("the prepared transaction is busy"));
+    }
+
+    /// Compares the branch with the decision, and records the abort of one that has no row.
+    /// False: the branch is prepared.
+    std::expected<bool, NotDone> settle(const BranchKey& key, Outcome decided, bool has_ended) {
+        const auto session = pool_.acquire();
+        if (!session) {
+            return std::unexpected(has_ended ? effect_unknown(session.error())
+                                             : nothing_done(session.error()));
+        }
+        const XaBranch branch(**session, key);
+        const auto facts = branch.look();
+        if (!facts) {
+            return std::unexpected(has_ended || facts.error().is_lost
+                                       ? effect_unknown(facts.error())
+                                       : nothing_done(facts.error()));
+        }
+        const bool commits = decided == Outcome::committed;
+        const State state = facts->state;
+        if (state == State::prepared) {
+            return false;
+        }
+        if (state == State::read_only || state == (commits ? State::committed : State::aborted)) {
+            return true;
+        }
+        if (commits || state == State::committed) {
+            return std::unexpected(contradiction(**session, key, decided, state));
+        }
+        const auto done =
+            (*session)->ask(branch.and_end({branch.insert("aborted", was_aborted)}, Phases::one));
+        if (!done) {
+            return std::unexpected(effect_unknown(done.error()));
+        }
+        return true;
     }
 
     static Query lock_ballots(const BranchKey& key) {

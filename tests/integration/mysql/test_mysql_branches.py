@@ -1,6 +1,7 @@
 """Branches of both styles under faults that the contract's check cannot cause: of connections, locks and the server."""
 
 import itertools
+import re
 
 import pytest
 from branch_process import FakeCoordinator, exchange
@@ -27,12 +28,26 @@ def test_a_vote_and_a_commit_take_one_round_trip_each(database):
 
         # Recovery looks once at the start, and readiness last. It may have opened a second connection.
         wait_until(lambda: sum(b"information_schema" in command for command in tap.commands) == 2, "recovery has looked")
-        assert service.ask("commit-one-phase", "warm", work("warm")).outcome == "committed"
+        assert service.ask("prepare", "warm", work("warm")).vote == "yes"
+        assert service.ask("commit", "warm").outcome == "committed"
         assert trips("prepare", "a", work("a", take("lamp", "require"))) == 1
         assert trips("commit", "a") == 1
         assert trips("commit-one-phase", "b", work("b", take("lamp", "require"))) == 1
         assert trips("prepare", "c", work("c", take("lamp"))) == 2
     assert database.count("a") == database.count("b") == 1
+
+
+def test_no_connection_both_starts_xa_transactions_and_ends_prepared_ones(database):
+    """MySQL can crash if such a connection meets an XA RECOVER."""
+    with Wiretap(database.server.port) as tap:
+        service = database.service(url=database.server.url(database.name, tap.port))
+        for decision, outcome in (("commit", "committed"), ("abort", "aborted")):
+            assert service.ask("prepare", decision, work(decision)).vote == "yes"
+            assert [service.ask(decision, decision).outcome for _ in range(2)] == [outcome] * 2
+    uses = [(b"XA START" in text, bool(re.search(rb"XA (COMMIT|ROLLBACK) \S+,1$", text, re.MULTILINE)))
+            for text in map(b"\n".join, tap.connections)]
+    assert (True, True) not in uses
+    assert ((False, True) in uses) == (database.style == "xa")
 
 
 @pytest.mark.parametrize(("calls", "members", "answer", "effects"), [

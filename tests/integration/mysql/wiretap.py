@@ -17,6 +17,7 @@ QUIT = b"\x01\x00\x00\x00\x01"
 class Wiretap:
     def __init__(self, target: int) -> None:
         self.commands: list[bytes] = []
+        self.connections: list[list[bytes]] = []  # the commands of each
         self.loss: tuple[int, str] | None = None  # index in `commands`, and "request", "answer" or "rest"
         self._target = target
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -39,6 +40,8 @@ class Wiretap:
 
     def _carry(self, client: socket.socket) -> None:
         lost: list[str] = []
+        own: list[bytes] = []
+        self.connections.append(own)
         with (contextlib.suppress(OSError), client, client.makefile("rb") as packets,
               socket.create_connection(("127.0.0.1", self._target)) as server):
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -48,6 +51,7 @@ class Wiretap:
                 packet = head + packets.read(int.from_bytes(head[:3], "little"))
                 if head[3] == 0 and packet != QUIT:
                     self.commands.append(packet[5:])
+                    own.append(packet[5:])
                     if self.loss and self.loss[0] == len(self.commands) - 1:
                         lost.append(self.loss[1])
                         server.sendall(b"" if lost == ["request"] else packet)
