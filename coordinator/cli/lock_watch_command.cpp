@@ -24,7 +24,8 @@ std::string text_of_holders(const Json& lock) {
     for (const Json& holder : items(lock, "holders")) {
         text += (text.empty() ? "" : ", ") + holder.value("owner", std::string());
         std::string says;
-        for (const auto& [key, value] : holder.value("metadata", Json::object()).items()) {
+        const Json metadata = holder.value("metadata", Json::object());
+        for (const auto& [key, value] : metadata.items()) {
             says += (says.empty() ? "" : " ") + key + '=' +
                     (value.is_string() ? value.get<std::string>() : value.dump());
         }
