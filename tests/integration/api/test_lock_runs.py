@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import uuid
 from pathlib import Path
 
 import pytest
@@ -145,6 +146,11 @@ def test_a_lock_is_watched(cluster, job, request):
         assert watch.stdout.readline().split()[2] == "shop/billing-2"
         holder.communicate("\n", timeout=30)
         assert watch.stdout.readline().split() == [request.node.name, "0", "(free)"]
+        claim = {"claim": uuid.uuid4().hex, "locks": [{"name": request.node.name}], "ttl": "30s", "owner": "billing-3",
+                 "metadata": {"url": "http://a", "zone": "b"}}
+        taken = call("POST", f"{cluster.nodes[0].url}/v1/locks", claim)
+        assert taken.status == 200, taken
+        assert watch.stdout.readline().split()[2:] == ["billing-3", "(url=http://a", "zone=b)"]
     finally:
         watch.kill()
         watch.communicate()
