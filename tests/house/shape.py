@@ -1,4 +1,4 @@
-"""Size and layout of C++ files."""
+"""Size, layout and names of files."""
 
 from __future__ import annotations
 
@@ -78,7 +78,16 @@ def no_program_is_committed(tree: SourceTree) -> list[Violation]:
     return [Violation(path, 1, "is a compiled program") for path, text in tree.files.items() if text.startswith(COMPILED)]
 
 
+def python_modules_of_one_run_have_distinct_names(tree: SourceTree) -> list[Violation]:
+    """pytest imports them by their names, and `scripts/campaign processes` runs both folders at once."""
+    first: dict[str, str] = {}
+    paths = sorted(tree.below("tests/integration/", "tests/fault/", suffixes=(".py",)))
+    return [Violation(path, 1, f"has the name of {first[name]}") for path in paths
+            if (name := Path(path).name) != "conftest.py" and first.setdefault(name, path) != path]
+
+
 CHECKS = {
+    python_modules_of_one_run_have_distinct_names: [{"tests/fault/test_a.py": "", "tests/integration/api/test_a.py": ""}],
     no_program_is_committed: [{"tests/languages/go/bin/orders": COMPILED}],
     files_are_short: [{"coordinator/core/a.cpp": "int a;\n" * 601}],
     functions_are_short: [

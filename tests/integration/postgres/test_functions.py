@@ -13,9 +13,9 @@ import psycopg
 import pytest
 from branch_process import SOURCE, Database
 from pgbouncer import PgBouncer
-from plain_service import Calls, PlainService
 from postgres import PostgresCluster
 from rights import documented_rights
+from sql_service import Calls, SqlService
 from stack import Program, free_ports, program
 from test_contract_check import PAYLOADS, check
 
@@ -49,7 +49,7 @@ def test_it_serves_one_participant_together_with_the_sdk(database: Database, tmp
     """Each call goes to the other replica, and all that the contract asks for is right."""
     first = database.service(interval_ms=100, grace_ms=300)
     [port] = free_ports(1)
-    with PlainService(database.url) as second:
+    with SqlService(database.url) as second:
         (tmp_path / "haproxy.cfg").write_text(f"""
 defaults
     mode http

@@ -1,7 +1,7 @@
 """A participant that has nothing but the SQL functions of the schema, as docs/sdk/any-language.md tells to write one. Its payloads are those of
 branch_service: {"steps": [SQL], "vote", "result"}.
 
-    with PlainService(database.url) as service:
+    with SqlService(database.url) as service:
         service.port
 """
 
@@ -76,7 +76,7 @@ class Calls:
         return self.call("answer", operation, xid, branch, "the transaction was aborted" if operation == "abort" else None)
 
 
-class PlainService:
+class SqlService:
     def __init__(self, url: str) -> None:
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
