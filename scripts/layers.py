@@ -145,7 +145,7 @@ JOBS = (
     Job("fetch broker", "", fetch_broker, waits=True, seconds=20),
     Job("house", "house", pytest("house"), waits=True, seconds=10),
     Job("helm", "package", pytest("helm", "--ignore", str(SOURCE / "tests/helm/rendered")), waits=True, seconds=2),
-    Job("costs", "costs", pytest("bench/hot_paths"), ("build programs",), seconds=10),
+    Job("costs", "costs", pytest("bench/hot_paths", timeout_seconds=1500), ("build programs",), seconds=10),
     Job("relay", "integration", pytest("integration/relay", *WORKERS, "3"), ("build programs", "fetch broker"), True, 200),
     Job("crash points", "fault", pytest("fault/crash_points"), ("build programs",), True, 80),
     Job("postgres", "integration", pytest("integration/postgres", *WORKERS, "2"), ("build programs",), True, 100),

@@ -19,13 +19,14 @@ PROGRAM = Path(os.environ.get("CONCORDAT_BUILD_DIR", "build/release")).resolve()
 RECORDED = Path(__file__).with_name("costs.json")
 TRANSACTIONS = 640
 LARGE_PAYLOAD = 1 << 16
+PATIENCE = 1200  # seconds; scripts/test runs this job at low priority, on a tenth of a core
 REMEMBERED = 20_000
 CACHE = ("--cache-sim=yes", "--I1=32768,8,64", "--D1=32768,8,64", "--LL=1048576,16,64")
 STAGE = re.compile(r"^ *([\d,]+) .*\bstages::(\w+)[\[(]", re.MULTILINE)
 
 
 def output_of(*command: str | Path) -> str:
-    return subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True, timeout=120).stdout
+    return subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True, timeout=PATIENCE).stdout
 
 
 def count_by_stage(event: str, protocol: str, folder: Path, *options: str, remembered: int = 0) -> dict[str, int]:
