@@ -44,13 +44,14 @@ TEST(Client, repeats_a_submission_under_its_first_xid) {
 // The error of a submission that ends at its deadline. The deadline grows until the node gets that
 // many requests in time, so that a slow machine changes no result.
 ClientError error_at_deadline(const std::deque<Node::Scripted>& script, std::size_t requests) {
-    for (std::chrono::milliseconds deadline = 100ms;; deadline *= 2) {
+    for (std::chrono::milliseconds deadline = 100ms; deadline < 30s; deadline *= 2) {
         Node node(script);
         const auto failed = Client(options_for({node.url()}, deadline)).submit(submission());
         if (failed || node.requests().size() >= requests) {
             return failed ? ClientError{} : failed.error();
         }
     }
+    return {};
 }
 
 // Purpose: once an attempt may have had an effect, a later failure must not claim there was none.
@@ -67,9 +68,10 @@ TEST(Client, reports_no_effect_after_refusals) {
     ClientOptions options = options_for({node.url()}, 100ms);
     options.backoff_initial = options.backoff_cap = 1000h; // the deadline comes in a pause
     ClientError error;
-    for (; error.code != "no-leader"; options.deadline *= 2) {
+    for (; error.code != "no-leader" && options.deadline < 30s; options.deadline *= 2) {
         error = Client(options).submit(submission()).error();
     }
+    EXPECT_EQ(error.code, "no-leader");
     EXPECT_EQ(error.effect, Effect::none);
 }
 
