@@ -172,9 +172,9 @@ TEST(Simulation, finds_out_what_became_of_calls_of_plain_services) {
 }
 
 // Rarely met: a step uses a result that the restored group has still to find out, and a participant
-// without `seal` cannot say that the lost group has undone its step.
+// without `seal` cannot say that the lost group has undone its step, and a result is gone for good.
 TEST(Simulation, finds_out_about_lost_steps_in_their_order) {
-    for (const std::uint64_t seed : {285U, 546U}) {
+    for (const std::uint64_t seed : {285U, 546U, 3636298829U}) {
         EXPECT_NO_THROW(World(seed, Bug::none).run(Course::plain_restored)) << seed;
     }
 }

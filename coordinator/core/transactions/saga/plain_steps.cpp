@@ -27,6 +27,21 @@ Duration lease_of(const PlainFunction& function) {
     return function.lingers / 2;
 }
 
+/// A step that is undone or settled, and whose result the lost group may have sent with this call.
+const Step* step_with_lost_result(const VolatileBranch& branch) {
+    if (undoes(branch) || branch.plain->stage != CallStage::lost) {
+        return nullptr;
+    }
+    VolatileTransaction& transaction = *branch.transaction;
+    const StepSet gone = branch.spec.step->uses & progress_of(transaction).closed;
+    for (std::size_t i = 0; i < step_of(branch); ++i) {
+        if ((gone & step_bit(i)) != 0 && !transaction.saga->results[i]) {
+            return action_of(transaction, i).spec.step.get();
+        }
+    }
+    return nullptr;
+}
+
 } // namespace
 
 // ------------------------------------------------------------------------------------- beginning
@@ -149,6 +164,11 @@ bool PlainSteps::may_repeat(const VolatileBranch& branch) const {
 
 Departure PlainSteps::find_out(VolatileBranch& branch) {
     const PlainCalls& plain = *branch.plain;
+    if (const Step* used = step_with_lost_result(branch)) {
+        doubt(branch, "the call cannot be repeated: the result of step \"" + used->name +
+                          "\" was lost with the old group");
+        return Departure::never;
+    }
     if (may_repeat(branch)) {
         return announce(branch);
     }
