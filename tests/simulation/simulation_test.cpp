@@ -179,6 +179,12 @@ TEST(Simulation, finds_out_about_lost_steps_in_their_order) {
     }
 }
 
+// The faults end while a leader that got an old disk is down. It must stay down until another
+// leads.
+TEST(Simulation, starts_a_node_with_an_old_disk_only_beside_a_leader) {
+    EXPECT_NO_THROW(World(700407, Bug::none).run(Course::plain_restored));
+}
+
 // The same seed gives the same run, event by event; otherwise no failure could be replayed.
 TEST(Simulation, repeats_a_run_exactly) {
     std::set<std::uint64_t> seen;

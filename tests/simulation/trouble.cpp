@@ -217,6 +217,7 @@ void World::put_old_disk_back() {
             until = std::max(until, applied);
         }
         set_back_->until = until;
+        set_back_->awaits_leader = true;
         timeline_.tell("-", "world", "old disk put back", name_of_node(victim));
         node(victim).put_old_disk_back();
         remembers_since_[victim] = node(victim).life();
@@ -229,9 +230,12 @@ void World::start_beside_leader(log::NodeName id) {
     timeline_.after(timeline_.between(50, 500), [this, id] {
         if (leader() == 0) {
             start_beside_leader(id);
-        } else {
-            start_node(id);
+            return;
         }
+        if (set_back_) {
+            set_back_->awaits_leader = false;
+        }
+        start_node(id);
     });
 }
 

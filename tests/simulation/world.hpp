@@ -226,6 +226,7 @@ private:
     struct SetBack {
         log::NodeName node = 0;
         log::Index until = 0;
+        bool awaits_leader = false; ///< nothing else may start it, not even the end of all faults
     };
     std::optional<SetBack> set_back_;
     std::map<log::NodeName, std::uint64_t> remembers_since_; ///< a life, the first after that
