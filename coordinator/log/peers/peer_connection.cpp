@@ -19,6 +19,8 @@ namespace {
 /// Cleared before each read, so it is small. The rest of a larger frame is read at once.
 constexpr std::size_t read_block_bytes = 16UL << 10;
 constexpr std::size_t max_write_bytes = 1UL << 20;
+/// Larger messages would hold the sender's thread up.
+constexpr std::size_t max_direct_bytes = 64UL << 10;
 constexpr std::size_t snapshot_piece_bytes = 64UL << 10;
 /// What the operating system keeps beyond what is on its way: heartbeats wait behind it.
 constexpr std::size_t max_unsent_bytes = 64UL << 10;
@@ -145,6 +147,14 @@ asio::awaitable<bool> PeerConnection::write(const std::string& bytes) {
     co_return !error;
 }
 
+std::size_t PeerConnection::write_now(std::string_view bytes) {
+    const std::lock_guard lock{closing_};
+    const ssize_t count = socket_.is_open() ? ::send(socket_.native_handle(), bytes.data(),
+                                                     bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL)
+                                            : 0;
+    return count > 0 ? static_cast<std::size_t>(count) : 0;
+}
+
 asio::awaitable<std::optional<PeerFrame>>
 PeerConnection::read_frame(std::size_t max_payload_bytes) {
     std::size_t wanted = frame_header_bytes;
@@ -183,6 +193,7 @@ void PeerConnection::close() {
     if (tls_ && socket_.is_open()) {
         tls_->end();
     }
+    const std::lock_guard lock{closing_};
     boost::system::error_code ignored;
     socket_.shutdown(tcp::socket::shutdown_both, ignored);
     socket_.close(ignored);
@@ -216,6 +227,10 @@ void SendQueue::push(Message message) {
         if (install != nullptr) {
             next_snapshot_ = std::move(*install);
             holds_snapshot_ = true;
+        } else if (writer_waits_ && plain_connection_ && bytes <= max_direct_bytes) {
+            if (send_now(std::move(message))) {
+                return;
+            }
         } else {
             waiting_bytes_ += bytes;
             messages_.push_back(std::move(message));
@@ -225,6 +240,12 @@ void SendQueue::push(Message message) {
     if (wake) {
         this->wake();
     }
+}
+
+bool SendQueue::send_now(Message message) {
+    encode_frame(std::move(message), unsent_);
+    unsent_.erase(0, plain_connection_->write_now(unsent_));
+    return unsent_.empty();
 }
 
 void SendQueue::say(std::string condition) {
@@ -271,8 +292,9 @@ void SendQueue::drop_what_repeats(const AppendEntries& next) {
     appended_through_ = through;
 }
 
-void SendQueue::open() {
+void SendQueue::open(std::shared_ptr<PeerConnection> connection) {
     const std::lock_guard lock{mutex_};
+    plain_connection_ = connection->has_tls() ? nullptr : std::move(connection);
     ++openings_;
     open_ = true;
 }
@@ -280,6 +302,8 @@ void SendQueue::open() {
 void SendQueue::close() {
     const std::lock_guard lock{mutex_};
     open_ = false;
+    plain_connection_.reset();
+    unsent_.clear();
     messages_.clear();
     waiting_bytes_ = 0;
     condition_.reset();
@@ -309,6 +333,8 @@ bool SendQueue::take(std::string& bytes) {
     std::deque<Message> taken;
     {
         const std::lock_guard lock{mutex_};
+        bytes += unsent_;
+        unsent_.clear();
         if (condition_) {
             encode_frame(Condition{*std::exchange(condition_, std::nullopt)}, bytes);
         }

@@ -6,7 +6,8 @@
 //
 // TLS is between PeerConnection and its socket: the frames above know nothing of it.
 //
-// Threading: the io thread, except SendQueue::push and its const functions.
+// Threading: the io thread, except PeerConnection::write_now, SendQueue::push and the queue's const
+// functions.
 
 #include "coordinator/log/log_types.hpp"
 #include "coordinator/log/peers/peer_codec.hpp"
@@ -28,6 +29,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <tuple>
 
 namespace concordat::log {
@@ -65,6 +67,10 @@ public:
     asio::awaitable<void> answer_unread(const std::string& bytes);
     /// False when the connection is gone.
     asio::awaitable<bool> write(const std::string& bytes);
+    /// Any thread, without TLS, and not during write(). How much the socket takes at once; write()
+    /// finds out about errors.
+    [[nodiscard]] std::size_t write_now(std::string_view bytes);
+    [[nodiscard]] bool has_tls() const noexcept { return tls_ != nullptr; }
     /// Nothing when the connection is gone or sent what does not decode.
     asio::awaitable<std::optional<PeerFrame>> read_frame(std::size_t max_payload_bytes);
     void close();
@@ -82,6 +88,7 @@ private:
     read_some(asio::mutable_buffer buffer);
 
     tcp::socket socket_;
+    std::mutex closing_; ///< write_now() must not meet a descriptor that names another file by now
     std::unique_ptr<transport::detail::TlsSession> tls_; ///< null: plain
     std::chrono::milliseconds silence_limit_;
     bool prepared_ = false;
@@ -112,7 +119,8 @@ public:
     SendQueue(asio::io_context& context, std::size_t max_bytes)
         : context_(context), wake_(context), max_bytes_(max_bytes) {}
 
-    /// Any thread. Nothing is kept while the connection is down.
+    /// Any thread. Nothing is kept while the connection is down. A small message to an idle
+    /// connection leaves in this call: to wake the io thread would cost more than to send it.
     void push(Message message);
     /// The same, for the newest word about this node, which replaces one that waits.
     void say(std::string condition);
@@ -122,7 +130,7 @@ public:
     [[nodiscard]] std::uint64_t openings() const noexcept { return openings_; }
     /// A snapshot waits or is being sent.
     [[nodiscard]] bool holds_snapshot() const noexcept { return holds_snapshot_; }
-    void open();
+    void open(std::shared_ptr<PeerConnection> connection);
     void close();
     /// Frames of everything that waits (bounded), waiting for something; empty when closed.
     asio::awaitable<std::string> next();
@@ -137,6 +145,8 @@ private:
     /// Changes what waits, unless the connection is down, and wakes the writer.
     void put(const std::function<void()>& change);
     void wake();
+    /// False: the writer has to send the rest.
+    [[nodiscard]] bool send_now(Message message);
     void drop_what_repeats(const AppendEntries& next);
     bool take(std::string& bytes);
     void take_snapshot_piece(std::string& bytes);
@@ -148,6 +158,8 @@ private:
     std::atomic<std::uint64_t> openings_ = 0;
     std::atomic<bool> holds_snapshot_ = false;
     std::mutex mutex_;
+    std::shared_ptr<PeerConnection> plain_connection_; ///< null with TLS
+    std::string unsent_; ///< the rest of a frame of send_now(), which goes first
     std::deque<Message> messages_;
     std::size_t waiting_bytes_ = 0;
     Index appended_through_ = 0; ///< last entry of the newest AppendEntries that was pushed

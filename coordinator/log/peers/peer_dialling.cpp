@@ -197,7 +197,7 @@ asio::awaitable<bool> TcpPeerTransport::talk_to(Way& way, const HostAndPort& add
         co_return true;
     }
     SendQueue* const queue = &way.queue;
-    queue->open();
+    queue->open(connection);
     {
         const std::lock_guard lock{ways_mutex_};
         say_all(way);

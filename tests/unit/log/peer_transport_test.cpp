@@ -1,4 +1,5 @@
 #include "coordinator/log/peers/peer_codec.hpp"
+#include "tests/unit/log/deaf_peer.hpp"
 #include "tests/unit/log/peer_fixture.hpp"
 
 #include <arpa/inet.h>
@@ -121,86 +122,6 @@ TEST(PeerTransport, refuses_strangers_and_says_why) {
     }
 }
 
-/// A peer that greets whoever dials it, and reads nothing more until it is told to.
-class DeafPeer {
-public:
-    explicit DeafPeer(std::uint16_t port) : listener_(::socket(AF_INET, SOCK_STREAM, 0)) {
-        const int yes = 1;
-        const int little = 4096;
-        ::setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
-        const timeval patience{20, 0}; // of accept() and recv()
-        ::setsockopt(listener_, SOL_SOCKET, SO_RCVBUF, &little, sizeof little);
-        ::setsockopt(listener_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-        sockaddr_in address{};
-        address.sin_family = AF_INET;
-        address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-        address.sin_port = htons(port);
-        EXPECT_EQ(::bind(listener_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
-        EXPECT_EQ(::listen(listener_, 8), 0);
-    }
-    ~DeafPeer() {
-        for (const int connection : connections_) {
-            ::close(connection);
-        }
-        ::close(listener_);
-    }
-    DeafPeer(const DeafPeer&) = delete;
-    DeafPeer& operator=(const DeafPeer&) = delete;
-
-    /// As a node does that does not understand what it is told.
-    void hang_up_on_next() {
-        const int connection = ::accept(listener_, nullptr, nullptr);
-        char bytes[1024];
-        EXPECT_GT(::recv(connection, bytes, sizeof bytes, 0), 0);
-        ::close(connection);
-    }
-
-    void greet_next(const Hello& hello) {
-        connections_.push_back(::accept(listener_, nullptr, nullptr));
-        std::string bytes;
-        encode_frame(hello, bytes);
-        EXPECT_EQ(::send(connections_.back(), bytes.data(), bytes.size(), MSG_NOSIGNAL),
-                  static_cast<ssize_t>(bytes.size()));
-    }
-
-    /// What the last connection brings, up to this kind of message.
-    template <class Last>
-    std::vector<Message> read_through() {
-        std::vector<Message> messages;
-        says_leaving = false;
-        std::string bytes;
-        while (messages.empty() || !std::holds_alternative<Last>(messages.back().body)) {
-            const auto header = decode_frame_header(bytes, std::string::npos);
-            const std::size_t whole = frame_header_bytes + (header ? header->payload_bytes : 0);
-            if (header && bytes.size() >= whole) {
-                const auto payload =
-                    std::string_view{bytes}.substr(frame_header_bytes, header->payload_bytes);
-                auto frame = decode_frame(*header, payload);
-                says_leaving = says_leaving || (frame && std::holds_alternative<Leaving>(*frame));
-                if (auto* message = frame ? std::get_if<Message>(&*frame) : nullptr) {
-                    messages.push_back(std::move(*message));
-                }
-                bytes.erase(0, whole);
-                continue;
-            }
-            std::string block(1UL << 20, '\0');
-            const ssize_t count = ::recv(connections_.back(), block.data(), block.size(), 0);
-            if (count <= 0) {
-                ADD_FAILURE() << "the connection ended";
-                return messages;
-            }
-            bytes.append(block, 0, static_cast<std::size_t>(count));
-        }
-        return messages;
-    }
-
-    bool says_leaving = false; ///< in what was read last
-
-private:
-    int listener_;
-    std::vector<int> connections_;
-};
-
 /// The port of a member's address.
 std::uint16_t port_of(const VotingMember& member) {
     return static_cast<std::uint16_t>(
@@ -259,6 +180,36 @@ TEST(PeerTransport, entries_that_are_sent_again_do_not_pile_up) {
     EXPECT_LT(messages.size(), 50U) << "a few left before the connection was full";
     EXPECT_EQ(std::get<AppendEntries>(messages[messages.size() - 3].body).entries.size(), 100U);
     EXPECT_EQ(std::get<AppendEntries>(messages[messages.size() - 2].body).previous_index, 100U);
+}
+
+TEST(PeerTransport, completes_a_message_of_which_the_socket_took_a_part) {
+    // The sender's own thread writes small messages until the socket is full, in the middle of one.
+    const auto members = two_members();
+    auto options = options_of(1, members);
+    options.silence_limit = std::chrono::minutes{1};
+    DeafPeer peer{port_of(members[1])};
+    Inbox inbox;
+    auto first = make_peer_transport(options, inbox.callbacks());
+    ASSERT_TRUE(first->start());
+    peer.greet_next({peer_protocol_version, "test", 2, 1, 200});
+    ASSERT_TRUE(is_connected_in_time(*first, 1));
+    Index last = 0;
+    for (int round = 0; round < 5; ++round) {
+        std::vector<Entry> sent;
+        for (char letter = 'a'; letter <= 'z'; ++letter) {
+            sent.push_back({last + 1, 1, EntryType::command,
+                            std::make_shared<const std::string>(30'001, letter)});
+            first->send({1, 2, AppendEntries{1, last++, 1, 0, {sent.back()}}});
+        }
+        first->send({1, 2, TimeoutNow{1, 1, 1}});
+        std::vector<Entry> received;
+        for (const Message& message : peer.read_through<TimeoutNow>()) {
+            if (const auto* append = std::get_if<AppendEntries>(&message.body)) {
+                received.push_back(append->entries.at(0));
+            }
+        }
+        ASSERT_TRUE(received == sent) << received.size() << " have arrived";
+    }
 }
 
 TEST(PeerTransport, tells_what_is_in_the_way) {
