@@ -3,27 +3,29 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <utility>
 
 namespace concordat::app {
 namespace {
 
 constexpr std::uint64_t mebibyte = 1UL << 20;
-constexpr std::uint64_t enough_bytes = 1024 * mebibyte;
-constexpr std::uint64_t usual_mebibytes = 128; ///< the default of both settings
+constexpr std::uint64_t shares_of_limit = 8;
+/// Settings and their defaults.
+constexpr std::array<std::pair<const char*, std::uint64_t>, 2> usual_mebibytes{
+    {{"transactions.max_pending_size", 128}, {"log.snapshot_after", 96}}};
 constexpr std::uint64_t least_mebibytes = 16;
 constexpr std::uint64_t bytes_of_a_name = 22;
 
 } // namespace
 
 void fit_defaults(SourcedValues& defaults, std::uint64_t limit_bytes) {
-    if (limit_bytes >= enough_bytes) {
-        return;
-    }
-    const std::uint64_t share =
-        std::max(least_mebibytes, usual_mebibytes * limit_bytes / enough_bytes);
-    for (const char* const key : {"transactions.max_pending_size", "log.snapshot_after"}) {
-        defaults[key] = {fmt::format("{}MiB", share),
-                         fmt::format("memory limit of {} MiB", limit_bytes / mebibyte)};
+    const std::uint64_t share = std::max(least_mebibytes, limit_bytes / mebibyte / shares_of_limit);
+    for (const auto& [key, usual] : usual_mebibytes) {
+        if (share < usual) {
+            defaults[key] = {fmt::format("{}MiB", share),
+                             fmt::format("memory limit of {} MiB", limit_bytes / mebibyte)};
+        }
     }
 }
 

@@ -188,7 +188,7 @@ constexpr Setting log_settings[] = {
      size<1UL << 20, &Configuration::log, &log::Options::max_entry_bytes>},
     {"log.max_inflight_entries", "1024", "Entries appended and not yet committed.",
      count<1, million, &Configuration::log, &log::Options::max_inflight_entries>},
-    {"log.snapshot_after", "128MiB", "Log bytes after which a snapshot is taken.",
+    {"log.snapshot_after", "96MiB", "Log bytes after which a snapshot is taken.",
      size<64UL << 10, &Configuration::log, &log::Options::snapshot_after_bytes>},
     {"log.trailing_entries", "1024", "Entries kept behind a snapshot for slow followers.",
      count<0, million, &Configuration::log, &log::Options::trailing_entries>},

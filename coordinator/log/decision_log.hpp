@@ -58,7 +58,7 @@ struct Options {
     std::size_t segment_bytes = 64UL << 20;
     std::size_t max_entry_bytes = 8UL << 20; ///< a bigger append is refused
     std::size_t max_inflight_entries = 1024; ///< appended, not yet committed
-    std::uint64_t snapshot_after_bytes = 128UL << 20;
+    std::uint64_t snapshot_after_bytes = 96UL << 20;
     std::uint64_t trailing_entries = 1024;
     /// Between the nodes, both ways; null: plain.
     std::shared_ptr<transport::TlsContext> tls;

@@ -78,7 +78,7 @@ log:
   # Entries appended and not yet committed.
   max_inflight_entries: "1024"
   # Log bytes after which a snapshot is taken.
-  snapshot_after: "128MiB"
+  snapshot_after: "96MiB"
   # Entries kept behind a snapshot for slow followers.
   trailing_entries: "1024"
   # false loses acknowledged decisions at a power cut: for tests only.

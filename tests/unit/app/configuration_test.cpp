@@ -62,7 +62,8 @@ TEST(Configuration, gives_a_small_container_smaller_defaults) {
     EXPECT_EQ(small.log.snapshot_after_bytes, 24U << 20);
     EXPECT_EQ(of_a_node_with(32).transactions.max_pending_bytes, 16U << 20);
     EXPECT_EQ(of_a_node_with(1024).transactions.max_pending_bytes, 128U << 20);
-    EXPECT_EQ(of_a_node_with(9000).log.snapshot_after_bytes, 128U << 20);
+    EXPECT_EQ(of_a_node_with(900).log.snapshot_after_bytes, 96U << 20);
+    EXPECT_EQ(of_a_node_with(9000).log.snapshot_after_bytes, 96U << 20);
     const auto told = of_a_node_with(192, {.flags = {{"transactions.max_pending_size", "50MiB"}}});
     EXPECT_EQ(told.transactions.max_pending_bytes, 50U << 20);
 
