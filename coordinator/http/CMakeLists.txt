@@ -30,6 +30,7 @@ concordat_add_library(
             routes.cpp
             calls/allowed_networks.cpp
             calls/call_answers.cpp
+            calls/call_groups.cpp
             calls/call_payloads.cpp
             calls/call_requests.cpp
             calls/circuit_breaker.cpp

@@ -1,22 +1,17 @@
 #include "coordinator/http/reply_text.hpp"
 
-#include <array>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 namespace concordat::http {
 namespace {
 
-void append_digits(std::string& out, std::uint64_t value, std::size_t width) {
-    std::array<char, 20> buffer{};
-    const auto [end, error] = std::to_chars(buffer.data(), buffer.data() + buffer.size(), value);
-    static_cast<void>(error); // twenty digits always fit
-    const auto length = static_cast<std::size_t>(end - buffer.data());
-    if (length < width) {
-        out.append(width - length, '0');
+/// With zeros in front, which `field` has already.
+void write_digits(std::span<char> field, std::int64_t value) {
+    for (auto digit = field.rbegin(); digit != field.rend() && value > 0; ++digit, value /= 10) {
+        *digit = static_cast<char>('0' + value % 10);
     }
-    out.append(buffer.data(), length);
 }
 
 } // namespace
@@ -26,21 +21,16 @@ void append_time(std::string& out, core::WallTime time) {
     const auto day = floor<days>(time);
     const year_month_day date{day};
     const hh_mm_ss<milliseconds> clock{time - day};
-    out += '"';
-    append_digits(out, static_cast<std::uint64_t>(static_cast<int>(date.year())), 4);
-    out += '-';
-    append_digits(out, static_cast<unsigned>(date.month()), 2);
-    out += '-';
-    append_digits(out, static_cast<unsigned>(date.day()), 2);
-    out += 'T';
-    append_digits(out, static_cast<std::uint64_t>(clock.hours().count()), 2);
-    out += ':';
-    append_digits(out, static_cast<std::uint64_t>(clock.minutes().count()), 2);
-    out += ':';
-    append_digits(out, static_cast<std::uint64_t>(clock.seconds().count()), 2);
-    out += '.';
-    append_digits(out, static_cast<std::uint64_t>(clock.subseconds().count()), 3);
-    out += "Z\"";
+    const std::size_t begin = out.size();
+    out += R"("0000-00-00T00:00:00.000Z")";
+    const std::span<char> text = std::span{out}.subspan(begin + 1);
+    write_digits(text.subspan(0, 4), static_cast<int>(date.year()));
+    write_digits(text.subspan(5, 2), static_cast<unsigned>(date.month()));
+    write_digits(text.subspan(8, 2), static_cast<unsigned>(date.day()));
+    write_digits(text.subspan(11, 2), clock.hours().count());
+    write_digits(text.subspan(14, 2), clock.minutes().count());
+    write_digits(text.subspan(17, 2), clock.seconds().count());
+    write_digits(text.subspan(20, 3), clock.subseconds().count());
 }
 
 void append_metadata(std::string& out, const std::map<std::string, std::string>& metadata) {

@@ -66,6 +66,7 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
 
 std::vector<ParticipantCall> BranchCalls::take() {
     std::vector<ParticipantCall> calls;
+    calls.reserve(logged_.size() + scheduler_.ready());
     for (VolatileBranch* branch : std::exchange(logged_, {})) {
         --branch->outstanding;
         depart(*branch, true, calls);

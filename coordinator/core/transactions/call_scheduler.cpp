@@ -89,6 +89,16 @@ QueuedCall* CallScheduler::take() noexcept {
     return nullptr;
 }
 
+std::size_t CallScheduler::ready() const noexcept {
+    std::size_t count = 0;
+    for (const CallLane* lane = first_ready_; lane != nullptr; lane = lane->next_ready) {
+        const std::size_t room =
+            lane->max_concurrent_calls - std::min(lane->in_flight, lane->max_concurrent_calls);
+        count += std::min(lane->queued, room);
+    }
+    return count;
+}
+
 void CallScheduler::finished(CallLane& lane) noexcept {
     CONCORDAT_ASSERT(lane.in_flight > 0);
     --lane.in_flight;

@@ -76,6 +76,8 @@ public:
     void clear() noexcept;
 
     [[nodiscard]] std::size_t queued() const noexcept { return queued_; }
+    /// How many calls take() gives now.
+    [[nodiscard]] std::size_t ready() const noexcept;
     [[nodiscard]] ParticipantsHealth health() const;
 
 private:

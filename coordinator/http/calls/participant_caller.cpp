@@ -12,8 +12,8 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 
 #include <algorithm>
+#include <array>
 #include <ranges>
-#include <tuple>
 #include <utility>
 
 namespace concordat::http {
@@ -27,21 +27,6 @@ constexpr std::size_t max_counted_participants = 256;
 constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_path = "/v1/branches:batch";
 constexpr const char* batch_header = "Concordat-Batch";
-
-/// Earlier versions of participants refuse a whole batch that has a seal.
-bool travels_alone(const core::ParticipantCall& call) {
-    return call.key.operation == core::Operation::seal || call.plain || has_metadata_headers(call);
-}
-
-bool is_of_saga(const core::ParticipantCall& call) {
-    return call.protocol == core::Protocol::saga;
-}
-
-/// For locks that prepared branches hold.
-bool may_wait(const core::CallKey& key) {
-    return key.operation == core::Operation::prepare ||
-           key.operation == core::Operation::commit_one_phase;
-}
 
 transport::ClientOptions client_options(const CallerOptions& options) {
     transport::ClientOptions out;
@@ -156,10 +141,10 @@ void end_span(tracing::Span& span, const core::CallResult& result) {
     span = {};
 }
 
-std::chrono::milliseconds longest_timeout(const std::vector<core::ParticipantCall>& calls) {
+std::chrono::milliseconds longest_timeout(CallSpan calls) {
     core::Duration longest{std::chrono::milliseconds{1}};
-    for (const core::ParticipantCall& call : calls) {
-        longest = std::max(longest, call.timeout);
+    for (const core::ParticipantCall* call : calls) {
+        longest = std::max(longest, call->timeout);
     }
     return std::chrono::ceil<std::chrono::milliseconds>(longest);
 }
@@ -170,25 +155,6 @@ const std::string& place_of(const core::ParticipantDefinition& participant, std:
         return participant.base_url;
     }
     return joined = participant.base_url + " " + participant.tls_name;
-}
-
-/// Participants at one place travel apart: each has a secret of its own. Calls keep their order.
-std::vector<std::vector<core::ParticipantCall>>
-by_participant(std::vector<core::ParticipantCall> calls) {
-    using Receiver = std::tuple<std::string_view, std::string_view, std::string_view>;
-    std::map<Receiver, std::vector<core::ParticipantCall*>> members;
-    for (core::ParticipantCall& call : calls) {
-        members[{call.participant.value(), call.target.base_url, call.target.tls_name}].push_back(
-            &call);
-    }
-    std::vector<std::vector<core::ParticipantCall>> groups;
-    for (const auto& its_calls : members | std::views::values) {
-        groups.emplace_back().reserve(its_calls.size());
-        for (core::ParticipantCall* call : its_calls) {
-            groups.back().push_back(std::move(*call));
-        }
-    }
-    return groups;
 }
 
 } // namespace
@@ -247,7 +213,7 @@ std::string ParticipantCaller::authorization_for(const std::string& participant)
     return header;
 }
 
-void ParticipantCaller::call(Calls calls) {
+void ParticipantCaller::call(std::vector<core::ParticipantCall> calls) {
     // The core thread only hands over. An io thread sorts the calls, sends the first group, and
     // shares the other groups with the other threads.
     threads_.post([weak = weak_from_this(), all = std::move(calls)]() mutable {
@@ -255,8 +221,8 @@ void ParticipantCaller::call(Calls calls) {
         if (!self) {
             return;
         }
-        std::vector<Calls> groups = by_participant(std::move(all));
-        for (Calls& group : groups | std::views::drop(1)) {
+        std::vector<CallGroup> groups = by_participant(std::move(all));
+        for (CallGroup& group : groups | std::views::drop(1)) {
             self->threads_.post([weak, waiting = std::move(group)]() mutable {
                 if (const auto caller = weak.lock()) {
                     caller->send_group(std::move(waiting));
@@ -290,29 +256,23 @@ ParticipantCaller::target_of(const core::ParticipantDefinition& participant) {
     return target;
 }
 
-void ParticipantCaller::send_group(Calls calls) {
-    const TargetPtr target = target_of(calls.front().target);
+void ParticipantCaller::send_group(CallGroup group) {
+    const CallSpan calls = group.calls;
+    const TargetPtr target = target_of(calls.front()->target);
     if (!target) {
         fail(calls, "the participant's base_url cannot be used", false);
         return;
     }
-    // Those that travel alone come first.
-    std::size_t alone = calls.size();
-    if (target->takes_batches.load(std::memory_order_relaxed)) {
-        const bool is_waited_for = target->prepares_alone.is_on(BatchPause::Clock::now());
-        const auto rest =
-            std::partition(calls.begin(), calls.end(), [&](const core::ParticipantCall& call) {
-                return travels_alone(call) || (is_waited_for && may_wait(call.key));
-            });
-        std::partition(rest, calls.end(), is_of_saga); // a header tells for the whole batch
-        alone = static_cast<std::size_t>(rest - calls.begin());
-    }
+    const std::size_t alone =
+        target->takes_batches.load(std::memory_order_relaxed)
+            ? sort_for_batches(group, target->prepares_alone.is_on(BatchPause::Clock::now()))
+            : calls.size();
     std::size_t sent = 0;
     while (sent < calls.size()) {
-        const std::size_t count = sent < alone ? 1 : batch_size(std::span(calls).subspan(sent));
-        const auto begin = calls.begin() + static_cast<std::ptrdiff_t>(sent);
-        Calls part(std::make_move_iterator(begin),
-                   std::make_move_iterator(begin + static_cast<std::ptrdiff_t>(count)));
+        const std::size_t count = sent < alone ? 1
+                                               : batch_size(calls.subspan(sent), options_.max_batch,
+                                                            options_.max_batch_payload_bytes);
+        const CallSpan part = calls.subspan(sent, count);
         sent += count;
         if (!target->breaker.allow(CircuitBreaker::Clock::now())) {
             breaker_rejections_.fetch_add(part.size(), std::memory_order_relaxed);
@@ -320,36 +280,17 @@ void ParticipantCaller::send_group(Calls calls) {
                  "held back, because calls failed again and again; the last one: " +
                      target->troubles.latest(),
                  true);
-        } else if (part.front().plain) {
-            send_plain(target, std::move(part.front()));
+        } else if (part.front()->plain) {
+            send_plain(target, *part.front());
         } else if (part.size() == 1) {
-            send_one(target, std::move(part.front()));
+            send_one(target, *part.front());
         } else {
-            send_batch(target, std::move(part));
+            send_batch(target, part);
         }
     }
 }
 
-std::size_t ParticipantCaller::batch_size(std::span<const core::ParticipantCall> calls) const {
-    const auto other_kind =
-        std::ranges::find_if(calls, [&calls](const core::ParticipantCall& call) {
-            return is_of_saga(call) != is_of_saga(calls.front());
-        });
-    const std::size_t most = std::min({options_.max_batch, wire::max_batch,
-                                       static_cast<std::size_t>(other_kind - calls.begin())});
-    std::size_t count = 0;
-    std::size_t payload_bytes = 0;
-    while (count < most) {
-        payload_bytes += calls[count].payload ? calls[count].payload->size() : 0;
-        if (payload_bytes > options_.max_batch_payload_bytes) {
-            break;
-        }
-        ++count;
-    }
-    return std::max<std::size_t>(count, 1);
-}
-
-void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall call) {
+void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall& call) {
     const wire::BranchRequest body = branch_request(call, options_.coordinators);
     transport::OutboundRequest request;
     request.target = target->url.base_path + wire::target_of(body);
@@ -371,7 +312,7 @@ void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall 
     CONCORDAT_FAILPOINT("leader.send.*.after", name_of(body.operation));
 }
 
-void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCall call) {
+void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCall& call) {
     auto function =
         std::make_unique<const plain::Function>(plain::function_of(call.plain->function()));
     auto request = plain::request_of(call, *function, options_.cluster_name);
@@ -385,7 +326,7 @@ void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCal
         why_not = "not sent: this node has stood still since it announced the call";
     }
     if (!why_not.empty()) {
-        fail({std::move(call)}, why_not, false);
+        fail(std::array{&call}, why_not, false);
         return;
     }
     request->target.insert(0, target->url.base_path);
@@ -398,27 +339,29 @@ void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCal
     send_as_it_is(target, std::move(*request), std::move(asked));
 }
 
-void ParticipantCaller::send_batch(const TargetPtr& target, Calls calls) {
+void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls) {
     batched_operations_.fetch_add(calls.size(), std::memory_order_relaxed);
     std::vector<wire::BranchRequest> bodies;
     bodies.reserve(calls.size());
     Asked asked{
-        .participant = calls.front().participant.value(), .keys = {}, .spans = {}, .batch = true};
+        .participant = calls.front()->participant.value(), .keys = {}, .spans = {}, .batch = true};
     asked.keys.reserve(calls.size());
-    for (const core::ParticipantCall& call : calls) {
-        bodies.push_back(branch_request(call, options_.coordinators));
+    for (const core::ParticipantCall* call : calls) {
+        bodies.push_back(branch_request(*call, options_.coordinators));
     }
     transport::OutboundRequest request;
     request.target = target->url.base_path + batch_path;
     request.body = wire::encode_batch(bodies);
     request.timeout = longest_timeout(calls);
     std::vector<TraceContext> traces;
-    for (std::size_t i = 0; i < calls.size(); ++i) {
-        asked.spans.push_back(begin_span(calls[i]));
-        asked.keys.push_back(std::move(calls[i].key));
+    traces.reserve(calls.size());
+    asked.spans.reserve(calls.size());
+    for (core::ParticipantCall* call : calls) {
+        asked.spans.push_back(begin_span(*call));
+        asked.keys.push_back(std::move(call->key));
         traces.push_back(asked.spans.back().context());
     }
-    if (is_of_saga(calls.front())) { // and so are all others
+    if (is_of_saga(*calls.front())) { // and so are all others
         request.headers.add(wire::results_header, "1");
     }
     if (const std::string all = tracing::write_traces(traces); !all.empty()) {
@@ -470,6 +413,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
         }
     } else if (asked.batch) {
         Operations operations;
+        operations.reserve(keys.size());
         for (const core::CallKey& key : keys) {
             operations.push_back(key.operation);
         }
@@ -553,12 +497,12 @@ void ParticipantCaller::note_waiting(Target& target, const std::vector<core::Cal
     }
 }
 
-void ParticipantCaller::fail(const Calls& calls, const std::string& detail, bool is_held_back) {
+void ParticipantCaller::fail(CallSpan calls, const std::string& detail, bool is_held_back) {
     std::vector<core::CallResult> results;
     results.reserve(calls.size());
-    for (const core::ParticipantCall& call : calls) {
+    for (const core::ParticipantCall* call : calls) {
         results.push_back(
-            {call.key, not_sent(call.key.operation, detail), false, false, is_held_back});
+            {call->key, not_sent(call->key.operation, detail), false, false, is_held_back});
     }
     deliver(std::move(results));
 }

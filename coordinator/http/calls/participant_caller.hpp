@@ -17,6 +17,7 @@
 #include "coordinator/core/duration_histogram.hpp"
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/http/calls/batch_pause.hpp"
+#include "coordinator/http/calls/call_groups.hpp"
 #include "coordinator/http/calls/circuit_breaker.hpp"
 #include "coordinator/http/calls/trouble_record.hpp"
 #include "coordinator/http/plain/function.hpp"
@@ -33,7 +34,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -114,7 +114,6 @@ private:
         BatchPause prepares_alone;
     };
     using TargetPtr = std::shared_ptr<Target>;
-    using Calls = std::vector<core::ParticipantCall>;
     using Operations = std::vector<core::Operation>;
     /// What an answer belongs to.
     struct Asked {
@@ -127,13 +126,12 @@ private:
     };
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
-    void send_group(Calls calls);
+    void send_group(CallGroup group);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);
-    [[nodiscard]] std::size_t batch_size(std::span<const core::ParticipantCall> calls) const;
-    void send_one(const TargetPtr& target, core::ParticipantCall call);
-    void send_batch(const TargetPtr& target, Calls calls);
-    void send_plain(const TargetPtr& target, core::ParticipantCall call);
+    void send_one(const TargetPtr& target, core::ParticipantCall& call);
+    void send_batch(const TargetPtr& target, CallSpan calls);
+    void send_plain(const TargetPtr& target, core::ParticipantCall& call);
     /// Why it must not be sent; or empty, and it has its secrets.
     [[nodiscard]] std::string add_secret_headers(const core::ParticipantCall& call,
                                                  const transport::Origin& origin,
@@ -148,7 +146,7 @@ private:
     void count(const Asked& asked, bool is_answered);
     static void note_batch_support(Target& target, const transport::Response& response, bool batch);
     static void note_waiting(Target& target, const std::vector<core::CallResult>& results);
-    void fail(const Calls& calls, const std::string& detail, bool is_held_back);
+    void fail(CallSpan calls, const std::string& detail, bool is_held_back);
     void deliver(std::vector<core::CallResult> results);
 
     transport::IoThreads& threads_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstring>
 #include <system_error>
@@ -11,7 +12,7 @@
 namespace concordat::wire {
 namespace {
 
-/// Of levels in a document, and of members in an object: one allocation holds them.
+/// Of members in an object: one allocation holds them.
 constexpr std::size_t usual_count = 8;
 
 bool is_digit(char c) noexcept {
@@ -26,15 +27,26 @@ constexpr std::array<bool, 256> is_plain = [] {
     return table;
 }();
 
-/// The same of eight bytes at once, for long strings.
-bool are_plain(const char* bytes) noexcept {
+/// How many bytes at the beginning are such. It looks at eight at once.
+std::size_t count_plain(std::string_view text) noexcept {
     constexpr std::uint64_t each = 0x0101010101010101;
     constexpr auto has_zero = [](std::uint64_t word) { return (word - each) & ~word; };
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes, sizeof word);
-    const std::uint64_t special = word | (word - each * 0x20) | has_zero(word ^ (each * '"')) |
-                                  has_zero(word ^ (each * '\\'));
-    return (special & (each * 0x80)) == 0;
+    std::size_t count = 0;
+    for (std::uint64_t word = 0; text.size() - count >= sizeof word; count += sizeof word) {
+        std::memcpy(&word, text.data() + count, sizeof word);
+        word = std::endian::native == std::endian::big ? std::byteswap(word) : word;
+        // A borrow can mark later bytes by mistake, but never one before the first that is special.
+        const std::uint64_t special = (word | (word - each * 0x20) | has_zero(word ^ (each * '"')) |
+                                       has_zero(word ^ (each * '\\'))) &
+                                      (each * 0x80);
+        if (special != 0) {
+            return count + static_cast<std::size_t>(std::countr_zero(special)) / 8;
+        }
+    }
+    while (count < text.size() && is_plain[static_cast<unsigned char>(text[count])]) {
+        ++count;
+    }
+    return count;
 }
 
 bool is_between(std::uint32_t code, std::uint32_t least, std::uint32_t most) noexcept {
@@ -43,7 +55,7 @@ bool is_between(std::uint32_t code, std::uint32_t least, std::uint32_t most) noe
 
 } // namespace
 
-char JsonReader::next() noexcept {
+char JsonReader::next_after_space() noexcept {
     while (at_ < text_.size() &&
            (text_[at_] == ' ' || text_[at_] == '\n' || text_[at_] == '\r' || text_[at_] == '\t')) {
         ++at_;
@@ -56,24 +68,24 @@ void JsonReader::complain(std::string detail) {
         return;
     }
     std::string pointer;
-    for (const Step& step : path_) {
-        pointer += '/';
-        for (const char c : step.name ? std::string(*step.name) : std::to_string(step.index)) {
+    for (const Step* step = innermost_; step != nullptr; step = step->outer) {
+        std::string part = "/";
+        for (const char c : step->name ? std::string(*step->name) : std::to_string(step->index)) {
             if (c == '~' || c == '/') {
-                pointer += c == '~' ? "~0" : "~1";
+                part += c == '~' ? "~0" : "~1";
             } else {
-                pointer += c;
+                part += c;
             }
         }
+        pointer.insert(0, part);
     }
     complaints_.push_back({Complaint::Place::body, std::move(pointer), std::move(detail)});
     broken_ = broken_ || complaints_.size() == most_complaints_;
 }
 
 void JsonReader::complain_about(std::string_view member, std::string detail) {
-    path_.push_back({member, 0});
+    const Step step{*this, member, 0};
     complain(std::move(detail));
-    path_.pop_back();
 }
 
 bool JsonReader::fail(std::string detail) {
@@ -100,10 +112,9 @@ bool JsonReader::open(char bracket, std::string_view type) {
         expected(type);
         return false;
     }
-    if (path_.size() > max_depth) {
+    if (depth() > max_depth) {
         return fail("is nested too deeply");
     }
-    path_.reserve(usual_count);
     ++at_;
     return true;
 }
@@ -184,7 +195,7 @@ std::optional<bool> JsonReader::boolean() {
 std::optional<std::string_view> JsonReader::raw() {
     next();
     const std::size_t begin = at_;
-    if (broken_ || !skip_value(path_.size())) {
+    if (broken_ || !skip_value(depth())) {
         return std::nullopt;
     }
     return text_.substr(begin, at_ - begin);
@@ -204,14 +215,14 @@ bool JsonReader::finish() {
     return complaints_.empty();
 }
 
-bool JsonReader::skip_value(std::size_t depth) {
-    if (depth > max_depth) {
+bool JsonReader::skip_value(std::size_t level) {
+    if (level > max_depth) {
         return fail("is nested too deeply");
     }
     switch (next()) {
     case '{':
     case '[':
-        return skip_items(depth);
+        return skip_items(level);
     case '"':
         return read_string(nullptr);
     case 't':
@@ -225,10 +236,10 @@ bool JsonReader::skip_value(std::size_t depth) {
     }
 }
 
-bool JsonReader::skip_items(std::size_t depth) {
+bool JsonReader::skip_items(std::size_t level) {
     const char closing = text_[at_++] == '{' ? '}' : ']';
     for (std::size_t index = 0; next_item(index, closing); ++index) {
-        if ((closing == '}' && !read_name(nullptr)) || !skip_value(depth + 1)) {
+        if ((closing == '}' && !read_name(nullptr)) || !skip_value(level + 1)) {
             return false;
         }
     }
@@ -285,17 +296,23 @@ bool JsonReader::read_name(std::string* decoded) {
 // What stands between the quotes becomes content_: a piece of the text, or `decoded` if there are
 // escapes. Without `decoded` it is only checked.
 bool JsonReader::read_string(std::string* decoded) {
+    const std::string_view rest{text_.data() + at_ + 1, text_.size() - at_ - 1};
+    const std::size_t count = count_plain(rest);
+    if (count == rest.size() || rest[count] != '"') {
+        return read_any_string(decoded);
+    }
+    content_ = {rest.data(), count};
+    at_ += count + 2;
+    return true;
+}
+
+bool JsonReader::read_any_string(std::string* decoded) {
     if (decoded != nullptr) {
         decoded->clear();
     }
     std::size_t begin = ++at_;
     while (true) {
-        while (text_.size() - at_ >= sizeof(std::uint64_t) && are_plain(text_.data() + at_)) {
-            at_ += sizeof(std::uint64_t);
-        }
-        while (at_ < text_.size() && is_plain[static_cast<unsigned char>(text_[at_])]) {
-            ++at_;
-        }
+        at_ += count_plain(text_.substr(at_));
         const auto c = static_cast<unsigned char>(peek());
         if (const std::size_t length = c < 0x80 ? 0 : utf8_length(text_, at_); length != 0) {
             at_ += length;

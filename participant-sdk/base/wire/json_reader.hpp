@@ -66,9 +66,8 @@ public:
             return false;
         }
         for (std::size_t index = 0; next_item(index, ']'); ++index) {
-            path_.push_back({{}, index});
+            const Step step{*this, std::nullopt, index};
             on_element(index);
-            path_.pop_back();
         }
         return !broken_;
     }
@@ -86,7 +85,10 @@ public:
 
     /// The first character of the value to come, which tells its type; '\0' at the end and
     /// after an error.
-    char next() noexcept;
+    char next() noexcept {
+        const char c = peek();
+        return c > ' ' && !broken_ ? c : next_after_space();
+    }
 
     /// A complaint about the value being read.
     void complain(std::string detail);
@@ -101,7 +103,21 @@ public:
     [[nodiscard]] std::vector<Complaint> take_complaints() { return std::move(complaints_); }
 
 private:
+    /// One level of the path to the value being read, for as long as it lives on the stack.
     struct Step {
+        Step(JsonReader& of, std::optional<std::string_view> member, std::size_t place) noexcept
+            : reader(of),
+              outer(std::exchange(of.innermost_, this)),
+              depth(outer == nullptr ? 1 : outer->depth + 1),
+              name(member),
+              index(place) {}
+        Step(const Step&) = delete;
+        Step& operator=(const Step&) = delete;
+        ~Step() { reader.innermost_ = outer; }
+
+        JsonReader& reader;
+        const Step* outer;
+        std::size_t depth;
         std::optional<std::string_view> name; ///< nothing: an element of an array
         std::size_t index;
     };
@@ -114,26 +130,30 @@ private:
         std::string decoded;
         for (std::size_t index = 0; next_item(index, '}') && next_member(decoded, seen); ++index) {
             const std::string_view name = content_;
-            path_.push_back({name, index});
+            const Step step{*this, name, index};
             on_member(name);
-            path_.pop_back();
         }
         return !broken_;
     }
 
+    [[nodiscard]] std::size_t depth() const noexcept {
+        return innermost_ == nullptr ? 0 : innermost_->depth;
+    }
+    char next_after_space() noexcept;
     bool open(char bracket, std::string_view type);
     bool next_item(std::size_t index, char closing);
     bool next_member(std::string& decoded, std::vector<std::string>* seen);
     bool fail(std::string detail);
     bool syntax_error(std::string_view detail);
     std::nullopt_t expected(std::string_view type);
-    bool skip_value(std::size_t depth);
-    bool skip_items(std::size_t depth);
+    bool skip_value(std::size_t level);
+    bool skip_items(std::size_t level);
     bool skip_number();
     bool skip_word(std::string_view word);
     bool take(char c) noexcept;
     bool read_name(std::string* decoded);
     bool read_string(std::string* decoded);
+    bool read_any_string(std::string* decoded);
     bool read_escape(std::string* decoded);
     std::optional<std::uint32_t> read_hex();
     [[nodiscard]] char peek() const noexcept { return at_ < text_.size() ? text_[at_] : '\0'; }
@@ -142,7 +162,7 @@ private:
     std::size_t at_;
     bool broken_ = false;
     std::string_view content_; ///< of the string that was read last
-    std::vector<Step> path_;
+    const Step* innermost_ = nullptr;
     std::vector<Complaint> complaints_;
     std::size_t most_complaints_ = max_complaints;
 };

@@ -48,6 +48,22 @@ void append_escaped(std::string& out, char c) {
     out += hex_digits[value & 0x0FU];
 }
 
+/// The text grows once: each append costs more than the few bytes that it copies.
+void append_member(std::string& out, std::string_view name, std::string_view value,
+                   bool is_quoted = false) {
+    const bool needs_comma = out.back() != '{';
+    const std::size_t begin = out.size();
+    // Filled with quotes, so that only the rest has to be written.
+    out.append((needs_comma ? 4 : 3) + name.size() + value.size() + (is_quoted ? 2 : 0), '"');
+    char* at = out.data() + begin;
+    if (needs_comma) {
+        *at++ = ',';
+    }
+    at = std::ranges::copy(name, at + 1).out + 1;
+    *at++ = ':';
+    std::ranges::copy(value, is_quoted ? at + 1 : at);
+}
+
 } // namespace
 
 std::size_t utf8_length(std::string_view text, std::size_t at) noexcept {
@@ -111,24 +127,27 @@ void append_json_number(std::string& out, std::uint64_t number) {
 }
 
 void ObjectWriter::key(std::string_view name) {
-    out_ += out_.back() == '{' ? "\"" : ",\"";
-    out_ += name;
-    out_ += "\":";
+    append_member(out_, name, {});
 }
 
 void ObjectWriter::text(std::string_view name, std::string_view value) {
-    key(name);
-    append_json_string(out_, value);
+    if (std::ranges::all_of(
+            value, [](char c) { return is_written_as_it_is[static_cast<unsigned char>(c)]; })) {
+        append_member(out_, name, value, true);
+    } else {
+        key(name);
+        append_json_string(out_, value);
+    }
 }
 
 void ObjectWriter::number(std::string_view name, std::uint64_t value) {
-    key(name);
-    append_json_number(out_, value);
+    std::array<char, 20> digits{};
+    const char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
+    append_member(out_, name, {digits.data(), end});
 }
 
 void ObjectWriter::boolean(std::string_view name, bool value) {
-    key(name);
-    out_ += value ? "true" : "false";
+    append_member(out_, name, value ? "true" : "false");
 }
 
 } // namespace concordat::wire

@@ -12,13 +12,15 @@ namespace concordat::wire {
 
 namespace {
 
+constexpr std::size_t usual_batch = 32;
 constexpr std::uint64_t max_retry_after_ms = 24UL * 3600 * 1000;
 
 // The first complaint ends the reading and is the one that counts: none has to rule out another.
 
 template <class Word>
 Word read_word(JsonReader& reader) {
-    const auto word = vocabulary::word_from<Word>(reader.string().value_or(""));
+    std::string decoded;
+    const auto word = vocabulary::word_from<Word>(reader.string(decoded).value_or(""));
     if (!word) {
         reader.complain("is not a known name");
     }
@@ -31,8 +33,13 @@ void read_number(JsonReader& reader, Number& out) {
     out = static_cast<Number>(reader.integer(0, most).value_or(0));
 }
 
+void read_string(JsonReader& reader, std::string& out) {
+    std::string decoded;
+    out = reader.string(decoded).value_or("");
+}
+
 void read_text(JsonReader& reader, std::string& out, std::size_t max_bytes) {
-    out = reader.string().value_or("");
+    read_string(reader, out);
     if (out.size() > max_bytes) {
         reader.complain("is too long");
     }
@@ -100,7 +107,7 @@ std::expected<Value, WireError> finished(JsonReader& reader, Value value) {
 }
 
 void read_participant_name(JsonReader& reader, std::string& out) {
-    out = reader.string().value_or("");
+    read_string(reader, out);
     if (!is_participant_name(out)) {
         reader.complain("is not a participant name");
     }
@@ -199,7 +206,7 @@ void read_request_member(JsonReader& reader, unsigned member, BranchRequest& req
         read_list(reader, request.coordinators, max_coordinators, read_url);
         break;
     case m_xid:
-        request.xid = reader.string().value_or("");
+        read_string(reader, request.xid);
         if (!is_xid(request.xid)) {
             reader.complain("is not a transaction id");
         }
@@ -291,6 +298,7 @@ std::expected<std::vector<Element>, WireError> decode_list(std::string_view body
                                                            std::string_view member, Read read) {
     JsonReader reader(body);
     std::vector<Element> elements;
+    elements.reserve(usual_batch);
     const Members members = read_object(reader, std::array{member}, [&](unsigned) {
         read_list(reader, elements, max_batch, read);
     });

@@ -44,6 +44,7 @@ TEST_F(CallScheduling, lets_other_participants_pass) {
         scheduler.enqueue(call, false);
     }
     scheduler.enqueue(other, false);
+    EXPECT_EQ(scheduler.ready(), 3U);
     EXPECT_EQ(scheduler.take(), &calls[0]);
     EXPECT_EQ(scheduler.take(), &other);
     EXPECT_EQ(scheduler.take(), &calls[1]);

@@ -1,0 +1,62 @@
+#include "coordinator/http/calls/call_groups.hpp"
+
+#include "coordinator/http/calls/header_fields.hpp"
+#include "participant-sdk/base/wire/participant_contract.hpp"
+
+#include <algorithm>
+#include <map>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+namespace concordat::http {
+namespace {
+
+/// Earlier versions of participants refuse a whole batch that has a seal.
+bool travels_alone(const core::ParticipantCall& call) {
+    return call.key.operation == core::Operation::seal || call.plain || has_metadata_headers(call);
+}
+
+} // namespace
+
+std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) {
+    using Receiver = std::tuple<std::string_view, std::string_view, std::string_view>;
+    const auto turn = std::make_shared<std::vector<core::ParticipantCall>>(std::move(calls));
+    std::map<Receiver, std::vector<core::ParticipantCall*>> members;
+    for (core::ParticipantCall& call : *turn) {
+        members[{call.participant.value(), call.target.base_url, call.target.tls_name}].push_back(
+            &call);
+    }
+    std::vector<CallGroup> groups;
+    groups.reserve(members.size());
+    for (auto& [receiver, its_calls] : members) {
+        groups.push_back({turn, std::move(its_calls)});
+    }
+    return groups;
+}
+
+std::size_t sort_for_batches(CallGroup& group, bool is_contended) {
+    const auto rest = std::partition(
+        group.calls.begin(), group.calls.end(), [&](const core::ParticipantCall* call) {
+            return travels_alone(*call) || (is_contended && may_wait(call->key));
+        });
+    // A header tells of the whole batch whether it is of sagas.
+    std::partition(rest, group.calls.end(),
+                   [](const core::ParticipantCall* call) { return is_of_saga(*call); });
+    return static_cast<std::size_t>(rest - group.calls.begin());
+}
+
+std::size_t batch_size(CallSpan calls, std::size_t most_calls, std::size_t most_payload_bytes) {
+    const std::size_t most = std::min({most_calls, wire::max_batch, calls.size()});
+    std::size_t count = 0;
+    std::size_t payload_bytes = 0;
+    for (; count < most && is_of_saga(*calls[count]) == is_of_saga(*calls.front()); ++count) {
+        payload_bytes += calls[count]->payload ? calls[count]->payload->size() : 0;
+        if (payload_bytes > most_payload_bytes) {
+            break;
+        }
+    }
+    return std::max<std::size_t>(count, 1);
+}
+
+} // namespace concordat::http

@@ -1,0 +1,43 @@
+#pragma once
+
+// Which calls of one turn travel together. Calls are large, so only pointers to them are sorted.
+
+#include "coordinator/core/participant_calls.hpp"
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <vector>
+
+namespace concordat::http {
+
+using CallSpan = std::span<core::ParticipantCall* const>;
+
+/// The calls for one participant at one address. Groups of a turn may go to different threads.
+struct CallGroup {
+    std::shared_ptr<std::vector<core::ParticipantCall>> turn; ///< owns the calls
+    std::vector<core::ParticipantCall*> calls;                ///< never empty
+};
+
+/// Participants at one place travel apart: each has a secret of its own. Calls keep their order.
+[[nodiscard]] std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls);
+
+/// Puts the calls in front that cannot be part of a batch, and counts them. `is_contended`: so are
+/// those that may wait for a lock.
+[[nodiscard]] std::size_t sort_for_batches(CallGroup& group, bool is_contended);
+
+/// How many of the first calls make one batch; at least one.
+[[nodiscard]] std::size_t batch_size(CallSpan calls, std::size_t most_calls,
+                                     std::size_t most_payload_bytes);
+
+[[nodiscard]] inline bool is_of_saga(const core::ParticipantCall& call) noexcept {
+    return call.protocol == core::Protocol::saga;
+}
+
+/// For locks that prepared branches hold.
+[[nodiscard]] inline bool may_wait(const core::CallKey& key) noexcept {
+    return key.operation == core::Operation::prepare ||
+           key.operation == core::Operation::commit_one_phase;
+}
+
+} // namespace concordat::http
