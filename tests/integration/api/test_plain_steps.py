@@ -2,6 +2,7 @@
 
 import json
 import time
+from contextlib import contextmanager
 
 import pytest
 from api_client import Api
@@ -245,6 +246,19 @@ def test_who_dies_in_a_call_leaves_its_announcement(own, xid):
     assert (len(mail.calls), len(cards.calls), len({one.headers["idempotency-key"] for one in cards.calls})) == (1, 2, 1)
 
 
+@contextmanager
+def restored_from(saved):
+    (saved.parent / "again").mkdir()
+    with Cluster(1, saved.parent / "again") as restored:
+        node = restored.nodes[0]
+        node.command += ["--restore", str(saved)]
+        node.start()
+        assert node.wait_for_exit() == 0, node.log_tail()
+        del node.command[-2:]
+        restored.start()
+        yield restored
+
+
 def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_participant, tmp_path, specification):
     group, api, make = own
     cards, rooms = make(functions(KEY)), make(functions(KEY))
@@ -260,15 +274,8 @@ def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_part
     cards.release()
     assert [ended(api, xid)["outcome"] for xid in ("kept", "undone")] == ["committed"] * 2
     group.close()
-    (tmp_path / "again").mkdir()
-    with Cluster(1, tmp_path / "again") as restored:
-        node = restored.nodes[0]
-        node.command += ["--restore", str(tmp_path / "saved")]
-        node.start()
-        assert node.wait_for_exit() == 0, node.log_tail()
-        del node.command[-2:]
-        restored.start()
-        api = Api(node.url, specification)
+    with restored_from(tmp_path / "saved") as restored:
+        api = Api(restored.nodes[0].url, specification)
         assert [phases(read(api, xid))[:2] for xid in ("kept", "undone")] == [["in_doubt"] * 2] * 2
         assert api("POST", "/v1/transactions/kept/abort", {}, {"Prefer": "wait=0"}).status == 202, "a client cannot know"
         for name in ("kept", "kept-room"):
@@ -278,6 +285,25 @@ def test_a_restored_group_calls_nobody_until_a_person_has_decided(own, make_part
         assert phases(ended(api, "undone")) == ["undone"] * 2
         assert api("POST", "/v1/transactions/program/steps", step(rooms), {"Prefer": "wait=0"}).json["phase"] == "in_doubt"
     assert (cards.books, rooms.books) == ({"kept": 1, "undone": 0}, {"kept-room": 1, "undone-room": 0})
+
+
+def test_a_restored_group_repeats_no_call_without_the_result_that_it_uses(own, make_participant, tmp_path, specification, xid):
+    group, api, make = own
+    seats, cards = make_participant(register_at=group), make(functions(KEY))
+    seats.script("commit-one-phase", answer(500))
+    seats.script("seal", answer(200, outcome="aborted", reason="undone"))  # by the lost group, with its result
+    begin(api, xid, step(seats, "seat"), step(cards, uses=["seat"]), timeout="5m")
+    wait_until(lambda: seats.calls, "the saga has begun")
+    assert command(api.url, "cluster", "save", str(tmp_path / "saved")).returncode == 0
+    group.close()
+    with restored_from(tmp_path / "saved") as restored:
+        api = Api(restored.nodes[0].url, specification)
+        api("POST", f"/v1/transactions/{xid}/abort", {"by_operator": True, "reason": "books"})
+        saga = until(api, xid, lambda saga: "finished_at" in saga or phases(saga) == ["undone", "in_doubt"])
+        assert not cards.calls
+        assert 'the result of step "seat" was lost' in saga["branches"][1]["last_error"]
+        answer_when_quiet(api, xid, step="pay", done=False)
+        assert (ended(api, xid)["outcome"], cards.calls) == ("aborted", [])
 
 
 # ------------------------------------------------------------------------------------------- hooks and delays
