@@ -301,7 +301,7 @@ bool JsonReader::read_string(std::string* decoded) {
     if (count == rest.size() || rest[count] != '"') {
         return read_any_string(decoded);
     }
-    content_ = {rest.data(), count};
+    content_ = rest.substr(0, count);
     at_ += count + 2;
     return true;
 }
