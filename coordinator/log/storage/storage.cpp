@@ -40,6 +40,7 @@ std::expected<Recovered, std::string> Storage::recover(const std::vector<std::st
                         (options_.directory / vote_file.name).string(), recovered.hard_state.term,
                         last_term, rejoin));
     }
+    is_recovered_ = true;
     return recovered;
 }
 

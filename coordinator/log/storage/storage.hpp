@@ -136,7 +136,7 @@ public:
     [[nodiscard]] std::uint64_t bytes_written() const noexcept { return bytes_written_; }
     /// Also when it is only known since that more is committed.
     [[nodiscard]] bool is_mark_dirty() const noexcept {
-        return mark_dirty_ || (mark_ && mark_->values()[2] != committed_);
+        return is_recovered_ && (mark_dirty_ || (mark_ && mark_->values()[2] != committed_));
     }
 
 private:
@@ -175,6 +175,8 @@ private:
     Index next_index_ = 1;
     std::atomic<Index> committed_ = 0;
     bool mark_dirty_ = false;
+    /// The disk thread of a node without a group runs already while begin() creates the files.
+    std::atomic<bool> is_recovered_ = false;
     std::atomic<std::uint64_t> fsyncs_ = 0;
     mutable std::mutex times_mutex_;
     core::DurationHistogram sync_times_;

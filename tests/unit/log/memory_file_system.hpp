@@ -7,6 +7,7 @@
 
 #include "coordinator/log/storage/file_system.hpp"
 
+#include <atomic>
 #include <cerrno>
 #include <functional>
 #include <map>
@@ -27,7 +28,7 @@ public:
     /// Asked before each operation that changes something; an errno makes it fail.
     std::function<int(Operation, const Path&)> fault;
     /// Bytes that files may occupy.
-    std::uint64_t capacity = UINT64_MAX;
+    std::atomic<std::uint64_t> capacity = UINT64_MAX;
     /// A disk that confirms what it has not done: syncs have no effect.
     bool lies = false;
     /// After a sync that failed the system takes what it could not write for written, as ext4 and
