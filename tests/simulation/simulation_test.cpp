@@ -179,6 +179,11 @@ TEST(Simulation, finds_out_about_lost_steps_in_their_order) {
     }
 }
 
+// A participant without `seal` has done its step, and that of the step before it is silent.
+TEST(Simulation, asks_for_a_result_only_with_the_results_before_it) {
+    EXPECT_NO_THROW(World(4007066193, Bug::none).run(Course::trouble));
+}
+
 // The faults end while a leader that got an old disk is down. It must stay down until another
 // leads.
 TEST(Simulation, starts_a_node_with_an_old_disk_only_beside_a_leader) {

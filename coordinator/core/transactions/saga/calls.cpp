@@ -29,6 +29,17 @@ bool is_being_settled(const VolatileBranch& branch) {
     return branch.transaction->saga->settling.contains(branch.branch);
 }
 
+/// A participant tells the result of a committed step when it gets the same call again. That needs
+/// the results which the step uses, and their participants may be silent.
+void ask_for_result(BranchCalls& calls, VolatileBranch& branch) {
+    const SagaProgress now = progress_of(*branch.transaction);
+    if (!undoes(branch) && (branch.spec.step->uses & ~(now.done | now.closed | now.settled)) != 0) {
+        calls.again_later(branch, "it is done, and waits for the result of a step that it uses");
+    } else {
+        calls.start(branch, Operation::commit_one_phase);
+    }
+}
+
 } // namespace
 
 BranchNumber SagaDriver::called_as(const VolatileBranch& branch) const {
@@ -338,7 +349,7 @@ void SagaDriver::seal_answered(VolatileBranch& branch, CallResult& result) {
 void SagaDriver::learn_answered(VolatileBranch& branch, CallResult& result) {
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     if (decided != nullptr && decided->outcome == Outcome::committed) {
-        calls_.start(branch, Operation::commit_one_phase);
+        ask_for_result(calls_, branch);
     } else if (decided != nullptr) {
         if (!undoes(branch) && is_of_lost_group(*branch.transaction)) {
             branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
@@ -357,7 +368,7 @@ void SagaDriver::abort_answered(VolatileBranch& branch, CallResult& result) {
     if (std::holds_alternative<CallResult::Done>(result.answer)) {
         closed(branch, {}, true);
     } else if (refusal != nullptr && refusal->outcome == Outcome::committed) {
-        calls_.start(branch, Operation::commit_one_phase);
+        ask_for_result(calls_, branch);
     } else {
         again_later(branch, result);
     }
