@@ -22,6 +22,7 @@ concordat_add_test(
         replicated_state_test.cpp
         restored_group_test.cpp
         saga_plan_test.cpp
+        saga_results_test.cpp
         shared_pages_test.cpp
         timer_queue_test.cpp
         told_effects_test.cpp
