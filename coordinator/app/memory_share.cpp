@@ -1,28 +1,35 @@
 #include "coordinator/app/memory_share.hpp"
 
+#include "coordinator/app/settings.hpp"
+#include "coordinator/core/assert.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
-#include <utility>
+#include <string_view>
 
 namespace concordat::app {
 namespace {
 
 constexpr std::uint64_t mebibyte = 1UL << 20;
 constexpr std::uint64_t shares_of_limit = 8;
-/// Settings and their defaults.
-constexpr std::array<std::pair<const char*, std::uint64_t>, 2> usual_mebibytes{
-    {{"transactions.max_pending_size", 128}, {"log.snapshot_after", 96}}};
+constexpr std::array fitted_settings{"transactions.max_pending_size", "log.snapshot_after"};
 constexpr std::uint64_t least_mebibytes = 16;
 constexpr std::uint64_t bytes_of_a_name = 22;
+
+std::uint64_t default_bytes(std::string_view key) {
+    const auto setting = std::ranges::find(settings(), key, &Setting::key);
+    CONCORDAT_ASSERT(setting != settings().end());
+    return daemon::parse_size(setting->fallback).value();
+}
 
 } // namespace
 
 void fit_defaults(SourcedValues& defaults, std::uint64_t limit_bytes) {
     const std::uint64_t share = std::max(least_mebibytes, limit_bytes / mebibyte / shares_of_limit);
-    for (const auto& [key, usual] : usual_mebibytes) {
-        if (share < usual) {
+    for (const char* key : fitted_settings) {
+        if (share * mebibyte < default_bytes(key)) {
             defaults[key] = {fmt::format("{}MiB", share),
                              fmt::format("memory limit of {} MiB", limit_bytes / mebibyte)};
         }
