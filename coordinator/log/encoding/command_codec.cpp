@@ -17,13 +17,6 @@ using wire::Checked;
 using wire::to_milliseconds;
 using wire::wall_time;
 
-/// One block holds a usual entry. By default an arena begins with 256 bytes, and doubles them.
-google::protobuf::ArenaOptions arena_options() {
-    google::protobuf::ArenaOptions options;
-    options.start_block_size = options.max_block_size = 28UL << 10;
-    return options;
-}
-
 template <class Proto>
 std::string to_frame(const Proto& message, std::uint32_t frame) {
     const std::size_t length = message.ByteSizeLong();
@@ -186,7 +179,7 @@ core::Command get(const wire::Command& command, Checked& check) {
 } // namespace
 
 std::string encode_commands(std::span<const core::Command> commands) {
-    google::protobuf::Arena arena{arena_options()};
+    google::protobuf::Arena arena;
     auto* entry = google::protobuf::Arena::CreateMessage<wire::Entry>(&arena);
     for (const core::Command& command : commands) {
         std::visit(CommandWriter{*entry->add_commands()}, command);
@@ -203,7 +196,7 @@ std::expected<std::vector<core::Command>, std::string> decode_commands(std::stri
     if (!content) {
         return std::unexpected(content.error());
     }
-    google::protobuf::Arena arena{arena_options()};
+    google::protobuf::Arena arena;
     auto* entry = google::protobuf::Arena::CreateMessage<wire::Entry>(&arena);
     if (!entry->ParseFromArray(content->data(), static_cast<int>(content->size()))) {
         return std::unexpected("the entry is not valid protobuf");
