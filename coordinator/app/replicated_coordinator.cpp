@@ -98,7 +98,7 @@ void ReplicatedCoordinator::perform() {
     }
     while (!actions.append.empty()) {
         CONCORDAT_FAILPOINT("leader.append.*.before", log::kinds_of(actions.append));
-        const auto appended = log_->append(actions.append);
+        const auto appended = log_->append(actions.append, actions.urgency);
         CONCORDAT_FAILPOINT("leader.append.*.after", log::kinds_of(actions.append));
         if (appended) {
             break;
@@ -109,6 +109,7 @@ void ReplicatedCoordinator::perform() {
         auto rest = core_.take_actions();
         CONCORDAT_ASSERT(rest.append.empty() || appended.error() == log::AppendError::too_large);
         actions.append = std::move(rest.append);
+        actions.urgency = rest.urgency;
         std::ranges::move(rest.replies, std::back_inserter(actions.replies));
         std::ranges::move(rest.calls, std::back_inserter(actions.calls));
     }

@@ -310,4 +310,7 @@ constexpr std::size_t find_kind() {
 template <class Fact>
 inline constexpr std::size_t kind_of = find_kind<Fact>();
 
+/// Of a log entry. One that nobody waits for may share the sync of a later one.
+enum class Urgency : std::uint8_t { awaited, may_wait };
+
 } // namespace concordat::core

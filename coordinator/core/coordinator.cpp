@@ -268,6 +268,7 @@ Actions Coordinator::take_actions() {
     actions.calls = transactions_.take_calls(); // announces those of plain services
     if (turn_.leads() && turn_.may_append()) {
         transactions_.propose_late_ends();
+        actions.urgency = turn_.urgency();
         actions.append = turn_.take_entry();
     }
     transactions_.go_on_with_lists(!actions.append.empty() || !actions.calls.empty());

@@ -40,7 +40,8 @@ namespace concordat::core {
 /// on exactly one result per call, and a PREPARE whose BEGIN is not logged (yet) is harmless: a
 /// participant that asks about an unknown transaction learns that it is aborted.
 struct Actions {
-    std::vector<Command> append;        ///< one log entry; empty = none
+    std::vector<Command> append; ///< one log entry; empty = none
+    Urgency urgency = Urgency::awaited;
     std::vector<ParticipantCall> calls; ///< may be batched per participant
     std::vector<std::pair<RequestToken, Reply>> replies;
     std::vector<Change> changes; ///< while somebody follows them

@@ -76,6 +76,7 @@ void Turn::answer_all_who_wait() {
     waiting_ = 0;
     proposed_.clear();
     proposed_bytes_ = 0;
+    may_wait_ = 0;
     entry_is_needed_ = false;
     held_until_.reset();
 }
@@ -100,6 +101,16 @@ Ticket Turn::propose(Command&& command) {
     proposed_bytes_ += size_of(command);
     proposed_.push_back(std::move(command));
     return ++last_ticket_;
+}
+
+void Turn::let_wait(Ticket ticket) {
+    CONCORDAT_ASSERT(ticket != 0 && !was_taken(ticket));
+    ++may_wait_;
+}
+
+Urgency Turn::urgency() const noexcept {
+    return may_wait_ == proposed_.size() && !entry_is_needed_ ? Urgency::may_wait
+                                                              : Urgency::awaited;
 }
 
 bool Turn::was_taken(Ticket ticket) const {
@@ -134,6 +145,7 @@ std::vector<Command> Turn::take_entry() {
         propose(ReadBarrier{});
     }
     entry_is_needed_ = false;
+    may_wait_ = 0;
     if (proposed_.empty()) {
         return {};
     }

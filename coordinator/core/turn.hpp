@@ -74,6 +74,8 @@ public:
 
     /// To be appended behind all that was proposed before.
     Ticket propose(Command&& command);
+    /// Nobody waits until the command that was proposed in this turn is applied. Once for a ticket.
+    void let_wait(Ticket ticket);
     /// The log may have it.
     [[nodiscard]] bool was_taken(Ticket ticket) const;
     /// An entry will leave as soon as the log takes one.
@@ -82,6 +84,8 @@ public:
     [[nodiscard]] bool may_append() const;
     /// Why not, until something is applied.
     [[nodiscard]] std::optional<AppendRefusal> refusal() const;
+    /// Of the entry that would be taken now.
+    [[nodiscard]] Urgency urgency() const noexcept;
     /// Once a turn; empty: none.
     [[nodiscard]] std::vector<Command> take_entry();
     /// The log has refused the entry that was taken last: its commands go in front of what has come
@@ -151,6 +155,7 @@ private:
 
     std::vector<Command> proposed_; ///< and not taken yet, the oldest first
     std::size_t proposed_bytes_ = 0;
+    std::size_t may_wait_ = 0; ///< how many of them; what a turn leaves over is awaited
     /// The log has refused an entry of twice this size.
     std::size_t accepted_bytes_ = std::numeric_limits<std::size_t>::max();
     Ticket last_ticket_ = 0;

@@ -58,6 +58,8 @@ struct Options {
     std::size_t segment_bytes = 64UL << 20;
     std::size_t max_entry_bytes = 8UL << 20; ///< a bigger append is refused
     std::size_t max_inflight_entries = 1024; ///< appended, not yet committed
+    /// How long an entry that nobody waits for may wait for the sync of a later one.
+    std::chrono::milliseconds longest_sync_wait{5};
     std::uint64_t snapshot_after_bytes = 96UL << 20;
     std::uint64_t trailing_entries = 1024;
     /// Between the nodes, both ways; null: plain.
@@ -172,7 +174,8 @@ public:
     virtual ~CommandLog() = default;
     /// Leader only: one entry with these commands, in order (group commit: call once per turn).
     /// Their content is the log's unless it refuses them: it comes back by StateMachine::apply().
-    virtual std::expected<void, AppendError> append(std::span<core::Command> commands) = 0;
+    virtual std::expected<void, AppendError> append(std::span<core::Command> commands,
+                                                    core::Urgency urgency) = 0;
     /// Drives time: elections and heartbeats. To be called at the end of every turn, after the
     /// functions that were posted; returns when it wants to be called at the latest if nothing
     /// else happens before.

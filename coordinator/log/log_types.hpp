@@ -135,6 +135,7 @@ struct AppendEntries {
     Term previous_term = 0;
     Index leader_commit = 0;
     std::vector<Entry> entries; ///< consecutive, from previous_index + 1
+    bool may_wait = false;      ///< nobody waits for them: they may share the sync of later entries
 };
 struct AppendEntriesResult {
     Term term = 0;

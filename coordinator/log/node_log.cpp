@@ -65,7 +65,7 @@ NodeLogImpl::NodeLogImpl(Options options, StateMachine& machine, CoreExecutor ex
       storage_(std::move(opened.storage)),
       registry_(*storage_),
       disk_(
-          *storage_,
+          *storage_, options_.longest_sync_wait,
           [this](std::vector<DiskThread::Completion> done) {
               post([this, done = std::move(done)] { replica_.disk_done(done); });
           },
@@ -103,11 +103,12 @@ void NodeLogImpl::fatal(const std::string& reason) {
 
 // ---------------------------------------------------------------- calls of the owner
 
-std::expected<void, AppendError> NodeLogImpl::append(std::span<core::Command> commands) {
+std::expected<void, AppendError> NodeLogImpl::append(std::span<core::Command> commands,
+                                                     core::Urgency urgency) {
     if (stopped_) {
         return std::unexpected(AppendError::not_leader);
     }
-    return replica_.append(commands);
+    return replica_.append(commands, urgency);
 }
 
 core::Instant NodeLogImpl::tick(core::Instant now) {

@@ -39,7 +39,8 @@ public:
     ~NodeLogImpl() override { stop(); }
 
     void start() override;
-    std::expected<void, AppendError> append(std::span<core::Command> commands) override;
+    std::expected<void, AppendError> append(std::span<core::Command> commands,
+                                            core::Urgency urgency) override;
     core::Instant tick(core::Instant now) override;
     [[nodiscard]] std::optional<core::NodeId> member_below(core::Level level) const override {
         return replica_.member_below(level);

@@ -38,6 +38,8 @@ std::vector<std::string> seeds() {
         payload_of(message(log::RequestVote{.term = 3, .last_log_index = 9, .last_log_term = 2})),
         payload_of(message(log::RequestVoteResult{.term = 3, .granted = true})),
         payload_of(message(append)),
+        payload_of(
+            message(log::AppendEntries{.term = 2, .entries = append.entries, .may_wait = true})),
         payload_of(message(log::AppendEntriesResult{.term = 2, .last_log_index = 6})),
         payload_of(message(log::TimeoutNow{.term = 2})),
         payload_of(

@@ -173,9 +173,9 @@ bool Lifecycle::keeps_others_waiting(const VolatileTransaction& transaction) con
            });
 }
 
-void Lifecycle::propose_end_now(VolatileTransaction& transaction) {
+Ticket Lifecycle::propose_end_now(VolatileTransaction& transaction) {
     transaction.end_proposed = true;
-    turn_.propose(End{transaction.xid, turn_.wall()});
+    return turn_.propose(End{transaction.xid, turn_.wall()});
 }
 
 void Lifecycle::propose_late_ends() {
@@ -184,7 +184,7 @@ void Lifecycle::propose_late_ends() {
         return;
     }
     for (VolatileTransaction* transaction : late_ends_) {
-        propose_end_now(*transaction);
+        turn_.let_wait(propose_end_now(*transaction));
     }
     late_ends_.clear();
 }

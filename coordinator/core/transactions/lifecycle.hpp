@@ -42,7 +42,7 @@ public:
     void decided(VolatileTransaction& transaction, const Decide& decision);
 
     void propose_end(VolatileTransaction& transaction);
-    void propose_end_now(VolatileTransaction& transaction);
+    Ticket propose_end_now(VolatileTransaction& transaction);
     /// END travels with whatever else is appended; alone only when it has waited long enough.
     void propose_late_ends();
     void ended(VolatileTransaction& transaction);

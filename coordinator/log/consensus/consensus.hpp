@@ -59,6 +59,7 @@ struct PersistHardState {
 struct PersistEntries {
     Generation generation = 0;
     std::vector<Entry> entries;
+    bool may_wait = false; ///< the owner's note, as in AppendEntries
 };
 struct Send {
     Message message;

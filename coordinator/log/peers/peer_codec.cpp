@@ -24,6 +24,7 @@ enum class Kind : std::uint8_t {
     greeting = 11, ///< a hello from the second version on
     condition = 12,
     leaving = 13,
+    append_entries_that_may_wait = 14,
 };
 
 class PayloadWriter {
@@ -85,7 +86,7 @@ public:
         flag(result.pre_vote);
     }
     void operator()(const AppendEntries& append) {
-        kind(Kind::append_entries);
+        kind(append.may_wait ? Kind::append_entries_that_may_wait : Kind::append_entries);
         writer_.number(append.term);
         writer_.number(append.previous_index);
         writer_.number(append.previous_term);
@@ -200,7 +201,9 @@ private:
             return message(result);
         }
         case Kind::append_entries:
-            return message(read_append());
+            return message(read_append(false));
+        case Kind::append_entries_that_may_wait:
+            return message(read_append(true));
         case Kind::append_entries_result: {
             AppendEntriesResult result;
             result.term = number<std::uint64_t>();
@@ -215,17 +218,8 @@ private:
             now.last_log_term = number<std::uint64_t>();
             return message(now);
         }
-        case Kind::snapshot_start: {
-            SnapshotStart start;
-            start.term = number<std::uint64_t>();
-            start.metadata.index = number<std::uint64_t>();
-            start.metadata.term = number<std::uint64_t>();
-            start.metadata.configuration_index = number<std::uint64_t>();
-            start.metadata.configuration = text();
-            start.data_bytes = number<std::uint64_t>();
-            start.checksum = number<std::uint32_t>();
-            return start;
-        }
+        case Kind::snapshot_start:
+            return read_snapshot_start();
         case Kind::snapshot_piece: {
             SnapshotPiece piece;
             piece.offset = number<std::uint64_t>();
@@ -288,8 +282,9 @@ private:
         return meeting;
     }
 
-    AppendEntries read_append() {
+    AppendEntries read_append(bool may_wait) {
         AppendEntries append;
+        append.may_wait = may_wait;
         append.term = number<std::uint64_t>();
         append.previous_index = number<std::uint64_t>();
         append.previous_term = number<std::uint64_t>();
@@ -311,6 +306,18 @@ private:
             append.entries.push_back(std::move(entry));
         }
         return append;
+    }
+
+    SnapshotStart read_snapshot_start() {
+        SnapshotStart start;
+        start.term = number<std::uint64_t>();
+        start.metadata.index = number<std::uint64_t>();
+        start.metadata.term = number<std::uint64_t>();
+        start.metadata.configuration_index = number<std::uint64_t>();
+        start.metadata.configuration = text();
+        start.data_bytes = number<std::uint64_t>();
+        start.checksum = number<std::uint32_t>();
+        return start;
     }
 
     template <class Body>

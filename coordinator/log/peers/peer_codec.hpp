@@ -24,7 +24,8 @@ namespace concordat::log {
 /// version hears nothing until it greets as that one does.
 inline constexpr std::uint32_t first_peer_protocol = 1;
 inline constexpr std::uint32_t peer_protocol_version = 3;
-inline constexpr std::uint32_t leaving_since = 3; ///< version that knows Leaving
+inline constexpr std::uint32_t leaving_since = 3;  ///< version that knows Leaving
+inline constexpr std::uint32_t may_wait_since = 3; ///< version that knows AppendEntries::may_wait
 inline constexpr std::size_t frame_header_bytes = 16;
 inline constexpr std::size_t max_handshake_bytes = 4096;
 

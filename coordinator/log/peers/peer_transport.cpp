@@ -36,6 +36,10 @@ std::expected<void, std::string> TcpPeerTransport::start() {
 
 void TcpPeerTransport::send(Message message) {
     if (const auto way = way_to(message.to)) {
+        auto* append = std::get_if<AppendEntries>(&message.body);
+        if (append != nullptr && way->version < may_wait_since) {
+            append->may_wait = false;
+        }
         way->queue.push(std::move(message));
     }
 }

@@ -177,7 +177,8 @@ void Replica::enter_group(std::expected<Recovered, std::string> begun) {
 
 // ---------------------------------------------------------------- calls of the owner
 
-std::expected<void, AppendError> Replica::append(std::span<core::Command> commands) {
+std::expected<void, AppendError> Replica::append(std::span<core::Command> commands,
+                                                 core::Urgency urgency) {
     if (engine_->role() != Role::leader) {
         return std::unexpected(AppendError::not_leader);
     }
@@ -200,8 +201,19 @@ std::expected<void, AppendError> Replica::append(std::span<core::Command> comman
         }
     }
     remember(commands);
+    if (urgency == core::Urgency::may_wait && syncs_may_wait()) {
+        let_wait(*submitted);
+    }
     fulfil(std::move(*submitted));
     return {};
+}
+
+/// A process that ends loses the entries that wait, so other members must have them in memory. And
+/// they must leave room among the entries in flight for those that somebody waits for.
+bool Replica::syncs_may_wait() const {
+    const Index in_flight = engine_->last_index() - engine_->commit_index();
+    return std::ranges::count_if(engine_->members(), &VotingMember::votes) > 1 &&
+           in_flight <= options_.engine.max_inflight_entries / 2;
 }
 
 /// Until they are applied: what this node has appended itself it need not read again.

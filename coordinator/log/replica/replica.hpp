@@ -58,7 +58,8 @@ public:
 
     // Events.
 
-    std::expected<void, AppendError> append(std::span<core::Command> commands) override;
+    std::expected<void, AppendError> append(std::span<core::Command> commands,
+                                            core::Urgency urgency) override;
     core::Instant tick(core::Instant now) override;
     [[nodiscard]] std::optional<core::NodeId> member_below(core::Level level) const override;
     void receive(Message message);
@@ -121,6 +122,9 @@ private:
     void join_group(Peer member);
     void enter_group(std::expected<Recovered, std::string> begun);
 
+    [[nodiscard]] bool syncs_may_wait() const;
+    /// Of the step that has appended entries which nobody waits for.
+    static void let_wait(Obligations& obligations);
     void remember(std::span<core::Command> commands);
     [[nodiscard]] std::expected<std::vector<core::Command>, std::string>
     commands_of(const Entry& entry);

@@ -18,6 +18,20 @@ constexpr Milliseconds slow_disk_limit = 2'000;
 
 } // namespace
 
+void Replica::let_wait(Obligations& obligations) {
+    for (Obligation& obligation : obligations) {
+        if (auto* persist = std::get_if<PersistEntries>(&obligation)) {
+            persist->may_wait = true;
+        } else if (auto* send = std::get_if<Send>(&obligation)) {
+            // A peer that is behind gets earlier entries too, and somebody may wait for those.
+            auto* append = std::get_if<AppendEntries>(&send->message.body);
+            if (append != nullptr && append->entries.size() == 1) {
+                append->may_wait = true;
+            }
+        }
+    }
+}
+
 void Replica::fulfil(Obligations&& obligations) {
     ++fulfil_depth_;
     peers_.tell(engine_->standing()); // before anything is confirmed
@@ -39,7 +53,8 @@ void Replica::fulfil_one(PersistHardState& obligation) {
 }
 
 void Replica::fulfil_one(PersistEntries& obligation) {
-    disk_.add(DiskThread::Append{obligation.generation, std::move(obligation.entries)});
+    disk_.add(DiskThread::Append{obligation.generation, std::move(obligation.entries),
+                                 obligation.may_wait});
 }
 
 void Replica::fulfil_one(Send& obligation) {
@@ -112,12 +127,17 @@ void Replica::receive(Message message) {
         turned_away_ = message.from;
         return;
     }
-    if (auto* append = std::get_if<AppendEntries>(&message.body);
-        append != nullptr && disk_.no_space()) {
+    auto* append = std::get_if<AppendEntries>(&message.body);
+    if (append != nullptr && disk_.no_space()) {
         append->entries.clear(); // as a heartbeat it keeps the leader; the entries come again
     }
     CONCORDAT_FAILPOINT("log.receive.*.before", kinds_of(message));
-    fulfil(engine_->receive(time(), std::move(message)));
+    const bool may_wait = append != nullptr && append->may_wait;
+    Obligations obligations = engine_->receive(time(), std::move(message));
+    if (may_wait) {
+        let_wait(obligations);
+    }
+    fulfil(std::move(obligations));
 }
 
 void Replica::transmit(Message message) {

@@ -2,6 +2,7 @@
 
 #include "coordinator/log/failpoint_kinds.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 namespace concordat::log {
@@ -13,9 +14,13 @@ constexpr std::chrono::milliseconds idle_sync{100};
 
 } // namespace
 
-DiskThread::DiskThread(Storage& storage, std::function<void(std::vector<Completion>)> completed,
+DiskThread::DiskThread(Storage& storage, std::chrono::milliseconds longest_wait,
+                       std::function<void(std::vector<Completion>)> completed,
                        std::function<void(std::string)> fatal)
-    : storage_(storage), completed_(std::move(completed)), fatal_(std::move(fatal)) {}
+    : storage_(storage),
+      longest_wait_(longest_wait),
+      completed_(std::move(completed)),
+      fatal_(std::move(fatal)) {}
 
 DiskThread::~DiskThread() {
     stop();
@@ -29,11 +34,19 @@ void DiskThread::start() {
 }
 
 void DiskThread::add(Job job) {
+    const auto* append = std::get_if<Append>(&job);
+    const Clock::time_point due =
+        append != nullptr && append->may_wait ? Clock::now() + longest_wait_ : Clock::time_point{};
+    bool wakes_too_late = false;
     {
         const std::lock_guard lock{mutex_};
+        due_ = jobs_.empty() ? due : std::min(due_, due);
         jobs_.push_back(std::move(job));
+        wakes_too_late = due_ < wakes_at_;
     }
-    changed_.notify_one();
+    if (wakes_too_late) {
+        changed_.notify_one();
+    }
 }
 
 void DiskThread::stop() {
@@ -59,11 +72,10 @@ void DiskThread::run() {
     std::deque<Job> jobs; // taken and not yet done
     std::unique_lock lock{mutex_};
     while (!abandoned_) {
-        const auto has_work = [&] { return stopping_ || !jobs_.empty(); };
         if (!jobs.empty()) {
             // Out of space: what was taken stays in front of what arrived since.
             changed_.wait_for(lock, space_retry, [&] { return stopping_; });
-        } else if (!changed_.wait_for(lock, idle_sync, has_work)) {
+        } else if (!wait_for_work(lock)) {
             lock.unlock();
             const bool fine = settle_mark();
             lock.lock();
@@ -81,10 +93,26 @@ void DiskThread::run() {
         lock.unlock();
         const bool fine = perform(jobs) && (!last_round || settle_mark());
         lock.lock();
+        worked_at_ = Clock::now();
         if (!fine || (last_round && jobs_.empty())) {
             return;
         }
     }
+}
+
+/// False after a quiet time. After work the first sleep is short, so that under load an append
+/// that may wait never has to wake the thread.
+bool DiskThread::wait_for_work(std::unique_lock<std::mutex>& lock) {
+    Clock::time_point now = Clock::now();
+    const Clock::time_point quiet_at = now + idle_sync;
+    const Clock::time_point first_look = std::min(quiet_at, worked_at_ + longest_wait_);
+    for (; !stopping_ && now < (jobs_.empty() ? quiet_at : due_); now = Clock::now()) {
+        const Clock::time_point next_look = now < first_look ? first_look : quiet_at;
+        wakes_at_ = jobs_.empty() ? next_look : due_;
+        changed_.wait_until(lock, wakes_at_);
+    }
+    wakes_at_ = {};
+    return stopping_ || !jobs_.empty();
 }
 
 /// False when the process is to end. Jobs left over wait for space.

@@ -1,7 +1,8 @@
 #pragma once
 
 // The thread that writes: it takes everything that is waiting, puts all appends into one write and
-// one sync (group commit), and reports completions in order.
+// one sync (group commit), and reports completions in order. Appends that may wait stay in the
+// queue until another job comes, or until the first of them has waited for `longest_wait`.
 //
 // Errors: no space makes appends wait and is reported through `no_space`; they resume by
 // themselves. Any other error ends the process through `fatal`, because a write whose sync failed
@@ -14,6 +15,7 @@
 #include "coordinator/log/storage/storage.hpp"
 
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -32,6 +34,7 @@ public:
     struct Append {
         Generation generation = 0;
         std::vector<Entry> entries;
+        bool may_wait = false;
     };
     struct RestartLog {
         Index next = 0;
@@ -49,7 +52,8 @@ public:
     struct LogRestarted {};
     using Completion = std::variant<HardStateSaved, Appended, LogRestarted>;
 
-    DiskThread(Storage& storage, std::function<void(std::vector<Completion>)> completed,
+    DiskThread(Storage& storage, std::chrono::milliseconds longest_wait,
+               std::function<void(std::vector<Completion>)> completed,
                std::function<void(std::string)> fatal);
     ~DiskThread();
     DiskThread(const DiskThread&) = delete;
@@ -66,7 +70,10 @@ public:
     [[nodiscard]] bool no_space() const noexcept { return no_space_; }
 
 private:
+    using Clock = std::chrono::steady_clock;
+
     void run();
+    bool wait_for_work(std::unique_lock<std::mutex>& lock);
     bool perform(std::deque<Job>& jobs);
     bool append(std::deque<Job>& jobs, std::vector<Completion>& done);
     bool settle(const IoResult<void>& result);
@@ -74,11 +81,15 @@ private:
     void report(std::vector<Completion>& done);
 
     Storage& storage_;
+    std::chrono::milliseconds longest_wait_;
     std::function<void(std::vector<Completion>)> completed_;
     std::function<void(std::string)> fatal_;
     std::mutex mutex_;
     std::condition_variable changed_;
     std::deque<Job> jobs_;
+    Clock::time_point due_;      ///< of the jobs, if there are any
+    Clock::time_point wakes_at_; ///< the thread looks at the jobs then at the latest
+    Clock::time_point worked_at_;
     bool stopping_ = false;
     bool abandoned_ = false;
     std::atomic<bool> no_space_ = false;

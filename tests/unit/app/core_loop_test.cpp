@@ -18,13 +18,17 @@ public:
     void start() override {
         loop_.post([this] { loop_.machine().role_changed({log::Role::leader, core::NodeId{1}}); });
     }
-    std::expected<void, log::AppendError> append(std::span<core::Command> commands) override {
+    std::expected<void, log::AppendError> append(std::span<core::Command> commands,
+                                                 core::Urgency urgency) override {
         if (to_refuse_ > 0) {
             --to_refuse_;
             ++refusals_;
             return std::unexpected(log::AppendError::overloaded);
         }
         ++entries_;
+        if (urgency == core::Urgency::may_wait) {
+            ++may_wait_;
+        }
         std::vector<core::Command> copy(commands.begin(), commands.end());
         loop_.post([this, index = core::LogIndex{entries_}, copy = std::move(copy)]() mutable {
             loop_.machine().apply(index, std::move(copy));
@@ -51,10 +55,12 @@ public:
     void refuse_appends(std::uint64_t times) { to_refuse_ = times; }
     [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
     [[nodiscard]] std::uint64_t entries() const { return entries_; }
+    [[nodiscard]] std::uint64_t may_wait() const { return may_wait_; }
 
 private:
     CoreLoop& loop_;
     std::uint64_t entries_ = 0;
+    std::uint64_t may_wait_ = 0;
     std::uint64_t to_refuse_ = 0;
     std::uint64_t refusals_ = 0;
 };
@@ -112,6 +118,20 @@ protected:
     std::unique_ptr<CoreLoop> loop_;
     std::unique_ptr<ImmediateLog> log_;
 };
+
+TEST_F(CoreLoopTest, tells_the_log_which_entries_may_wait) {
+    serve(100);
+    loop_->start(*log_);
+    observer_.wait_until_serving();
+    ASSERT_EQ(ask(put("inventory")).wait_for(30s), std::future_status::ready);
+    core::BeginRequest request;
+    request.branches.assign(2, {core::ParticipantName{"inventory"},
+                                std::make_shared<const std::string>("1"), std::nullopt});
+    request.wait_limit = 50ms; // nobody votes
+    ASSERT_EQ(ask(std::move(request)).wait_for(30s), std::future_status::ready);
+    loop_->stop();
+    EXPECT_EQ(log_->may_wait(), 1U);
+}
 
 TEST_F(CoreLoopTest, answers_only_after_the_log_committed) {
     // Purpose: a request travels queue -> core -> log -> apply -> reply.

@@ -27,6 +27,7 @@ concordat_add_test(
         timer_queue_test.cpp
         told_effects_test.cpp
         transaction_locks_test.cpp
+        urgency_test.cpp
         voting_order_test.cpp
     PRIVATE concordat::core concordat::log
     LABEL unit)

@@ -16,6 +16,7 @@ concordat_add_test(
         peer_encryption_test.cpp
         peer_transport_test.cpp
         replica_snapshot_test.cpp
+        shared_sync_test.cpp
         snapshot_codec_test.cpp
         snapshot_thread_test.cpp
         storage_damage_test.cpp

@@ -346,6 +346,7 @@ TEST(PeerCodec, gives_every_frame_back_and_survives_arbitrary_bytes) {
         Message{0, 0, RequestVote{4, 3, 2, true, false}},
         Message{0, 0, RequestVoteResult{4, true, true}},
         Message{0, 0, append},
+        Message{0, 0, AppendEntries{4, 9, 3, 8, {append.entries.front()}, true}},
         Message{0, 0, AppendEntriesResult{4, 3, 2}},
         Message{0, 0, TimeoutNow{4, 3, 2}},
         SnapshotStart{4, {3, 2, 1, "configuration"}, 1000, 5},

@@ -157,12 +157,13 @@ public:
         const std::lock_guard lock{fatal_mutex_};
         return fatal_;
     }
-    bool append(const std::vector<std::string>& xids) {
+    bool append(const std::vector<std::string>& xids,
+                core::Urgency urgency = core::Urgency::awaited) {
         std::vector<core::Command> commands;
         for (const std::string& xid : xids) {
             commands.emplace_back(core::End{core::Xid{xid}, {}});
         }
-        return log_->append(commands).has_value();
+        return log_->append(commands, urgency).has_value();
     }
 
 private:

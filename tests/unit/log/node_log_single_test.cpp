@@ -75,16 +75,18 @@ TEST(SingleNodeLog, refuses_an_append_that_is_too_large_or_too_many) {
     group.start_all();
     group.leader();
     std::vector<core::Command> large{core::End{core::Xid{std::string(2000, 'x')}, {}}};
-    EXPECT_EQ(group.node(0).log().append(large).error(), AppendError::too_large);
+    EXPECT_EQ(group.node(0).log().append(large, core::Urgency::awaited).error(),
+              AppendError::too_large);
     std::vector<core::Command> small{core::End{core::Xid{"x"}, {}}};
     std::size_t accepted = 0;
-    while (group.node(0).log().append(small)) {
+    while (group.node(0).log().append(small, core::Urgency::awaited)) {
         ++accepted;
     }
     EXPECT_EQ(accepted, 8U);
-    EXPECT_EQ(group.node(0).log().append(small).error(), AppendError::overloaded);
+    EXPECT_EQ(group.node(0).log().append(small, core::Urgency::awaited).error(),
+              AppendError::overloaded);
     ASSERT_TRUE(group.run_until([&] { return group.node(0).machine().xids().size() == 8; }));
-    EXPECT_TRUE(group.node(0).log().append(small));
+    EXPECT_TRUE(group.node(0).log().append(small, core::Urgency::awaited));
 }
 
 TEST(SingleNodeLog, answers_an_append_without_waiting_for_a_timer) {

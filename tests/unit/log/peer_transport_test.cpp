@@ -276,6 +276,22 @@ TEST(PeerTransport, says_that_it_leaves_to_whom_it_can) {
     }
 }
 
+TEST(PeerTransport, says_that_entries_may_wait_to_whom_it_can) {
+    for (const std::uint32_t version : {may_wait_since - 1, may_wait_since}) {
+        const auto members = two_members();
+        DeafPeer peer{port_of(members[1])};
+        Inbox inbox;
+        auto first = make_peer_transport(options_of(1, members), inbox.callbacks());
+        ASSERT_TRUE(first->start());
+        peer.greet_next({version, "test", 2, 1, 200});
+        ASSERT_TRUE(is_connected_in_time(*first, 1));
+        first->send({1, 2, AppendEntries{.term = 1, .entries = {}, .may_wait = true}});
+        const auto messages = peer.read_through<AppendEntries>();
+        ASSERT_EQ(messages.size(), 1U);
+        EXPECT_EQ(std::get<AppendEntries>(messages[0].body).may_wait, version == may_wait_since);
+    }
+}
+
 TEST(PeerTransport, knows_who_leaves_until_it_comes_again) {
     const auto members = two_members();
     Inbox inboxes[2];

@@ -110,7 +110,7 @@ TEST(ReplicaSnapshot, is_followed_by_the_next_one_when_it_was_replaced_before_it
     ASSERT_EQ(index_of(leader.ways.snapshots.at(0)), 10U);
 
     core::Command command = core::ReadBarrier{};
-    ASSERT_TRUE(replica.append({&command, 1}));
+    ASSERT_TRUE(replica.append({&command, 1}, core::Urgency::awaited));
     leader.pass(0);
     replica.receive({2, 1, AppendEntriesResult{leader.term(), 0, replica.engine().last_index()}});
     replica.take_snapshot([](const auto&) {});
