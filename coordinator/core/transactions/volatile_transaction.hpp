@@ -109,17 +109,18 @@ struct VolatileBranch : QueuedCall {
     VoteState vote = VoteState::enlisted; ///< two-phase commit, also by a quorum
     StepState step = StepState::waiting;  ///< sagas
     std::uint16_t shown_as = 0;           ///< its place in what clients see
-    bool in_flight = false;        ///< the current attempt has been sent and not been answered
-    bool may_be_prepared = false;  ///< some leader may have sent PREPARE
-    bool heard_nothing = false;    ///< from the last call
-    bool only_refusals = true;     ///< one-phase: every answer so far was "later"
-    bool may_have_arrived = false; ///< a call that begins the work, since the last run was refused
-    bool was_unsent = false;       ///< the last call: see CallResult::was_sent
-    std::uint16_t outstanding = 0; ///< calls sent and not answered, late ones included
-    std::uint16_t run = 0;         ///< sagas: see StepRun
-    std::uint32_t attempt = 0;     ///< of any operation, in this leadership; names the call
-    std::uint32_t tries = 0;       ///< of the current operation
-    Instant since{};               ///< it is tried
+    bool in_flight = false;         ///< the current attempt has been sent and not been answered
+    bool may_be_prepared = false;   ///< some leader may have sent PREPARE
+    bool heard_nothing = false;     ///< from the last call
+    bool only_refusals = true;      ///< one-phase: every answer so far was "later"
+    bool may_have_arrived = false;  ///< a call that begins the work, since the last run was refused
+    bool was_unsent = false;        ///< the last call: see CallResult::was_sent
+    bool has_other_outcome = false; ///< than the decision, and the alarm is raised
+    std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
+    std::uint16_t run = 0;          ///< sagas: see StepRun
+    std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
+    std::uint32_t tries = 0;        ///< of the current operation
+    Instant since{};                ///< it is tried
     TimerHandle retry = 0;
     std::string last_error;
     std::unique_ptr<PlainCalls> plain; ///< sagas, if the participant is a plain service

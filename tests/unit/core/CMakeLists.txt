@@ -2,6 +2,7 @@ concordat_add_test(
     core_unit_test
     SOURCES
         aborts_test.cpp
+        alarms_test.cpp
         attention_test.cpp
         call_scheduler_test.cpp
         changes_test.cpp

@@ -6,6 +6,7 @@
 #include "coordinator/core/transactions/views.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -217,7 +218,7 @@ void SagaDriver::confirmed_or_released(VolatileBranch& branch, CallResult& resul
     const bool has_other_outcome =
         refusal != nullptr ||
         (decided != nullptr && decided->outcome != transaction.proposed_outcome);
-    if (has_other_outcome && branch.tries == 1) {
+    if (has_other_outcome && !std::exchange(branch.has_other_outcome, true)) {
         ++figures_.heuristic_alarms;
         live_.note(transaction, EventKind::alarm, &branch,
                    refusal != nullptr ? refusal->reason : "the participant has another outcome");

@@ -4,6 +4,7 @@
 #include "coordinator/core/transactions/two_phase/driver.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -180,7 +181,7 @@ void TwoPhaseDriver::delivery_answered(VolatileBranch& branch, CallResult& resul
         return;
     }
     // The decision stands: somebody must repair the participant, until then we keep asking.
-    if (branch.tries == 1) {
+    if (!std::exchange(branch.has_other_outcome, true)) {
         alarm(branch, detail);
     }
     calls_.again_later(branch, std::move(detail));
