@@ -287,11 +287,29 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     if (!std::holds_alternative<core::CallResult::Unknown>(result.answer) &&
         !std::holds_alternative<core::CallResult::Later>(result.answer)) {
         silence_.erase(about);
+        hear_of_hold(found->second, found->second.steps.at(run.step), result);
+        note_undoing(xid, found->second);
         return;
     }
     // The first call may have waited for its turn.
     const Milliseconds since = silence_.try_emplace(about, now).first->second;
     found->second.steps.at(run.step).is_stuck |= now - since >= silence_holds_up / 2;
+}
+
+/// A forgotten saga is submitted again, and a participant is silent until the deadline. A step that
+/// the first use has confirmed there cannot be released, and the leader raises an alarm. The
+/// guarantees name this limit (docs/guarantees.md).
+void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result) {
+    if (!step.spec.step->hold) {
+        return;
+    }
+    const auto* vote = std::get_if<core::CallResult::Voted>(&result.answer);
+    const bool is_refusal = std::holds_alternative<core::CallResult::Refused>(result.answer);
+    if (result.key.operation == core::Operation::prepare) {
+        step.was_refused |= is_refusal || (vote != nullptr && vote->vote == core::Vote::no);
+    } else if (result.key.operation == core::Operation::abort) {
+        step.stays |= is_refusal && saga.uses > 1 && step.is_done && !step.was_refused;
+    }
 }
 
 bool SagaLedger::is_used_again(const std::string& xid) const {
@@ -389,7 +407,8 @@ void SagaLedger::note_undoing(const std::string& xid, const Saga& saga) {
 std::int64_t SagaLedger::left_to_people() const {
     std::int64_t sum = 0;
     for (const auto& [xid, saga] : sagas_) {
-        if (saga.is_left_to_people || std::ranges::any_of(saga.steps, &Step::is_settled)) {
+        if (saga.is_left_to_people || std::ranges::any_of(saga.steps, &Step::is_settled) ||
+            std::ranges::any_of(saga.steps, &Step::stays)) {
             for (const Step& step : saga.steps) {
                 sum += step.is_done && !step.is_undone ? step.amount : 0;
             }

@@ -80,7 +80,7 @@ public:
     [[nodiscard]] const std::map<std::string, std::int64_t>& booked() const noexcept {
         return booked_;
     }
-    /// Of that: what people have to even out, because they have settled a step.
+    /// Of that: what people have to even out, because they have settled a step or one stays.
     [[nodiscard]] std::int64_t left_to_people() const;
 
 private:
@@ -100,10 +100,13 @@ private:
         bool is_stuck = false;
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
+        bool was_refused = false; ///< on hold: its participant has voted no
+        bool stays = false;       ///< on hold: see hear_of_hold()
 
         /// There is something that must be undone when the saga is aborted.
         [[nodiscard]] bool is_left() const {
-            return is_done && (spec.step->undo || spec.step->hold) && !is_undone && !is_settled;
+            return is_done && (spec.step->undo || spec.step->hold) && !is_undone && !is_settled &&
+                   !stays;
         }
         /// What comes after it may begin.
         [[nodiscard]] bool has_happened() const { return is_done || was_reserved || has_looked; }
@@ -122,6 +125,7 @@ private:
     };
 
     void check_ending_of_hold(const Saga& saga, const core::ParticipantCall& call) const;
+    static void hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result);
     static void check_end(const std::string& xid, const Saga& saga, const Step& step);
     void check_step(const Saga& saga, std::size_t step, const std::string& what) const;
     void check_undo(const Saga& saga, std::size_t step, const std::string& what) const;

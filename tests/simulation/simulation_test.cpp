@@ -184,6 +184,11 @@ TEST(Simulation, asks_for_a_result_only_with_the_results_before_it) {
     EXPECT_NO_THROW(World(4007066193, Bug::none).run(Course::trouble));
 }
 
+// A forgotten saga is submitted again, and the participant of its step on hold is silent.
+TEST(Simulation, knows_that_a_confirmed_step_stays_when_a_name_is_used_again) {
+    EXPECT_NO_THROW(World(1668074773, Bug::none).run(Course::trouble));
+}
+
 // The faults end while a leader that got an old disk is down. It must stay down until another
 // leads.
 TEST(Simulation, starts_a_node_with_an_old_disk_only_beside_a_leader) {
