@@ -22,6 +22,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import git_files
 import needs
 
 SOURCE = Path(__file__).resolve().parent.parent
@@ -39,21 +40,6 @@ def output_of(*command: str | Path) -> str:
     return subprocess.run(list(map(str, command)), cwd=SOURCE, text=True, check=True, stdout=subprocess.PIPE).stdout
 
 
-def new_files() -> list[Path]:
-    """Files that the released version did not have. One that was moved since, and changed, is as old as it was."""
-    needs.history(RELEASED)
-    changes = output_of("git", "log", "--reverse", "-M", "--name-status", "--format=", f"{RELEASED}..HEAD")
-    changes += output_of("git", "diff", "-M", "--name-status", "HEAD")
-    new = set(output_of("git", "ls-files", "--others", "--exclude-standard").splitlines())
-    for change in changes.splitlines():
-        kind, name, *moved = change.split("\t")
-        if kind == "A":
-            new.add(name)
-        elif moved and name in new:
-            new.add(moved[0])
-    return sorted(SOURCE / name for name in new if (SOURCE / name).is_file())
-
-
 def succeeds(*command: str | Path) -> bool:
     return subprocess.run(list(map(str, command)), cwd=SOURCE, check=False).returncode == 0
 
@@ -61,7 +47,7 @@ def succeeds(*command: str | Path) -> bool:
 def lint_python(files: Sequence[Path]) -> bool:
     if not files:
         return True
-    linted = succeeds(sys.executable, "-m", "ruff", "check", "--isolated", "--line-length=120", *files)
+    linted = succeeds(sys.executable, "-m", "ruff", "check", "--config=ruff.toml", *files)
     typed = [file for file in files if not file.is_relative_to(SOURCE / "tests")]
     return (not typed or succeeds(sys.executable, "-m", "mypy", "--strict", f"--cache-dir={CACHE.parent / 'mypy'}", *typed)) and linted
 
@@ -161,7 +147,8 @@ def lint_sources(files: Sequence[Path], options: Sequence[str]) -> bool:
 
 def main() -> int:
     options = [] if "--thorough" in sys.argv[1:] else [ANALYSER]
-    files = new_files()
+    needs.history(RELEASED)
+    files = git_files.new_files(RELEASED)
     python = lint_python([file for file in files if file.suffix == ".py"])
     sources = lint_sources([file for file in files if file.suffix in (".cpp", ".hpp")], options)
     print(f"{len(files)} files are newer than {RELEASED}: {'clean' if python and sources else 'see above'}")
