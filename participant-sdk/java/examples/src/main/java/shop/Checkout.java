@@ -1,9 +1,6 @@
 package shop;
 
-import concordat.Aborted;
-import concordat.Client;
-import concordat.Submission;
-import concordat.TransactionException;
+import concordat.*;
 import java.util.Map;
 
 // Starts a transaction: XID SKU QUANTITY.

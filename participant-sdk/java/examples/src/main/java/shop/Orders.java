@@ -34,7 +34,8 @@ public record Orders(JdbcClient database, Participants participants) {
 
     @GetMapping("/readyz")
     ResponseEntity<String> ready() {
-        return participants.problem().map(problem -> ResponseEntity.status(503).body(problem)).orElse(ResponseEntity.ok("ready"));
+        var problem = participants.problem();
+        return ResponseEntity.status(problem.isEmpty() ? 200 : 503).body(problem.orElse("ready"));
     }
 
     public static void main(String[] args) {
