@@ -11,14 +11,21 @@ from concordat_sdk.psycopg import PsycopgStore
 
 port, database = int(os.environ["PORT"]), os.environ["DATABASE_URL"]
 with psycopg.connect(database) as connection:
-    connection.execute("CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))")
-service = Participants(PsycopgStore(lambda: psycopg.connect(database)), coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
-                       url=f"http://127.0.0.1:{port}")
+    connection.execute(
+        "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))"
+    )
+service = Participants(
+    PsycopgStore(lambda: psycopg.connect(database)),
+    coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
+    url=f"http://127.0.0.1:{port}",
+)
 
 
 @service.on("inventory")
 def take(connection: psycopg.Connection, goods: dict[str, Any]) -> None:
-    taken = connection.execute("UPDATE stock SET quantity = quantity - %(quantity)s WHERE sku = %(sku)s AND quantity >= %(quantity)s", goods)
+    taken = connection.execute(
+        "UPDATE stock SET quantity = quantity - %(quantity)s WHERE sku = %(sku)s AND quantity >= %(quantity)s", goods
+    )
     if taken.rowcount == 0:
         raise Refused("out of stock")
 

@@ -24,8 +24,12 @@ class Order(Base):
 port = int(os.environ["PORT"])
 engine = sa.create_engine(os.environ["DATABASE_URL"].replace("postgresql:", "postgresql+psycopg:"), pool_size=16)
 Base.metadata.create_all(engine)
-service = Participants(SQLAlchemyStore(engine), coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
-                       url=f"http://127.0.0.1:{port}", secret_file=os.environ.get("CONCORDAT_SECRET_FILE"))
+service = Participants(
+    SQLAlchemyStore(engine),
+    coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
+    url=f"http://127.0.0.1:{port}",
+    secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+)
 
 
 @service.on("orders")

@@ -11,7 +11,9 @@ interface Goods {
 
 const port = Number(process.env.PORT);
 const pool = new Pool({ connectionString: process.env.DATABASE_URL!, max: 16 });
-await pool.query("CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))");
+await pool.query(
+  "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))",
+);
 const service = new Participants(new PgStore(pool), {
   coordinators: (process.env.CONCORDAT_COORDINATORS ?? "").split(",").filter(Boolean),
   url: `http://127.0.0.1:${port}`,
@@ -19,7 +21,10 @@ const service = new Participants(new PgStore(pool), {
 });
 
 service.on("inventory", async (client, { sku, quantity }: Goods) => {
-  const taken = await client.query("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2", [sku, quantity]);
+  const taken = await client.query("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2", [
+    sku,
+    quantity,
+  ]);
   if (taken.rowCount === 0) throw new Refused("out of stock");
 });
 

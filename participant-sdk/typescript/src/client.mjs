@@ -50,20 +50,35 @@ export class Client {
   /** @param {string} xid @param {Submission} submission @returns {Promise<Committed>} */
   async submit(xid, submission) {
     // The pattern alone would accept undefined, as a text.
-    if (typeof xid !== "string" || !XID.test(xid)) throw new NotBegun(xid, `the xid ${JSON.stringify(xid)} does not match [A-Za-z0-9._-]{1,64}`);
+    if (typeof xid !== "string" || !XID.test(xid))
+      throw new NotBegun(xid, `the xid ${JSON.stringify(xid)} does not match [A-Za-z0-9._-]{1,64}`);
     const { timeout, waitFor, ...told } = submission;
     const body = JSON.stringify({
-      ...(submission.steps && { protocol: "saga" }), ...told, ...(timeout !== undefined && { timeout: `${Math.round(timeout)}ms` }), ...(waitFor && { wait_for: waitFor }),
+      ...(submission.steps && { protocol: "saga" }),
+      ...told,
+      ...(timeout !== undefined && { timeout: `${Math.round(timeout)}ms` }),
+      ...(waitFor && { wait_for: waitFor }),
     });
-    const end = performance.now() + this.#deadline + (submission.steps ? timeout ?? 0 : 0), nodes = this.#coordinators.length;
-    const lastStart = end - Math.min(SHORTEST_ATTEMPT, this.#deadline / 4), first = this.#first;
-    let mayBeBegun = false, why = "there was no time";
+    const end = performance.now() + this.#deadline + (submission.steps ? (timeout ?? 0) : 0),
+      nodes = this.#coordinators.length;
+    const lastStart = end - Math.min(SHORTEST_ATTEMPT, this.#deadline / 4),
+      first = this.#first;
+    let mayBeBegun = false,
+      why = "there was no time";
     for (let failures = 0, now; (now = performance.now()) < lastStart;) {
-      const node = (first + failures) % nodes, url = `${this.#coordinators[node]}/v1/transactions/${xid}`;
-      const said = await ask("PUT", url, { headers: this.#headers, body, timeout: Math.min(Math.ceil(end - now), LONGEST_ATTEMPT), tls: this.#tls });
-      const { outcome, detail, effect, retryable = said.status >= 500 } = said.body, isTaken = said.status >= 200 && said.status < 300;
+      const node = (first + failures) % nodes,
+        url = `${this.#coordinators[node]}/v1/transactions/${xid}`;
+      const said = await ask("PUT", url, {
+        headers: this.#headers,
+        body,
+        timeout: Math.min(Math.ceil(end - now), LONGEST_ATTEMPT),
+        tls: this.#tls,
+      });
+      const { outcome, detail, effect, retryable = said.status >= 500 } = said.body,
+        isTaken = said.status >= 200 && said.status < 300;
       if (isTaken) this.#first = node;
-      if (outcome === "committed" || (isTaken && waitFor === "begun")) return { xid, results: resultsOf(said.body), answer: said.body };
+      if (outcome === "committed" || (isTaken && waitFor === "begun"))
+        return { xid, results: resultsOf(said.body), answer: said.body };
       why = detail ?? (isTaken ? "undecided" : said.why);
       if (outcome === "aborted") throw new Aborted(xid, why);
       mayBeBegun ||= isTaken || (said.isSent && effect !== "none");
@@ -79,4 +94,8 @@ export class Client {
 
 /** Of steps, by their names. @param {Record<string, any>} answer @returns {Record<string, any>} */
 const resultsOf = ({ branches = [] }) =>
-  Object.fromEntries(branches.filter((/** @type {object} */ one) => "step" in one && "result" in one).map((/** @type {any} */ one) => [one.step, one.result]));
+  Object.fromEntries(
+    branches
+      .filter((/** @type {object} */ one) => "step" in one && "result" in one)
+      .map((/** @type {any} */ one) => [one.step, one.result]),
+  );

@@ -25,7 +25,9 @@ export class DrizzleStore {
 
   /** @param {string} text @param {Value[]} values @param {Transaction} [tx] */
   async query(text, values, tx) {
-    const parts = text.split(/\$(\d+)/).map((part, index) => (index % 2 === 0 ? sql.raw(part) : sql`${values[Number(part) - 1]}`));
+    const parts = text
+      .split(/\$(\d+)/)
+      .map((part, index) => (index % 2 === 0 ? sql.raw(part) : sql`${values[Number(part) - 1]}`));
     return firstValue((await (tx ?? this.#db).execute(values.length > 0 ? sql.join(parts) : sql.raw(text))).rows?.[0]);
   }
 }

@@ -105,7 +105,10 @@ export interface Committed {
 /** Starts transactions. An abort is an error, so that nobody takes it for a success. */
 export class Client {
   /** `deadline` is how many milliseconds a call may take at most, beyond the timeout of a saga: 30,000. */
-  constructor(coordinators: Iterable<string>, options?: { token?: string | undefined; tls?: SecureContextOptions | undefined; deadline?: number | undefined });
+  constructor(
+    coordinators: Iterable<string>,
+    options?: { token?: string | undefined; tls?: SecureContextOptions | undefined; deadline?: number | undefined },
+  );
   /**
    * The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom, it is carried out once.
    * Rejected with Aborted, OutcomeUnknown or NotBegun.

@@ -86,7 +86,10 @@ export class Participants {
   start() {
     const look = async () => {
       await this.#recovery.look();
-      if (!this.#isStopped) this.#timer = setTimeout(() => { this.#looking = look(); }, PAUSE).unref();
+      if (!this.#isStopped)
+        this.#timer = setTimeout(() => {
+          this.#looking = look();
+        }, PAUSE).unref();
     };
     this.#looking = this.problem().then((problem) => {
       if (problem) this.#log.error(`concordat: ${problem}`);
@@ -114,14 +117,30 @@ export class Participants {
     const { isOrder, ...branch } = route;
     try {
       // Other participants do not know the secret. They show the capability, which the database compares.
-      if (isOrder && !await this.#mayCall(headers.authorization ?? "")) return reply(401, "the secret is missing or wrong");
+      if (isOrder && !(await this.#mayCall(headers.authorization ?? "")))
+        return reply(401, "the secret is missing or wrong");
       const told = readBody(body, isOrder ? branch.operation : undefined);
-      if (!told) return reply(400, "the body is no JSON object, lacks operation or epoch, or names another operation than the path");
-      const capability = told.capability ?? headers["concordat-capability"], work = headers["concordat-work"];
-      return await this.#answer({ ...branch, body: told, ...(capability && { capability }), ...(work && { work: String(work) }) });
-    } catch (error) { // whatever it is, the coordinator must hear of it
-      const known = this.#protocol.explain(error), why = known ? `SQLSTATE ${known.sqlstate}: ${firstLine(known.message)}` : firstLine(error);
-      this.#log.error(`concordat: ${branch.operation} of ${branch.xid}/${branch.branch}: ${why}`, ...(known ? [] : [error]));
+      if (!told)
+        return reply(
+          400,
+          "the body is no JSON object, lacks operation or epoch, or names another operation than the path",
+        );
+      const capability = told.capability ?? headers["concordat-capability"],
+        work = headers["concordat-work"];
+      return await this.#answer({
+        ...branch,
+        body: told,
+        ...(capability && { capability }),
+        ...(work && { work: String(work) }),
+      });
+    } catch (error) {
+      // whatever it is, the coordinator must hear of it
+      const known = this.#protocol.explain(error),
+        why = known ? `SQLSTATE ${known.sqlstate}: ${firstLine(known.message)}` : firstLine(error);
+      this.#log.error(
+        `concordat: ${branch.operation} of ${branch.xid}/${branch.branch}: ${why}`,
+        ...(known ? [] : [error]),
+      );
       // A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
       return reply(branch.operation === "prepare" && known?.sqlstate.startsWith("42") ? 409 : 500, why);
     }
@@ -146,14 +165,21 @@ export class Participants {
 
   handler = async (/** @type {Incoming} */ request, /** @type {ServerResponse} */ response) => {
     const body = request.body === undefined ? await bodyOf(request) : request.body;
-    const said = body === undefined ? reply(413, "the body is too long") : await this.serve(request.method ?? "", request.url ?? "", request.headers, body);
-    response.writeHead(said.status, { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(said.body) }).end(said.body);
+    const said =
+      body === undefined
+        ? reply(413, "the body is too long")
+        : await this.serve(request.method ?? "", request.url ?? "", request.headers, body);
+    response
+      .writeHead(said.status, { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(said.body) })
+      .end(said.body);
   };
 
   fetch = async (/** @type {Request} */ request) => {
     const body = await bodyOf(request.body ?? []);
-    const said = body === undefined ? reply(413, "the body is too long")
-      : await this.serve(request.method, new URL(request.url).pathname, Object.fromEntries(request.headers), body);
+    const said =
+      body === undefined
+        ? reply(413, "the body is too long")
+        : await this.serve(request.method, new URL(request.url).pathname, Object.fromEntries(request.headers), body);
     return new Response(said.body, { status: said.status, headers: { "Content-Type": "application/json" } });
   };
 }

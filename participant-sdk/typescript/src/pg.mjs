@@ -25,7 +25,9 @@ export class PgStore {
       await work(client);
       await client.query("COMMIT");
     } catch (error) {
-      await client.query("ROLLBACK").catch((why) => { broken = why; });
+      await client.query("ROLLBACK").catch((why) => {
+        broken = why;
+      });
       throw error;
     } finally {
       client.release(broken);

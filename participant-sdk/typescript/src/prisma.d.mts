@@ -6,7 +6,10 @@ export interface Client {
   $queryRawUnsafe(sql: string, ...values: any[]): PromiseLike<unknown>;
   $executeRawUnsafe(sql: string, ...values: any[]): PromiseLike<number>;
 }
-export type Transaction<Generated extends Client> = Omit<Generated, "$connect" | "$disconnect" | "$on" | "$transaction" | "$extends">;
+export type Transaction<Generated extends Client> = Omit<
+  Generated,
+  "$connect" | "$disconnect" | "$on" | "$transaction" | "$extends"
+>;
 
 /** On the service's own client. `timeout`: milliseconds that the work may take; the coordinator waits for 10 s. */
 export class PrismaStore<Generated extends Client> implements Store<Transaction<Generated>> {

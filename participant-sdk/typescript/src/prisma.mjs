@@ -26,7 +26,7 @@ export class PrismaStore {
   /** @param {string} text @param {Value[]} values @param {Client} [tx] */
   async query(text, values, tx) {
     const on = tx ?? this.#client;
-    if (values.length === 0) return void await on.$executeRawUnsafe(text);
+    if (values.length === 0) return void (await on.$executeRawUnsafe(text));
     const rows = /** @type {object[]} */ (await on.$queryRawUnsafe(text, ...values));
     return firstValue(rows[0]);
   }

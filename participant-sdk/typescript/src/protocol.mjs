@@ -18,7 +18,9 @@ import { explain, isConnectionLost } from "./store.mjs";
 
 const FIRST_UNDO_BRANCH = 32768;
 const ORDERS = ["prepare", "commit", "abort", "commit-one-phase", "learn", "seal", "pre-commit"];
-const ROUTE = new RegExp(`/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${ORDERS.join("|")}|ballots/promise|ballots/accept))?$`);
+const ROUTE = new RegExp(
+  `/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${ORDERS.join("|")}|ballots/promise|ballots/accept))?$`,
+);
 const NOT_HERE = ["42704", "0A000", "55000"]; // no such prepared transaction, another database's, another replica is ending it
 const SCHEMA_VERSION = 1;
 
@@ -34,7 +36,8 @@ export const isWork = ({ operation }) => operation === "prepare" || operation ==
 
 /** One line, which clients read. @param {unknown} error */
 export function firstLine(error) {
-  const text = error instanceof Error ? `${error.name === "Error" ? "" : `${error.name}: `}${error.message}` : String(error);
+  const text =
+    error instanceof Error ? `${error.name === "Error" ? "" : `${error.name}: `}${error.message}` : String(error);
   return /** @type {string} */ (text.replaceAll("\0", "").split("\n")[0]);
 }
 
@@ -43,14 +46,26 @@ export function readRoute(method, path) {
   const [found, xid = "", branch, operation = "status"] = ROUTE.exec(/** @type {string} */ (path.split("?")[0])) ?? [];
   if (!found || Number(branch) > 65535) return reply(404, "no such path");
   if (method !== (operation === "status" ? "GET" : "POST")) return reply(405, "another method is needed");
-  return { operation: operation.replace("ballots/", ""), xid, branch: Number(branch), isOrder: ORDERS.includes(operation) };
+  return {
+    operation: operation.replace("ballots/", ""),
+    xid,
+    branch: Number(branch),
+    isOrder: ORDERS.includes(operation),
+  };
 }
 
 /** The body of a call. Undefined: it is no JSON object, or not what this order needs. @param {unknown} body @param {string | undefined} order @returns {Record<string, any> | undefined} */
 export function readBody(body, order) {
   try {
-    const told = typeof body === "string" || body instanceof Uint8Array ? JSON.parse(Buffer.from(body).toString() || "{}") : body ?? {};
-    const isRight = typeof told === "object" && told !== null && !Array.isArray(told) && (!order || (told.operation === order && Number.isInteger(told.epoch)));
+    const told =
+      typeof body === "string" || body instanceof Uint8Array
+        ? JSON.parse(Buffer.from(body).toString() || "{}")
+        : (body ?? {});
+    const isRight =
+      typeof told === "object" &&
+      told !== null &&
+      !Array.isArray(told) &&
+      (!order || (told.operation === order && Number.isInteger(told.epoch)));
     return isRight ? told : undefined;
   } catch {
     return undefined;
@@ -82,14 +97,17 @@ export class Protocol {
   async look() {
     let home;
     try {
-      home = JSON.parse(/** @type {string} */ (await this.store.query("SELECT concordat_ready($1)", [this.maxPrepares])));
+      home = JSON.parse(
+        /** @type {string} */ (await this.store.query("SELECT concordat_ready($1)", [this.maxPrepares])),
+      );
     } catch (error) {
       const { sqlstate, message } = this.explain(error) ?? { message: firstLine(error) };
       return sqlstate === "42883"
         ? "the database lacks Concordat's functions, or search_path does not lead to them: concordat schema apply --database URL"
         : `the database does not answer: ${message}`;
     }
-    if (home.version < SCHEMA_VERSION) return "Concordat's functions are of an earlier version: concordat schema apply --database URL";
+    if (home.version < SCHEMA_VERSION)
+      return "Concordat's functions are of an earlier version: concordat schema apply --database URL";
     this.#home = home;
     return home.problem ?? undefined;
   }
@@ -104,22 +122,37 @@ export class Protocol {
   /** One of the SQL functions, wherever search_path leads to. @param {string} name @param {Value[]} [values] @param {Tx} [tx] @returns {Promise<any>} */
   async call(name, values = [], tx) {
     const { schema } = await this.#at();
-    return this.store.query(`SELECT ${schema}.concordat_${name}(${values.map((_, index) => `$${index + 1}`).join(", ")})`, values, tx);
+    return this.store.query(
+      `SELECT ${schema}.concordat_${name}(${values.map((_, index) => `$${index + 1}`).join(", ")})`,
+      values,
+      tx,
+    );
   }
 
   /** @param {Call} call @returns {Promise<Reply>} */
   async answer(call) {
     const { operation, xid, branch, body, capability = null } = call;
-    const text = isWork(call) ? await this.#carryOut(call)
-      : operation === "commit" || operation === "abort" ? await this.finish(operation, xid, branch)
-      : await this.call("serve", [operation, xid, branch, JSON.stringify(body), capability]);
+    const text = isWork(call)
+      ? await this.#carryOut(call)
+      : operation === "commit" || operation === "abort"
+        ? await this.finish(operation, xid, branch)
+        : await this.call("serve", [operation, xid, branch, JSON.stringify(body), capability]);
     return { status: JSON.parse(text).status ?? 200, body: text };
   }
 
   /** @param {Call} call @returns {Promise<string>} */
   async #carryOut(call) {
-    const { operation, xid, branch, body: { payload = null, ...told }, work = null } = call, inOnePhase = operation !== "prepare";
-    const known = inOnePhase ? null : await this.call("enter", [xid, branch, JSON.stringify(told), JSON.stringify(payload), work]);
+    const {
+        operation,
+        xid,
+        branch,
+        body: { payload = null, ...told },
+        work = null,
+      } = call,
+      inOnePhase = operation !== "prepare";
+    const known = inOnePhase
+      ? null
+      : await this.call("enter", [xid, branch, JSON.stringify(told), JSON.stringify(payload), work]);
     if (known !== null) return known;
     /** @type {string | null} */
     let result = null;
@@ -132,7 +165,7 @@ export class Protocol {
           throw new Error("another delivery has done the work, or is at it");
         }
         const { undone, done } = await this.#work(call, payload, tx);
-        result = inOnePhase && undone === null ? JSON.stringify(done ?? undefined) ?? null : null; // only steps have results
+        result = inOnePhase && undone === null ? (JSON.stringify(done ?? undefined) ?? null) : null; // only steps have results
         progress = "ending";
         await this.store.query(ending, [], tx);
         if (!inOnePhase) {
@@ -144,7 +177,9 @@ export class Protocol {
     } catch (error) {
       // With `confirm`, concordat_answer() waits for the synchronous standby.
       if (progress === "prepared" && !(await this.#at()).confirm) return '{"status": 200, "vote": "yes"}';
-      return progress === "prepared" || progress === "known" ? this.call("answer", [operation, xid, branch]) : this.#refuse(call, error, progress === "ending");
+      return progress === "prepared" || progress === "known"
+        ? this.call("answer", [operation, xid, branch])
+        : this.#refuse(call, error, progress === "ending");
     }
     if ((await this.#at()).confirm) return this.call("answer", [operation, xid, branch]);
     return `{"status": 200, "outcome": "committed"${result === null ? "" : `, "result": ${result}`}}`;
@@ -152,18 +187,26 @@ export class Protocol {
 
   /** After an error in the transaction. @param {Call} call @param {unknown} error @param {boolean} isEnding */
   async #refuse({ operation, xid, branch }, error, isEnding) {
-    const { sqlstate, message } = (error instanceof Refused ? undefined : this.explain(error)) ?? { sqlstate: "", message: "" };
+    const { sqlstate, message } = (error instanceof Refused ? undefined : this.explain(error)) ?? {
+      sqlstate: "",
+      message: "",
+    };
     if (sqlstate ? isConnectionLost(sqlstate) : isEnding) throw error; // the effect is unknown: the coordinator asks again
-    const reason = error instanceof Refused ? firstLine(error.message) : sqlstate ? firstLine(message) : firstLine(error);
-    if (!(error instanceof Refused)) this.log.warn(`concordat: ${xid}/${branch}: ${reason}`, ...(sqlstate ? [] : [error]));
+    const reason =
+      error instanceof Refused ? firstLine(error.message) : sqlstate ? firstLine(message) : firstLine(error);
+    if (!(error instanceof Refused))
+      this.log.warn(`concordat: ${xid}/${branch}: ${reason}`, ...(sqlstate ? [] : [error]));
     return this.call("answer", [operation, xid, branch, reason, sqlstate]);
   }
 
   /** @param {Call} call @param {any} payload @param {Tx} tx @returns {Promise<{ undone: number | null, done?: unknown }>} `undone`: the branch of the step that this undoes */
   async #work({ operation, branch, body }, payload, tx) {
-    const name = this.works.size === 1 ? [...this.works.keys()][0] : body.participant, work = this.works.get(name), undo = this.undoes.get(name);
+    const name = this.works.size === 1 ? [...this.works.keys()][0] : body.participant,
+      work = this.works.get(name),
+      undo = this.undoes.get(name);
     if (!work) throw new Refused(`this service has no participant ${name}`);
-    const isUndo = operation === "commit-one-phase" && branch >= FIRST_UNDO_BRANCH && payload?.compensates !== undefined;
+    const isUndo =
+      operation === "commit-one-phase" && branch >= FIRST_UNDO_BRANCH && payload?.compensates !== undefined;
     if (!isUndo) return { undone: null, done: await work(tx, payload) };
     if (!undo) throw new Refused(`this service has no undo ${name}`);
     await undo(tx, payload.payload, payload.result);
@@ -174,7 +217,10 @@ export class Protocol {
   async finish(operation, xid, branch) {
     const { prefix, confirm } = await this.#at();
     try {
-      await this.store.query(`${operation === "commit" ? "COMMIT" : "ROLLBACK"} PREPARED '${prefix}:${xid}:${branch}'`, []);
+      await this.store.query(
+        `${operation === "commit" ? "COMMIT" : "ROLLBACK"} PREPARED '${prefix}:${xid}:${branch}'`,
+        [],
+      );
       if (operation === "commit" && !confirm) return '{"status": 200, "outcome": "committed"}';
     } catch (error) {
       if (!NOT_HERE.includes(this.explain(error)?.sqlstate ?? "")) throw error;

@@ -46,7 +46,8 @@ export class Recovery {
     try {
       await deed();
       this.#told.delete(what);
-    } catch (error) { // the next look may succeed
+    } catch (error) {
+      // the next look may succeed
       const trouble = firstLine(error);
       if (this.#told.get(what) !== trouble) this.#protocol.log.warn(`concordat: ${what}: ${trouble}`);
       this.#told.set(what, trouble);
@@ -55,8 +56,11 @@ export class Recovery {
 
   async #endAll() {
     /** @type {Map<string, Doubt>} */
-    const branches = new Map(JSON.parse(await this.#protocol.call("in_doubt", [this.#options.grace ?? 5000]))
-      .map((/** @type {Doubt} */ one) => [`${one.xid}/${one.branch}`, one]));
+    const branches = new Map(
+      JSON.parse(await this.#protocol.call("in_doubt", [this.#options.grace ?? 5000])).map(
+        (/** @type {Doubt} */ one) => [`${one.xid}/${one.branch}`, one],
+      ),
+    );
     for (const [name, branch] of branches) await this.#attempt(name, () => this.#end(branch));
     for (const what of this.#told.keys()) if (what.includes("/") && !branches.has(what)) this.#told.delete(what);
     if (performance.now() - this.#forgottenAt >= HOUR) {
@@ -69,7 +73,8 @@ export class Recovery {
   async #end(branch) {
     const ending = endingOf(await this.#outcomeOf(branch));
     if (ending) await this.#protocol.finish(ending, branch.xid, branch.branch);
-    else if (branch.age_ms > WORTH_A_WORD) throw new Error("prepared for more than a minute, and neither coordinators nor participants know the outcome");
+    else if (branch.age_ms > WORTH_A_WORD)
+      throw new Error("prepared for more than a minute, and neither coordinators nor participants know the outcome");
   }
 
   /** @param {string} method @param {string} url @param {Record<string, string>} headers @param {string} [body] @returns {Promise<Heard>} */
@@ -86,7 +91,12 @@ export class Recovery {
     if (this.#registered.has(name) || !this.#options.url || this.#coordinators.length === 0) return;
     let why = "";
     for (const coordinator of this.#coordinators) {
-      const said = await this.#ask("PUT", `${coordinator}/v1/participants/${name}`, bearer(this.#options.token), JSON.stringify({ base_url: this.#options.url }));
+      const said = await this.#ask(
+        "PUT",
+        `${coordinator}/v1/participants/${name}`,
+        bearer(this.#options.token),
+        JSON.stringify({ base_url: this.#options.url }),
+      );
       if (said.status >= 200 && said.status < 300) {
         this.#registered.add(name);
         return;

@@ -3,7 +3,8 @@
 /** @import { Explanation } from "./index.mjs" */
 /** @import { EventEmitter } from "node:events" */
 
-const BROKEN = /^Connection terminated|^Client has encountered a connection error|^Client was closed|^Query read timeout|^timeout exceeded when trying to connect/;
+const BROKEN =
+  /^Connection terminated|^Client has encountered a connection error|^Client was closed|^Query read timeout|^timeout exceeded when trying to connect/;
 
 /** The server's word on an error, however deep a library has wrapped it. Undefined: it is no error of the database. @param {any} error @returns {Explanation | undefined} */
 export function explain(error) {

@@ -14,7 +14,8 @@ const ALONE = { epoch: 1, participants: [], coordinators: [] };
 
 /** @param {Participants} service @param {string} operation @param {string} xid @param {number} branch @param {object} [more] */
 async function carryOut(service, operation, xid, branch, more) {
-  const { status, body } = await service.carryOut(operation, xid, branch, { operation, ...ALONE, ...more }), said = JSON.parse(body);
+  const { status, body } = await service.carryOut(operation, xid, branch, { operation, ...ALONE, ...more }),
+    said = JSON.parse(body);
   if (said.vote === "no" || (operation !== "abort" && said.outcome === "aborted")) throw new Refused(said.reason);
   if (status !== 200) throw new Error(`${status}: ${said.reason}`);
   return said;
@@ -31,14 +32,24 @@ export class Rehearsal {
 
   /** @param {string} participant @param {unknown} payload */
   async prepare(participant, payload) {
-    const xid = `test-${randomUUID()}`, service = this.#service;
+    const xid = `test-${randomUUID()}`,
+      service = this.#service;
     await carryOut(service, "prepare", xid, 0, { participant, payload });
-    return { xid, commit: async () => { await carryOut(service, "commit", xid, 0); }, abort: async () => { await carryOut(service, "abort", xid, 0); } };
+    return {
+      xid,
+      commit: async () => {
+        await carryOut(service, "commit", xid, 0);
+      },
+      abort: async () => {
+        await carryOut(service, "abort", xid, 0);
+      },
+    };
   }
 
   /** @param {string} participant @param {unknown} payload */
   async step(participant, payload) {
-    const xid = `test-${randomUUID()}`, service = this.#service;
+    const xid = `test-${randomUUID()}`,
+      service = this.#service;
     const { result = null } = await carryOut(service, "commit-one-phase", xid, 0, { participant, payload });
     const undo = async (/** @type {unknown} */ compensation = payload) => {
       const told = { compensates: "step", branch: 0, payload: compensation, result };

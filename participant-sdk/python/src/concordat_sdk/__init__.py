@@ -11,6 +11,16 @@ from concordat_sdk.protocol import Refused, Reply
 from concordat_sdk.store import AsyncStore, Store
 
 __all__ = [
-    "Aborted", "AsyncParticipants", "AsyncStore", "Client", "Committed", "NotBegun", "Options", "OutcomeUnknown", "Participants", "Refused", "Reply",
+    "Aborted",
+    "AsyncParticipants",
+    "AsyncStore",
+    "Client",
+    "Committed",
+    "NotBegun",
+    "Options",
+    "OutcomeUnknown",
+    "Participants",
+    "Refused",
+    "Reply",
     "Store",
 ]

@@ -29,5 +29,7 @@ class AsyncpgStore:
         return await (tx.fetchval(numbered(sql), *values) if values else tx.execute(sql))
 
     def is_lost(self, error: BaseException) -> bool:
-        return isinstance(error, ConnectionError | TimeoutError) or (isinstance(error, asyncpg.PostgresError | asyncpg.InterfaceError) and
-                                              is_connection_lost(error, without_state=isinstance(error, asyncpg.InterfaceError)))
+        return isinstance(error, ConnectionError | TimeoutError) or (
+            isinstance(error, asyncpg.PostgresError | asyncpg.InterfaceError)
+            and is_connection_lost(error, without_state=isinstance(error, asyncpg.InterfaceError))
+        )

@@ -55,7 +55,14 @@ class Committed:
 class Client:
     """Threads: any. `deadline` is how many seconds a call may take at most, beyond the timeout of a saga."""
 
-    def __init__(self, coordinators: Iterable[str], *, token: str | None = None, tls: ssl.SSLContext | None = None, deadline: float = 30) -> None:
+    def __init__(
+        self,
+        coordinators: Iterable[str],
+        *,
+        token: str | None = None,
+        tls: ssl.SSLContext | None = None,
+        deadline: float = 30,
+    ) -> None:
         self._coordinators = base_urls(coordinators)
         if not self._coordinators:
             raise ValueError("a client needs the URL of a coordinator")
@@ -64,9 +71,18 @@ class Client:
         self._tls = tls
         self._deadline = deadline
 
-    def submit(self, xid: str, *, branches: Sequence[Mapping[str, Any]] | None = None, steps: Sequence[Mapping[str, Any]] | None = None,
-               locks: Sequence[Mapping[str, Any]] | None = None, protocol: str | None = None, timeout: float | None = None,
-               wait_for: str | None = None, metadata: Mapping[str, str] | None = None) -> Committed:
+    def submit(
+        self,
+        xid: str,
+        *,
+        branches: Sequence[Mapping[str, Any]] | None = None,
+        steps: Sequence[Mapping[str, Any]] | None = None,
+        locks: Sequence[Mapping[str, Any]] | None = None,
+        protocol: str | None = None,
+        timeout: float | None = None,
+        wait_for: str | None = None,
+        metadata: Mapping[str, str] | None = None,
+    ) -> Committed:
         """Branches take effect together, or steps one after the other. Their members, and those of locks, are those of the API.
 
         The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom, it is carried out once.
@@ -74,15 +90,29 @@ class Client:
         """
         if not XID.fullmatch(xid):
             raise NotBegun(xid, f"the xid {xid!r} does not match {XID.pattern}")
-        told = {"protocol": protocol or ("saga" if steps is not None else None), "branches": branches, "steps": steps, "locks": locks,
-                "timeout": None if timeout is None else f"{round(timeout * 1000)}ms", "wait_for": wait_for, "metadata": metadata}
+        told = {
+            "protocol": protocol or ("saga" if steps is not None else None),
+            "branches": branches,
+            "steps": steps,
+            "locks": locks,
+            "timeout": None if timeout is None else f"{round(timeout * 1000)}ms",
+            "wait_for": wait_for,
+            "metadata": metadata,
+        }
         body = json.dumps({name: value for name, value in told.items() if value is not None}, allow_nan=False)
         end = time.monotonic() + self._deadline + (timeout or 0 if steps is not None else 0)
         last_start = end - min(SHORTEST_ATTEMPT, self._deadline / 4)
         may_be_begun, why, first, failures, nodes = False, "there was no time", self._first, 0, len(self._coordinators)
         while (now := time.monotonic()) < last_start:
             node = (first + failures) % nodes
-            said = ask("PUT", f"{self._coordinators[node]}/v1/transactions/{xid}", self._headers, body, timeout=min(end - now, LONGEST_ATTEMPT), tls=self._tls)
+            said = ask(
+                "PUT",
+                f"{self._coordinators[node]}/v1/transactions/{xid}",
+                self._headers,
+                body,
+                timeout=min(end - now, LONGEST_ATTEMPT),
+                tls=self._tls,
+            )
             outcome, is_taken = said.body.get("outcome"), 200 <= said.status < 300
             if is_taken:
                 self._first = node
@@ -101,4 +131,8 @@ class Client:
 
 
 def _results(said: Heard) -> dict[str, Any]:
-    return {branch["step"]: branch["result"] for branch in said.body.get("branches", []) if "step" in branch and "result" in branch}
+    return {
+        branch["step"]: branch["result"]
+        for branch in said.body.get("branches", [])
+        if "step" in branch and "result" in branch
+    }

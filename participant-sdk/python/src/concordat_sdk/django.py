@@ -41,7 +41,8 @@ class DjangoStore:
 
     def is_lost(self, error: BaseException) -> bool:
         return isinstance(error, DatabaseError | InterfaceError) and is_connection_lost(
-            error, without_state=isinstance(error, OperationalError | InterfaceError))
+            error, without_state=isinstance(error, OperationalError | InterfaceError)
+        )
 
     def _renew(self) -> None:
         """Django does so between requests, and not in a thread of its own."""

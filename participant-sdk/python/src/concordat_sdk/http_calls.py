@@ -26,18 +26,30 @@ class Heard:
 class _AnyStatus(urllib.request.HTTPErrorProcessor):
     """Returns errors and redirects like any other answer."""
 
-    def http_response(self, request: urllib.request.Request, response: http.client.HTTPResponse) -> http.client.HTTPResponse:
+    def http_response(
+        self, request: urllib.request.Request, response: http.client.HTTPResponse
+    ) -> http.client.HTTPResponse:
         return response
 
     https_response = http_response
 
 
-def ask(method: str, url: str, headers: Mapping[str, str], body: str | None = None, *, timeout: float = 3, tls: ssl.SSLContext | None = None) -> Heard:
+def ask(
+    method: str,
+    url: str,
+    headers: Mapping[str, str],
+    body: str | None = None,
+    *,
+    timeout: float = 3,
+    tls: ssl.SSLContext | None = None,
+) -> Heard:
     sent = {**headers, "Content-Type": "application/json"} if body is not None else dict(headers)
     request = urllib.request.Request(url, None if body is None else body.encode(), sent, method=method)
     if request.type not in ("http", "https"):
         raise ValueError(f"{url} is no http:// or https:// URL")
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls), _AnyStatus())
+    opener = urllib.request.build_opener(
+        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls), _AnyStatus()
+    )
     try:
         with opener.open(request, timeout=timeout) as reply:
             return _heard(request, reply.status, reply.read())

@@ -49,7 +49,9 @@ class _Service(Generic[Tx]):
     def _keep(self, functions: dict[str, Callable[..., Any]], name: str) -> Callable[[Work], Work]:
         def keep(function: Work) -> Work:
             if inspect.iscoroutinefunction(function) != self._is_async:
-                raise TypeError(f"{function.__name__} must be {'`async def`' if self._is_async else '`def`, or the service AsyncParticipants'}")
+                raise TypeError(
+                    f"{function.__name__} must be {'`async def`' if self._is_async else '`def`, or the service AsyncParticipants'}"
+                )
             if name in functions:
                 raise ValueError(f"{name} is there twice")
             functions[name] = function
@@ -100,9 +102,20 @@ class _Service(Generic[Tx]):
                 self._free.release()
 
     def _failure(self, call: Call, error: Exception) -> Reply:
-        log.error("%s of %s/%s: %s", call.operation, call.xid, call.branch, message(error), exc_info=None if sqlstate(error) else error)
+        log.error(
+            "%s of %s/%s: %s",
+            call.operation,
+            call.xid,
+            call.branch,
+            message(error),
+            exc_info=None if sqlstate(error) else error,
+        )
         # A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
-        status = 409 if call.operation == "prepare" and sqlstate(error).startswith("42") and not self._store.is_lost(error) else 500
+        status = (
+            409
+            if call.operation == "prepare" and sqlstate(error).startswith("42") and not self._store.is_lost(error)
+            else 500
+        )
         return Reply(status, json.dumps({"status": status, "reason": f"{type(error).__name__}: {message(error)}"}))
 
 
@@ -152,15 +165,21 @@ class Participants(_Service[Tx]):
 
     def wsgi(self, environ: Mapping[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Mount it at /v1/branches."""
-        headers = {name[5:].replace("_", "-").lower(): value for name, value in environ.items() if name.startswith("HTTP_")}
+        headers = {
+            name[5:].replace("_", "-").lower(): value for name, value in environ.items() if name.startswith("HTTP_")
+        }
         length = int(environ.get("CONTENT_LENGTH") or 0)
         body = environ["wsgi.input"].read(min(length, MAX_BODY + 1))
         reply = self.serve(environ["REQUEST_METHOD"], environ.get("PATH_INFO", ""), headers, body)
         text = reply.body.encode()
-        start_response(f"{reply.status} Answer", [("Content-Type", "application/json"), ("Content-Length", str(len(text)))])
+        start_response(
+            f"{reply.status} Answer", [("Content-Type", "application/json"), ("Content-Length", str(len(text)))]
+        )
         return [text]
 
-    async def asgi(self, scope: Mapping[str, Any], receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]) -> None:
+    async def asgi(
+        self, scope: Mapping[str, Any], receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]
+    ) -> None:
         """The same for servers that are asynchronous. It has threads of its own, of which prepares never take all."""
         if self._threads is None:
             self._threads = ThreadPoolExecutor(2 * self._settings.max_prepares, "concordat")
@@ -208,13 +227,19 @@ class AsyncParticipants(_Service[Tx]):
         """Without HTTP and its secret, for tests."""
         return await self._protocol.answer(call)
 
-    async def asgi(self, scope: Mapping[str, Any], receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]) -> None:
+    async def asgi(
+        self, scope: Mapping[str, Any], receive: Callable[[], Awaitable[Any]], send: Callable[[Any], Awaitable[None]]
+    ) -> None:
         """Mount it at /v1/branches."""
         await _serve_asgi(self.serve, scope, receive, send)
 
 
-async def _serve_asgi(serve: Callable[..., Awaitable[Reply]], scope: Mapping[str, Any], receive: Callable[[], Awaitable[Any]],
-                      send: Callable[[Any], Awaitable[None]]) -> None:
+async def _serve_asgi(
+    serve: Callable[..., Awaitable[Reply]],
+    scope: Mapping[str, Any],
+    receive: Callable[[], Awaitable[Any]],
+    send: Callable[[Any], Awaitable[None]],
+) -> None:
     body, has_more = b"", True
     while has_more and len(body) <= MAX_BODY:
         event = await receive()

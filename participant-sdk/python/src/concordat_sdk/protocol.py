@@ -73,8 +73,12 @@ def read_call(method: str, path: str, headers: Mapping[str, str], body: bytes) -
             raise ValueError("operation or epoch")
         capability = told.get("capability") or headers.get("concordat-capability")
     except (ValueError, KeyError, TypeError, AttributeError):
-        return _refusal(400, "the body is no JSON object, lacks operation or epoch, or names another operation than the path")
-    return Call(operation.removeprefix("ballots/"), found[1], int(found[2]), told, headers.get("concordat-work"), capability)
+        return _refusal(
+            400, "the body is no JSON object, lacks operation or epoch, or names another operation than the path"
+        )
+    return Call(
+        operation.removeprefix("ballots/"), found[1], int(found[2]), told, headers.get("concordat-work"), capability
+    )
 
 
 def _refusal(status: int, reason: str) -> Reply:
@@ -116,7 +120,9 @@ class Protocol:
     async def call(self, name: str, *values: Value, tx: Any = None) -> Any:
         """One of the SQL functions, wherever search_path leads to."""
         home = await self._at()
-        return await self._store.query(f"SELECT {home['schema']}.concordat_{name}({', '.join(['%s'] * len(values))})", values, tx)
+        return await self._store.query(
+            f"SELECT {home['schema']}.concordat_{name}({', '.join(['%s'] * len(values))})", values, tx
+        )
 
     async def answer(self, call: Call) -> Reply:
         if call.is_work:
@@ -124,7 +130,9 @@ class Protocol:
         elif call.operation in ("commit", "abort"):
             text = await self.finish(call.operation, call.xid, call.branch)
         else:
-            text = await self.call("serve", call.operation, call.xid, call.branch, json.dumps(call.body), call.capability)
+            text = await self.call(
+                "serve", call.operation, call.xid, call.branch, json.dumps(call.body), call.capability
+            )
         status = json.loads(text).get("status", 200)
         if status == 409 and call.operation in ("commit", "abort"):  # concordat_alarm has it as well
             log.error("%s/%s: %s was decided: %s", call.xid, call.branch, call.operation, text)
@@ -172,7 +180,12 @@ class Protocol:
         if name not in self.works:
             raise Refused(f"this service has no participant {name}")
         undone = None
-        if call.operation == "commit-one-phase" and call.branch >= FIRST_UNDO_BRANCH and isinstance(payload, dict) and "compensates" in payload:
+        if (
+            call.operation == "commit-one-phase"
+            and call.branch >= FIRST_UNDO_BRANCH
+            and isinstance(payload, dict)
+            and "compensates" in payload
+        ):
             undone = payload["branch"]
         if undone is None:
             done = self.works[name](tx, payload)
@@ -198,4 +211,8 @@ class Protocol:
             if sqlstate(error) not in NOT_HERE:
                 raise
             await self.look()  # the prefix may be another one now
-        return str(await self.call("answer", operation, xid, branch, "the transaction was aborted" if operation == "abort" else None))
+        return str(
+            await self.call(
+                "answer", operation, xid, branch, "the transaction was aborted" if operation == "abort" else None
+            )
+        )

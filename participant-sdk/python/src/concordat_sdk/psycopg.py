@@ -37,7 +37,9 @@ class PsycopgStore:
                     connection.autocommit = before
 
     def is_lost(self, error: BaseException) -> bool:
-        return isinstance(error, psycopg.OperationalError | psycopg.InterfaceError) and is_connection_lost(error, without_state=True)
+        return isinstance(error, psycopg.OperationalError | psycopg.InterfaceError) and is_connection_lost(
+            error, without_state=True
+        )
 
 
 def _run(connection: Connection, sql: str, values: Sequence[Value]) -> Any:

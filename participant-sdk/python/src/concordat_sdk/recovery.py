@@ -52,7 +52,10 @@ class Recovery:
             self._told[what] = trouble
 
     async def _end_all(self) -> None:
-        branches = {f"{one['xid']}/{one['branch']}": one for one in json.loads(await self._protocol.call("in_doubt", int(self._settings.grace * 1000)))}
+        branches = {
+            f"{one['xid']}/{one['branch']}": one
+            for one in json.loads(await self._protocol.call("in_doubt", int(self._settings.grace * 1000)))
+        }
         for name, branch in branches.items():
             await self._attempt(name, self._end(branch))
         self._told = {what: trouble for what, trouble in self._told.items() if "/" not in what or what in branches}
@@ -66,7 +69,9 @@ class Recovery:
         if outcome is not None:
             await self._protocol.finish(OUTCOMES[outcome], branch["xid"], branch["branch"])
         elif branch["age_ms"] > WORTH_A_WORD_MS:
-            raise TimeoutError("prepared for more than a minute, and neither coordinators nor participants know the outcome")
+            raise TimeoutError(
+                "prepared for more than a minute, and neither coordinators nor participants know the outcome"
+            )
 
     async def _ask(self, method: str, url: str, headers: Mapping[str, str], body: str | None = None) -> Heard:
         host = urlsplit(url).netloc
@@ -82,7 +87,12 @@ class Recovery:
             return
         why = ""
         for coordinator in self._coordinators:
-            said = await self._ask("PUT", f"{coordinator}/v1/participants/{name}", bearer(self._settings.token), json.dumps({"base_url": self._settings.url}))
+            said = await self._ask(
+                "PUT",
+                f"{coordinator}/v1/participants/{name}",
+                bearer(self._settings.token),
+                json.dumps({"base_url": self._settings.url}),
+            )
             if 200 <= said.status < 300:
                 self._registered.add(name)
                 return
@@ -97,7 +107,9 @@ class Recovery:
         peers = []
         for peer in context.get("participants", []):
             url = f"{peer['base_url'].rstrip('/')}/v1/branches/{branch['xid']}/{peer['branch']}"
-            peers.append((await self._ask("GET", url, {"Concordat-Capability": context.get("capability", "")})).body.get("state"))
+            peers.append(
+                (await self._ask("GET", url, {"Concordat-Capability": context.get("capability", "")})).body.get("state")
+            )
             if peers[-1] in OUTCOMES:
                 return str(peers[-1])
         if known == "unknown" and None not in peers and context.get("protocol") != "3pc":

@@ -15,8 +15,10 @@ AT_ONCE = {"no_parameters": True}  # a % in a name is no placeholder, and severa
 
 
 def is_lost(error: BaseException) -> bool:
-    return isinstance(error, sa.exc.DBAPIError) and (error.connection_invalidated or is_connection_lost(
-        error, without_state=isinstance(error, sa.exc.OperationalError | sa.exc.InterfaceError)))
+    return isinstance(error, sa.exc.DBAPIError) and (
+        error.connection_invalidated
+        or is_connection_lost(error, without_state=isinstance(error, sa.exc.OperationalError | sa.exc.InterfaceError))
+    )
 
 
 class SQLAlchemyStore:
@@ -38,5 +40,9 @@ class SQLAlchemyStore:
         return self._run(tx.connection(), sql, values)
 
     def _run(self, connection: sa.Connection, sql: str, values: Sequence[Value]) -> Any:
-        done = connection.exec_driver_sql(sql, tuple(values)) if values else connection.exec_driver_sql(sql, execution_options=AT_ONCE)
+        done = (
+            connection.exec_driver_sql(sql, tuple(values))
+            if values
+            else connection.exec_driver_sql(sql, execution_options=AT_ONCE)
+        )
         return done.scalar() if done.returns_rows else None

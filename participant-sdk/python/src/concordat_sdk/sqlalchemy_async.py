@@ -35,6 +35,9 @@ class AsyncSQLAlchemyStore:
         if is_asyncpg and not values:  # it takes several statements only like this
             raw = (await connection.get_raw_connection()).driver_connection
             return await raw.execute(sql)  # type: ignore[union-attr]
-        done = await (connection.exec_driver_sql(numbered(sql) if is_asyncpg else sql, tuple(values)) if values
-                      else connection.exec_driver_sql(sql, execution_options=AT_ONCE))
+        done = await (
+            connection.exec_driver_sql(numbered(sql) if is_asyncpg else sql, tuple(values))
+            if values
+            else connection.exec_driver_sql(sql, execution_options=AT_ONCE)
+        )
         return done.scalar() if done.returns_rows else None

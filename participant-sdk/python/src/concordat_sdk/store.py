@@ -109,4 +109,9 @@ def first_line(text: str) -> str:
 def is_connection_lost(error: BaseException, *, without_state: bool) -> bool:
     """For stores: the server ends a session with classes 08 and 57, and refuses writes with 25006 after a fail-over. `without_state` is the answer for errors that have none."""
     state = sqlstate(error)
-    return state == "25006" or state[:2] == "08" or (state[:2] == "57" and state != "57014") or (not state and without_state)
+    return (
+        state == "25006"
+        or state[:2] == "08"
+        or (state[:2] == "57" and state != "57014")
+        or (not state and without_state)
+    )

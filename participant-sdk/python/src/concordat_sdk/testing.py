@@ -1,7 +1,7 @@
 """Plays the coordinator in a test of the service, in process. The work runs in the service's own database.
 
-    taken = Rehearsal(service).prepare("orders", {"order": "A-1", "quantity": 2})  # raises Refused when the work refuses
-    taken.commit()
+taken = Rehearsal(service).prepare("orders", {"order": "A-1", "quantity": 2})  # raises Refused when the work refuses
+taken.commit()
 """
 
 from __future__ import annotations
@@ -17,7 +17,9 @@ from concordat_sdk.protocol import FIRST_UNDO_BRANCH, Call, Refused, Reply
 
 def _call(operation: str, xid: str, branch: int, **members: Any) -> Call:
     """Without peers and coordinators, so that recovery asks nobody."""
-    return Call(operation, xid, branch, {"operation": operation, "epoch": 1, "participants": [], "coordinators": [], **members})
+    return Call(
+        operation, xid, branch, {"operation": operation, "epoch": 1, "participants": [], "coordinators": [], **members}
+    )
 
 
 def _checked(reply: Reply) -> dict[str, Any]:
@@ -56,7 +58,11 @@ class Step:
     def undo(self, payload: Any = None) -> None:
         """`payload` is that of the compensation, else the step's."""
         told = self._told if payload is None else {**self._told, "payload": payload}
-        _checked(self._service.carry_out(_call("commit-one-phase", self.xid, FIRST_UNDO_BRANCH, participant=self._participant, payload=told)))
+        _checked(
+            self._service.carry_out(
+                _call("commit-one-phase", self.xid, FIRST_UNDO_BRANCH, participant=self._participant, payload=told)
+            )
+        )
 
 
 class Rehearsal:
@@ -71,7 +77,9 @@ class Rehearsal:
 
     def step(self, participant: str, payload: Any) -> Step:
         xid = next(self._xids)
-        done = _checked(self._service.carry_out(_call("commit-one-phase", xid, 0, participant=participant, payload=payload)))
+        done = _checked(
+            self._service.carry_out(_call("commit-one-phase", xid, 0, participant=participant, payload=payload))
+        )
         return Step(self._service, xid, participant, payload, done.get("result"))
 
 

@@ -2,23 +2,32 @@ package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
+
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.regex.Pattern;
+
 import javax.net.ssl.SSLContext;
 
-/** Starts transactions. An abort is an exception, so that it cannot be taken for a success. Thread-safe. */
+/**
+ * Starts transactions. An abort is an exception, so that it cannot be taken for a success.
+ * Thread-safe.
+ */
 public final class Client {
     private static final long LONGEST_PAUSE_MS = 2000;
+
     /** A request that has less time than this would only make the outcome unknown. */
     private static final Duration SHORTEST_ATTEMPT = Duration.ofSeconds(1);
+
     /** A node that is silent for longer is given up for the next one. */
     private static final Duration LONGEST_ATTEMPT = Duration.ofSeconds(7);
+
     /** A node that works answers 202 after this time. */
     private static final Map<String, String> PREFER = Map.of("Prefer", "wait=2");
+
     private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final List<String> coordinators;
@@ -44,8 +53,9 @@ public final class Client {
     }
 
     /**
-     * Carries out a transaction or saga, and returns when it is committed. The xid is the caller's, `[A-Za-z0-9._-]{1,64}`: the same submission under the
-     * same xid is carried out once, however often and by whichever client it is repeated.
+     * Carries out a transaction or saga, and returns when it is committed. The xid is the caller's,
+     * `[A-Za-z0-9._-]{1,64}`: the same submission under the same xid is carried out once, however
+     * often and by whichever client it is repeated.
      *
      * @throws Aborted it had no effect, or was undone
      * @throws OutcomeUnknown it may have been committed: submit the same again
@@ -56,30 +66,45 @@ public final class Client {
             throw new NotBegun(xid, "the xid \"" + xid + "\" does not match " + XID);
         }
         JsonNode body = json.valueToTree(what.members);
-        long end = System.nanoTime() + deadline.plus(what.isSaga() ? what.timeout : Duration.ZERO).toNanos();
+        long end =
+                System.nanoTime()
+                        + deadline.plus(what.isSaga() ? what.timeout : Duration.ZERO).toNanos();
         long lastStart = end - Math.min(SHORTEST_ATTEMPT.toNanos(), deadline.toNanos() / 4);
         boolean mayHaveBegun = false;
         String why = "there was no time";
         int first = answeredLast;
         int failures = 0;
-        for (long now = System.nanoTime(); now < lastStart && !Thread.currentThread().isInterrupted(); now = System.nanoTime()) {
+        for (long now = System.nanoTime();
+                now < lastStart && !Thread.currentThread().isInterrupted();
+                now = System.nanoTime()) {
             int node = (first + failures) % coordinators.size();
             Duration left = Duration.ofNanos(Math.min(end - now, LONGEST_ATTEMPT.toNanos()));
-            Requests.Heard heard = requests.coordinator("PUT", coordinators.get(node) + "/v1/transactions/" + xid, PREFER, body, left);
+            Requests.Heard heard =
+                    requests.coordinator(
+                            "PUT",
+                            coordinators.get(node) + "/v1/transactions/" + xid,
+                            PREFER,
+                            body,
+                            left);
             String outcome = heard.body().path("outcome").asText();
             boolean isTaken = heard.status() / 100 == 2;
             if (isTaken) {
                 answeredLast = node;
             }
-            if (outcome.equals("committed") || (isTaken && "begun".equals(what.members.get("wait_for")))) {
+            if (outcome.equals("committed")
+                    || (isTaken && "begun".equals(what.members.get("wait_for")))) {
                 return new Committed(xid, resultsIn(heard.body()), heard.body());
             }
             why = heard.body().path("detail").asText(isTaken ? "undecided" : heard.why());
             if (outcome.equals("aborted")) {
                 throw new Aborted(xid, why);
             }
-            mayHaveBegun |= isTaken || (heard.isSent() && !heard.body().path("effect").asText().equals("none"));
-            if (heard.status() >= 400 && !heard.body().path("retryable").asBoolean(heard.status() >= 500)) {
+            mayHaveBegun |=
+                    isTaken
+                            || (heard.isSent()
+                                    && !heard.body().path("effect").asText().equals("none"));
+            if (heard.status() >= 400
+                    && !heard.body().path("retryable").asBoolean(heard.status() >= 500)) {
                 break;
             }
             if (!isTaken && ++failures % coordinators.size() == 0) {

@@ -1,6 +1,7 @@
 package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
+
 import java.util.Map;
 
 /**
@@ -9,4 +10,4 @@ import java.util.Map;
  * @param results those of a saga's steps, by their names
  * @param answer all that the coordinator said
  */
-public record Committed(String xid, Map<String, JsonNode> results, JsonNode answer) { }
+public record Committed(String xid, Map<String, JsonNode> results, JsonNode answer) {}

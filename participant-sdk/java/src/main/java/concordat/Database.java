@@ -6,6 +6,7 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.sql.Types;
+
 import javax.sql.DataSource;
 
 /** Statements on a service's DataSource, and transactions for services without a framework. */
@@ -55,20 +56,22 @@ final class Database implements Transactions {
 
     @Override
     public void run(boolean isPrepared, Body body) throws Exception {
-        with(false, connection -> {
-            try {
-                body.run(connection, () -> { });
-                connection.commit();
-                return null;
-            } catch (Throwable thrown) {
-                try {
-                    connection.rollback();
-                } catch (SQLException broken) {
-                    thrown.addSuppressed(broken);
-                }
-                throw thrown;
-            }
-        });
+        with(
+                false,
+                connection -> {
+                    try {
+                        body.run(connection, () -> {});
+                        connection.commit();
+                        return null;
+                    } catch (Throwable thrown) {
+                        try {
+                            connection.rollback();
+                        } catch (SQLException broken) {
+                            thrown.addSuppressed(broken);
+                        }
+                        throw thrown;
+                    }
+                });
     }
 
     /** Gives the connection back as it was. */

@@ -1,6 +1,9 @@
 package concordat;
 
-/** The transaction may have been committed, or may still be. Submit the same again, with the same xid. */
+/**
+ * The transaction may have been committed, or may still be. Submit the same again, with the same
+ * xid.
+ */
 public final class OutcomeUnknown extends TransactionException {
     private static final long serialVersionUID = 1;
 

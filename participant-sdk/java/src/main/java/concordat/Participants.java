@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -22,11 +23,13 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
+
 import javax.net.ssl.SSLContext;
 import javax.sql.DataSource;
 
 /**
- * The participants of a service: names, the work that is done under each, and the routes that coordinators call.
+ * The participants of a service: names, the work that is done under each, and the routes that
+ * coordinators call.
  *
  * <pre>
  * Participants service = Participants.builder(dataSource).coordinators(urls).url("http://orders:8080").build();
@@ -41,13 +44,19 @@ public final class Participants implements AutoCloseable {
     private static final int MOST_BYTES = 1 << 20; // of a call
     private static final int LONGEST_LOOK_S = 5;
 
-    /** Runs in a transaction that it neither commits nor rolls back. What it returns is the result of a saga's step, or null. */
+    /**
+     * Runs in a transaction that it neither commits nor rolls back. What it returns is the result
+     * of a saga's step, or null.
+     */
     @FunctionalInterface
     public interface Work<P> {
         Object run(Connection connection, P payload) throws Exception;
     }
 
-    /** Undoes a step, in a transaction too. It gets the step's result, and the payload of the compensation or else of the step. */
+    /**
+     * Undoes a step, in a transaction too. It gets the step's result, and the payload of the
+     * compensation or else of the step.
+     */
     @FunctionalInterface
     public interface Undo<P, R> {
         void run(Connection connection, P payload, R result) throws Exception;
@@ -66,8 +75,19 @@ public final class Participants implements AutoCloseable {
         secretFile = options.secretFile;
         free = new Semaphore(options.maxPrepares);
         Database database = new Database(options.database);
-        protocol = new Protocol(database, options.transactions == null ? database : options.transactions, json, options.maxPrepares);
-        recovery = new Recovery(protocol, new Requests(options.token, options.tls), options.coordinators, options.url, options.grace);
+        protocol =
+                new Protocol(
+                        database,
+                        options.transactions == null ? database : options.transactions,
+                        json,
+                        options.maxPrepares);
+        recovery =
+                new Recovery(
+                        protocol,
+                        new Requests(options.token, options.tls),
+                        options.coordinators,
+                        options.url,
+                        options.grace);
         thread.setDaemon(true);
     }
 
@@ -75,17 +95,27 @@ public final class Participants implements AutoCloseable {
         return new Builder(database);
     }
 
-    /** Takes part under this name. The payload is read as the given type: a record, a class, Map or JsonNode. */
+    /**
+     * Takes part under this name. The payload is read as the given type: a record, a class, Map or
+     * JsonNode.
+     */
     public <P> Participants on(String name, Class<P> payload, Work<? super P> work) {
-        return keep(protocol.works, name, (connection, told, none) -> work.run(connection, read(told, payload)));
+        return keep(
+                protocol.works,
+                name,
+                (connection, told, none) -> work.run(connection, read(told, payload)));
     }
 
     /** Undoes steps of sagas that were done under this name. Without it they cannot be undone. */
-    public <P, R> Participants undo(String name, Class<P> payload, Class<R> result, Undo<? super P, ? super R> undo) {
-        return keep(protocol.undos, name, (connection, told, done) -> {
-            undo.run(connection, read(told, payload), read(done, result));
-            return null;
-        });
+    public <P, R> Participants undo(
+            String name, Class<P> payload, Class<R> result, Undo<? super P, ? super R> undo) {
+        return keep(
+                protocol.undos,
+                name,
+                (connection, told, done) -> {
+                    undo.run(connection, read(told, payload), read(done, result));
+                    return null;
+                });
     }
 
     /** What does not fit now will not fit when it comes again. */
@@ -93,11 +123,16 @@ public final class Participants implements AutoCloseable {
         try {
             return json.treeToValue(told, type);
         } catch (JsonProcessingException e) {
-            throw new Refused("the payload does not fit " + type.getSimpleName() + ": " + e.getOriginalMessage());
+            throw new Refused(
+                    "the payload does not fit "
+                            + type.getSimpleName()
+                            + ": "
+                            + e.getOriginalMessage());
         }
     }
 
-    private Participants keep(Map<String, Protocol.Action> actions, String name, Protocol.Action action) {
+    private Participants keep(
+            Map<String, Protocol.Action> actions, String name, Protocol.Action action) {
         if (actions.putIfAbsent(name, action) != null) {
             throw new IllegalArgumentException(name + " is there twice");
         }
@@ -109,7 +144,10 @@ public final class Participants implements AutoCloseable {
         return Set.copyOf(protocol.works.keySet());
     }
 
-    /** What keeps the service from taking part, with what mends it, for readiness. It asks the database. */
+    /**
+     * What keeps the service from taking part, with what mends it, for readiness. It asks the
+     * database.
+     */
     public Optional<String> problem() {
         try {
             mayOrder("");
@@ -119,7 +157,10 @@ public final class Participants implements AutoCloseable {
         return protocol.look();
     }
 
-    /** Logs the problem, if there is one. Then a thread registers the participants and ends branches that are in doubt. */
+    /**
+     * Logs the problem, if there is one. Then a thread registers the participants and ends branches
+     * that are in doubt.
+     */
     public void start() {
         problem().ifPresent(problem -> LOG.log(System.Logger.Level.ERROR, problem));
         thread.start();
@@ -152,7 +193,8 @@ public final class Participants implements AutoCloseable {
     }
 
     /**
-     * Answers a request below /v1/branches/. Call it from any HTTP server, and send the answer as application/json.
+     * Answers a request below /v1/branches/. Call it from any HTTP server, and send the answer as
+     * application/json.
      *
      * @param path without the query; it may have a prefix
      * @param header gives the value of a header, whose name has any case, or null
@@ -177,11 +219,21 @@ public final class Participants implements AutoCloseable {
             }
             JsonNode told = text.length == 0 ? json.createObjectNode() : json.readTree(text);
             if (!(told instanceof ObjectNode object)
-                    || (isOrder && !(told.path("operation").asText().equals(operation) && told.path("epoch").canConvertToExactIntegral()))) {
-                return Reply.refusal(400, "the body is no JSON object, lacks operation or epoch, or names another operation than the path");
+                    || (isOrder
+                            && !(told.path("operation").asText().equals(operation)
+                                    && told.path("epoch").canConvertToExactIntegral()))) {
+                return Reply.refusal(
+                        400,
+                        "the body is no JSON object, lacks operation or epoch, or names another operation than the path");
             }
-            return answer(new Call(operation.replace("ballots/", ""), route.group(1), Integer.parseInt(route.group(2)), object,
-                    header.apply("Concordat-Work"), told.path("capability").asText(header.apply("Concordat-Capability"))));
+            return answer(
+                    new Call(
+                            operation.replace("ballots/", ""),
+                            route.group(1),
+                            Integer.parseInt(route.group(2)),
+                            object,
+                            header.apply("Concordat-Work"),
+                            told.path("capability").asText(header.apply("Concordat-Capability"))));
         } catch (JsonProcessingException e) {
             return Reply.refusal(400, "the body is no JSON");
         } catch (IOException e) {
@@ -197,10 +249,23 @@ public final class Participants implements AutoCloseable {
             return carryOut(call);
         } catch (Exception e) {
             Failure failure = Failure.of(e);
-            LOG.log(System.Logger.Level.ERROR, call.operation() + " of " + call.xid() + "/" + call.branch() + ": " + failure.reason(),
+            LOG.log(
+                    System.Logger.Level.ERROR,
+                    call.operation()
+                            + " of "
+                            + call.xid()
+                            + "/"
+                            + call.branch()
+                            + ": "
+                            + failure.reason(),
                     failure.state().isEmpty() ? e : null);
-            // A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
-            return Reply.refusal(call.operation().equals("prepare") && failure.state().startsWith("42") ? 409 : 500, failure.reason());
+            // A missing right or table stays missing, so a prepare votes no. In one phase 409 means
+            // aborted, but an earlier call may have committed.
+            return Reply.refusal(
+                    call.operation().equals("prepare") && failure.state().startsWith("42")
+                            ? 409
+                            : 500,
+                    failure.reason());
         } finally {
             if (call.isWork()) {
                 free.release();
@@ -225,7 +290,11 @@ public final class Participants implements AutoCloseable {
         byte[] shown = String.valueOf(authorization).getBytes(StandardCharsets.UTF_8);
         boolean may = false;
         for (String line : Files.readAllLines(secretFile)) {
-            may |= !line.isBlank() && MessageDigest.isEqual(("Bearer " + line.strip()).getBytes(StandardCharsets.UTF_8), shown);
+            may |=
+                    !line.isBlank()
+                            && MessageDigest.isEqual(
+                                    ("Bearer " + line.strip()).getBytes(StandardCharsets.UTF_8),
+                                    shown);
         }
         return may;
     }
@@ -241,8 +310,12 @@ public final class Participants implements AutoCloseable {
         private int maxPrepares = 8;
         private Duration grace = Duration.ofSeconds(5);
         private Transactions transactions;
-        private ObjectMapper json = ExactJson.builder().findAndAddModules().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
-                .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS).build();
+        private ObjectMapper json =
+                ExactJson.builder()
+                        .findAndAddModules()
+                        .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+                        .enable(DeserializationFeature.FAIL_ON_TRAILING_TOKENS)
+                        .build();
 
         private Builder(DataSource database) {
             this.database = database;
@@ -254,13 +327,19 @@ public final class Participants implements AutoCloseable {
             return this;
         }
 
-        /** Where coordinators and other participants reach this service. Without it register the participants by `concordat participant set`. */
+        /**
+         * Where coordinators and other participants reach this service. Without it register the
+         * participants by `concordat participant set`.
+         */
         public Builder url(String baseUrl) {
             url = baseUrl == null ? null : Requests.base(baseUrl);
             return this;
         }
 
-        /** What `concordat participant secret` printed, one secret on a line. Without it the service obeys every caller. */
+        /**
+         * What `concordat participant secret` printed, one secret on a line. Without it the service
+         * obeys every caller.
+         */
         public Builder secretFile(Path file) {
             secretFile = file;
             return this;
@@ -278,7 +357,10 @@ public final class Participants implements AutoCloseable {
             return this;
         }
 
-        /** Branches that are prepared at a time. The connection pool and the server's threads must be more. */
+        /**
+         * Branches that are prepared at a time. The connection pool and the server's threads must
+         * be more.
+         */
         public Builder maxPrepares(int number) {
             maxPrepares = number;
             return this;

@@ -3,6 +3,7 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.NullNode;
+
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Collections;
@@ -13,31 +14,44 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * A participant's side of the protocol. It opens the transaction of the work; what a call means is decided by SQL functions in the service's database.
- * Thread-safe.
+ * A participant's side of the protocol. It opens the transaction of the work; what a call means is
+ * decided by SQL functions in the service's database. Thread-safe.
  */
 final class Protocol {
     static final int FIRST_UNDO_BRANCH = 32768;
     private static final int SCHEMA_VERSION = 1;
-    /** There is no such prepared transaction, it is another database's, or another replica is ending it. */
+
+    /**
+     * There is no such prepared transaction, it is another database's, or another replica is ending
+     * it.
+     */
     private static final Set<String> NOT_HERE = Set.of("42704", "0A000", "55000");
+
     private static final String YES = "{\"status\": 200, \"vote\": \"yes\"}";
     private static final String COMMITTED = "{\"status\": 200, \"outcome\": \"committed\"";
     private static final System.Logger LOG = System.getLogger("concordat");
 
-    /** The work of a participant, or its undo, on JSON. `result` is null, or that of the step to undo. */
+    /**
+     * The work of a participant, or its undo, on JSON. `result` is null, or that of the step to
+     * undo.
+     */
     interface Action {
         Object run(Connection connection, JsonNode payload, JsonNode result) throws Exception;
     }
 
     /** What concordat_ready() said. */
-    private record Home(String schema, String prefix, boolean confirm) { }
+    private record Home(String schema, String prefix, boolean confirm) {}
 
     /** Ends the work's transaction with a rollback. */
     private static final class Signal extends RuntimeException {
         private static final long serialVersionUID = 1;
-        /** The transaction is prepared. The one that is rolled back is empty, so that the framework runs nothing that belongs after a commit. */
+
+        /**
+         * The transaction is prepared. The one that is rolled back is empty, so that the framework
+         * runs nothing that belongs after a commit.
+         */
         static final Signal PREPARED = new Signal();
+
         /** Another delivery has done the work, or is doing it. */
         static final Signal KNOWN = new Signal();
 
@@ -69,17 +83,25 @@ final class Protocol {
     Optional<String> look() {
         JsonNode ready;
         try {
-            ready = json.readTree((String) database.query("SELECT concordat_ready(?)", maxPrepares));
+            ready =
+                    json.readTree(
+                            (String) database.query("SELECT concordat_ready(?)", maxPrepares));
         } catch (Exception e) {
             Failure failure = Failure.of(e);
-            return Optional.of(failure.state().equals("42883")
-                    ? "the database lacks Concordat's functions, or search_path does not lead to them: concordat schema apply --database URL"
-                    : "the database does not answer: " + failure.reason());
+            return Optional.of(
+                    failure.state().equals("42883")
+                            ? "the database lacks Concordat's functions, or search_path does not lead to them: concordat schema apply --database URL"
+                            : "the database does not answer: " + failure.reason());
         }
         if (ready.path("version").asInt() < SCHEMA_VERSION) {
-            return Optional.of("Concordat's functions are of an earlier version: concordat schema apply --database URL");
+            return Optional.of(
+                    "Concordat's functions are of an earlier version: concordat schema apply --database URL");
         }
-        home = new Home(ready.path("schema").asText(), ready.path("prefix").asText(), ready.path("confirm").asBoolean());
+        home =
+                new Home(
+                        ready.path("schema").asText(),
+                        ready.path("prefix").asText(),
+                        ready.path("confirm").asBoolean());
         return Optional.ofNullable(ready.path("problem").asText(null));
     }
 
@@ -95,7 +117,13 @@ final class Protocol {
 
     /** The text that calls one of the SQL functions, wherever search_path leads to. */
     private String function(String name, int values) {
-        return "SELECT " + home().schema + ".concordat_" + name + "(" + String.join(", ", Collections.nCopies(values, "?")) + ")";
+        return "SELECT "
+                + home().schema
+                + ".concordat_"
+                + name
+                + "("
+                + String.join(", ", Collections.nCopies(values, "?"))
+                + ")";
     }
 
     /** Calls one of the SQL functions by itself. */
@@ -104,26 +132,45 @@ final class Protocol {
     }
 
     Reply answer(Call call) throws Exception {
-        String text = switch (call.operation()) {
-            case "prepare", "commit-one-phase" -> work(call);
-            case "commit", "abort" -> finish(call.operation(), call.xid(), call.branch());
-            default -> (String) ask("serve", call.operation(), call.xid(), call.branch(), call.body().toString(), call.capability());
-        };
+        String text =
+                switch (call.operation()) {
+                    case "prepare", "commit-one-phase" -> work(call);
+                    case "commit", "abort" -> finish(call.operation(), call.xid(), call.branch());
+                    default ->
+                            (String)
+                                    ask(
+                                            "serve",
+                                            call.operation(),
+                                            call.xid(),
+                                            call.branch(),
+                                            call.body().toString(),
+                                            call.capability());
+                };
         return new Reply(json.readTree(text).path("status").asInt(200), text);
     }
 
     private String work(Call call) throws Exception {
-        JsonNode payload = Objects.requireNonNullElse(call.body().remove("payload"), NullNode.getInstance());
+        JsonNode payload =
+                Objects.requireNonNullElse(call.body().remove("payload"), NullNode.getInstance());
         boolean isPrepared = call.operation().equals("prepare");
         Done done = new Done();
         if (isPrepared) {
-            Object known = ask("enter", call.xid(), call.branch(), call.body().toString(), payload.toString(), call.work());
+            Object known =
+                    ask(
+                            "enter",
+                            call.xid(),
+                            call.branch(),
+                            call.body().toString(),
+                            payload.toString(),
+                            call.work());
             if (known != null) {
                 return (String) known;
             }
         }
         try {
-            transactions.run(isPrepared, (connection, flush) -> done.result = workIn(connection, flush, call, payload));
+            transactions.run(
+                    isPrepared,
+                    (connection, flush) -> done.result = workIn(connection, flush, call, payload));
         } catch (Exception thrown) {
             return answerAfter(thrown, call);
         }
@@ -134,22 +181,38 @@ final class Protocol {
     }
 
     /** The work between its claim and its end. */
-    private String workIn(Connection connection, Runnable flush, Call call, JsonNode payload) throws Exception {
+    private String workIn(Connection connection, Runnable flush, Call call, JsonNode payload)
+            throws Exception {
         boolean inOnePhase = !call.operation().equals("prepare");
-        Object ending = Database.query(connection, function("claim", 3), call.xid(), call.branch(), inOnePhase);
+        Object ending =
+                Database.query(
+                        connection, function("claim", 3), call.xid(), call.branch(), inOnePhase);
         if (ending == null) {
             throw Signal.KNOWN;
         }
-        boolean undoes = inOnePhase && call.branch() >= FIRST_UNDO_BRANCH && payload.has("compensates");
-        Object value = undoes ? actionOf(undos, "undo", call).run(connection, member(payload, "payload"), member(payload, "result"))
-                : actionOf(works, "participant", call).run(connection, payload, null);
+        boolean undoes =
+                inOnePhase && call.branch() >= FIRST_UNDO_BRANCH && payload.has("compensates");
+        Object value =
+                undoes
+                        ? actionOf(undos, "undo", call)
+                                .run(
+                                        connection,
+                                        member(payload, "payload"),
+                                        member(payload, "result"))
+                        : actionOf(works, "participant", call).run(connection, payload, null);
         flush.run();
         Database.execute(connection, (String) ending);
         if (!inOnePhase) {
             throw Signal.PREPARED;
         }
         String result = value == null ? null : json.writeValueAsString(value);
-        Database.query(connection, function("leave", 4), call.xid(), call.branch(), undoes ? payload.path("branch").asInt() : null, result);
+        Database.query(
+                connection,
+                function("leave", 4),
+                call.xid(),
+                call.branch(),
+                undoes ? payload.path("branch").asInt() : null,
+                result);
         return result;
     }
 
@@ -157,9 +220,15 @@ final class Protocol {
         return Objects.requireNonNullElse(of.get(name), NullNode.getInstance());
     }
 
-    /** A service with one participant takes calls under any name, so that it can be registered under another one. */
+    /**
+     * A service with one participant takes calls under any name, so that it can be registered under
+     * another one.
+     */
     private Action actionOf(Map<String, Action> actions, String kind, Call call) {
-        String name = works.size() == 1 ? works.keySet().iterator().next() : call.body().path("participant").asText();
+        String name =
+                works.size() == 1
+                        ? works.keySet().iterator().next()
+                        : call.body().path("participant").asText();
         Action action = actions.get(name);
         if (action == null) {
             throw new Refused("this service has no " + kind + " " + name);
@@ -180,16 +249,34 @@ final class Protocol {
             throw thrown; // the effect is unknown: the coordinator calls again
         }
         if (failure.refusal() == null) {
-            LOG.log(System.Logger.Level.WARNING, call.xid() + "/" + call.branch() + ": " + failure.reason(), failure.state().isEmpty() ? thrown : null);
+            LOG.log(
+                    System.Logger.Level.WARNING,
+                    call.xid() + "/" + call.branch() + ": " + failure.reason(),
+                    failure.state().isEmpty() ? thrown : null);
         }
-        return (String) ask("answer", call.operation(), call.xid(), call.branch(), failure.reason(), failure.state());
+        return (String)
+                ask(
+                        "answer",
+                        call.operation(),
+                        call.xid(),
+                        call.branch(),
+                        failure.reason(),
+                        failure.state());
     }
 
     /** Commits or aborts a branch, whatever its state. */
     String finish(String operation, String xid, int branch) throws Exception {
         boolean commits = operation.equals("commit");
         try {
-            database.execute((commits ? "COMMIT" : "ROLLBACK") + " PREPARED '" + home().prefix + ":" + xid + ":" + branch + "'");
+            database.execute(
+                    (commits ? "COMMIT" : "ROLLBACK")
+                            + " PREPARED '"
+                            + home().prefix
+                            + ":"
+                            + xid
+                            + ":"
+                            + branch
+                            + "'");
             if (commits && !home().confirm) {
                 return COMMITTED + "}";
             }
@@ -199,6 +286,12 @@ final class Protocol {
             }
             look(); // the prefix may be another one now
         }
-        return (String) ask("answer", operation, xid, branch, commits ? null : "the transaction was aborted");
+        return (String)
+                ask(
+                        "answer",
+                        operation,
+                        xid,
+                        branch,
+                        commits ? null : "the transaction was aborted");
     }
 }

@@ -3,6 +3,7 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
+
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -13,15 +14,16 @@ import java.util.Set;
 import java.util.function.Supplier;
 
 /**
- * Ends branches that voted yes and hear nothing: their coordinators know the outcome, or the other participants do. It also registers the participants and
- * removes old rows. One thread calls it.
+ * Ends branches that voted yes and hear nothing: their coordinators know the outcome, or the other
+ * participants do. It also registers the participants and removes old rows. One thread calls it.
  */
 final class Recovery {
     private static final System.Logger LOG = System.getLogger("concordat");
     private static final long HOUR = Duration.ofHours(1).toNanos();
     private static final int LONG_IN_DOUBT_MS = 60_000;
     private static final int FULL = 1000; // so many rows say that there are more
-    private static final Map<String, String> OPERATIONS = Map.of("committed", "commit", "aborted", "abort");
+    private static final Map<String, String> OPERATIONS =
+            Map.of("committed", "commit", "aborted", "abort");
 
     private final Protocol protocol;
     private final Requests requests;
@@ -30,11 +32,17 @@ final class Recovery {
     private final Duration grace;
     private final ObjectMapper json = new ObjectMapper();
     private final Set<String> registered = new HashSet<>();
-    private final Set<String> silent = new HashSet<>(); // base URLs that did not answer in this look
+    private final Set<String> silent =
+            new HashSet<>(); // base URLs that did not answer in this look
     private final Map<String, String> troubles = new HashMap<>(); // the last one of each attempt
     private long forgottenAt = System.nanoTime() - HOUR;
 
-    Recovery(Protocol protocol, Requests requests, List<String> coordinators, String url, Duration grace) {
+    Recovery(
+            Protocol protocol,
+            Requests requests,
+            List<String> coordinators,
+            String url,
+            Duration grace) {
         this.protocol = protocol;
         this.requests = requests;
         this.coordinators = coordinators;
@@ -69,14 +77,17 @@ final class Recovery {
 
     private void endAll() throws Exception {
         Set<String> names = new HashSet<>();
-        for (JsonNode branch : json.readTree((String) protocol.ask("in_doubt", (int) grace.toMillis()))) {
+        for (JsonNode branch :
+                json.readTree((String) protocol.ask("in_doubt", (int) grace.toMillis()))) {
             String name = branch.path("xid").asText() + "/" + branch.path("branch").asInt();
             names.add(name);
-            attempt(name, () -> end(branch, branch.path("xid").asText(), branch.path("branch").asInt()));
+            attempt(
+                    name,
+                    () -> end(branch, branch.path("xid").asText(), branch.path("branch").asInt()));
         }
         troubles.keySet().removeIf(what -> what.contains("/") && !names.contains(what));
         if (System.nanoTime() - forgottenAt >= HOUR) {
-            while ((Integer) protocol.ask("forget") >= FULL) { }
+            while ((Integer) protocol.ask("forget") >= FULL) {}
             forgottenAt = System.nanoTime();
         }
     }
@@ -86,14 +97,19 @@ final class Recovery {
         if (operation != null) {
             protocol.finish(operation, xid, number);
         } else if (branch.path("age_ms").asLong() > LONG_IN_DOUBT_MS) {
-            throw new Failure.Explained("prepared for more than a minute, and neither coordinators nor participants know the outcome");
+            throw new Failure.Explained(
+                    "prepared for more than a minute, and neither coordinators nor participants know the outcome");
         }
     }
 
-    /** Asks unless the host has been silent in this look: many branches in doubt would otherwise wait for it one after the other. */
+    /**
+     * Asks unless the host has been silent in this look: many branches in doubt would otherwise
+     * wait for it one after the other.
+     */
     private Requests.Heard ask(String base, Supplier<Requests.Heard> request) {
         if (silent.contains(base)) {
-            return new Requests.Heard(0, JsonNodeFactory.instance.objectNode(), base + " does not answer", false);
+            return new Requests.Heard(
+                    0, JsonNodeFactory.instance.objectNode(), base + " does not answer", false);
         }
         Requests.Heard heard = request.get();
         if (heard.status() == 0) {
@@ -108,8 +124,18 @@ final class Recovery {
         }
         String why = "";
         for (String coordinator : coordinators) {
-            Requests.Heard heard = ask(coordinator, () -> requests.coordinator("PUT", coordinator + "/v1/participants/" + name, Map.of(),
-                    JsonNodeFactory.instance.objectNode().put("base_url", url), Requests.SHORT));
+            Requests.Heard heard =
+                    ask(
+                            coordinator,
+                            () ->
+                                    requests.coordinator(
+                                            "PUT",
+                                            coordinator + "/v1/participants/" + name,
+                                            Map.of(),
+                                            JsonNodeFactory.instance
+                                                    .objectNode()
+                                                    .put("base_url", url),
+                                            Requests.SHORT));
             if (heard.status() / 100 == 2) {
                 registered.add(name);
                 return;
@@ -129,25 +155,53 @@ final class Recovery {
         for (JsonNode peer : context.path("participants")) {
             String base = peer.path("base_url").asText().replaceFirst("/+$", "");
             String target = base + "/v1/branches/" + xid + "/" + peer.path("branch").asInt();
-            String state = ask(base, () -> requests.participant(target, context.path("capability").asText())).body().path("state").asText();
+            String state =
+                    ask(
+                                    base,
+                                    () ->
+                                            requests.participant(
+                                                    target, context.path("capability").asText()))
+                            .body()
+                            .path("state")
+                            .asText();
             if (OPERATIONS.containsKey(state)) {
                 return state;
             }
             allAnswer &= !state.isEmpty();
         }
-        return known.equals("unknown") && allAnswer && !context.path("protocol").asText().equals("3pc") ? inquire(context, xid, number, "undecided") : known;
+        return known.equals("unknown")
+                        && allAnswer
+                        && !context.path("protocol").asText().equals("3pc")
+                ? inquire(context, xid, number, "undecided")
+                : known;
     }
 
-    /** committed, aborted, undecided; unknown: the group was restored from a backup; silent: no coordinator answers. */
+    /**
+     * committed, aborted, undecided; unknown: the group was restored from a backup; silent: no
+     * coordinator answers.
+     */
     private String inquire(JsonNode context, String xid, int number, String peers) {
-        String name = context.path("participant").asText(protocol.works.keySet().stream().findFirst().orElse(""));
-        Map<String, String> headers = peers.isEmpty() ? Map.of("Concordat-Branch", number + " " + name)
-                : Map.of("Concordat-Branch", number + " " + name, "Concordat-Peers", peers);
+        String name =
+                context.path("participant")
+                        .asText(protocol.works.keySet().stream().findFirst().orElse(""));
+        Map<String, String> headers =
+                peers.isEmpty()
+                        ? Map.of("Concordat-Branch", number + " " + name)
+                        : Map.of("Concordat-Branch", number + " " + name, "Concordat-Peers", peers);
         List<String> asked = new ArrayList<>();
         context.path("coordinators").forEach(coordinator -> asked.add(coordinator.asText()));
         String known = "silent";
         for (String coordinator : asked.isEmpty() ? coordinators : asked) {
-            Requests.Heard heard = ask(coordinator, () -> requests.coordinator("GET", coordinator + "/v1/inquiry/" + xid, headers, null, Requests.SHORT));
+            Requests.Heard heard =
+                    ask(
+                            coordinator,
+                            () ->
+                                    requests.coordinator(
+                                            "GET",
+                                            coordinator + "/v1/inquiry/" + xid,
+                                            headers,
+                                            null,
+                                            Requests.SHORT));
             if (heard.status() == 200 || heard.status() == 202) {
                 return heard.body().path("outcome").asText("undecided");
             } else if (heard.status() == 404) {

@@ -1,6 +1,9 @@
 package concordat;
 
-/** Thrown by the work: this participant refuses, so the transaction or the saga is aborted. Clients read the reason. */
+/**
+ * Thrown by the work: this participant refuses, so the transaction or the saga is aborted. Clients
+ * read the reason.
+ */
 public final class Refused extends RuntimeException {
     private static final long serialVersionUID = 1;
 

@@ -3,11 +3,13 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+
 import java.util.Map;
 import java.util.UUID;
 
 /**
- * Plays the coordinator in a test of the service, without HTTP. The work runs in the service's own database.
+ * Plays the coordinator in a test of the service, without HTTP. The work runs in the service's own
+ * database.
  *
  * <pre>
  * Rehearsal.Branch placed = new Rehearsal(participants).prepare("orders", order); // throws Refused when the work refuses
@@ -62,23 +64,49 @@ public final class Rehearsal {
 
         /** With the payload of the compensation. */
         public void undo(Object compensation) {
-            Map<String, Object> told = Map.of("compensates", "step", "branch", 0, "payload", compensation, "result", result);
-            call("commit-one-phase", xid, Protocol.FIRST_UNDO_BRANCH, Map.of("participant", participant, "payload", told));
+            Map<String, Object> told =
+                    Map.of(
+                            "compensates",
+                            "step",
+                            "branch",
+                            0,
+                            "payload",
+                            compensation,
+                            "result",
+                            result);
+            call(
+                    "commit-one-phase",
+                    xid,
+                    Protocol.FIRST_UNDO_BRANCH,
+                    Map.of("participant", participant, "payload", told));
         }
     }
 
-    /** @throws Refused the participant votes no */
+    /**
+     * @throws Refused the participant votes no
+     */
     public Branch prepare(String participant, Object payload) {
         String xid = "test-" + UUID.randomUUID();
         call("prepare", xid, 0, Map.of("participant", participant, "payload", payload));
         return new Branch(xid);
     }
 
-    /** @throws Refused the participant refuses the step */
+    /**
+     * @throws Refused the participant refuses the step
+     */
     public Step step(String participant, Object payload) {
         String xid = "test-" + UUID.randomUUID();
-        JsonNode answer = call("commit-one-phase", xid, 0, Map.of("participant", participant, "payload", payload));
-        return new Step(xid, participant, payload, answer.has("result") ? answer.path("result") : JsonNodeFactory.instance.nullNode());
+        JsonNode answer =
+                call(
+                        "commit-one-phase",
+                        xid,
+                        0,
+                        Map.of("participant", participant, "payload", payload));
+        return new Step(
+                xid,
+                participant,
+                payload,
+                answer.has("result") ? answer.path("result") : JsonNodeFactory.instance.nullNode());
     }
 
     private JsonNode call(String operation, String xid, int branch, Map<String, ?> members) {
@@ -93,7 +121,9 @@ public final class Rehearsal {
         } catch (Exception e) {
             throw new IllegalStateException(operation + ": " + Failure.of(e).reason(), e);
         }
-        boolean isRefused = answer.path("vote").asText().equals("no") || answer.path("outcome").asText().equals("aborted");
+        boolean isRefused =
+                answer.path("vote").asText().equals("no")
+                        || answer.path("outcome").asText().equals("aborted");
         if (isRefused && !operation.equals("abort")) {
             throw new Refused(answer.path("reason").asText());
         } else if (reply.status() != 200) {

@@ -7,8 +7,9 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * What a transaction does: branches, which take effect together, or the steps of a saga, one after the other. Payloads are what Jackson can write. Further
- * members of branches, steps and locks are those of the API.
+ * What a transaction does: branches, which take effect together, or the steps of a saga, one after
+ * the other. Payloads are what Jackson can write. Further members of branches, steps and locks are
+ * those of the API.
  */
 public final class Submission {
     final Map<String, Object> members = new LinkedHashMap<>();
@@ -30,7 +31,10 @@ public final class Submission {
     /** `more` must have `compensation`, `hold` or `pivot`, or the step comes after the pivot. */
     public Submission step(String name, String participant, Object payload, Map<String, ?> more) {
         members.put("protocol", "saga");
-        return add("steps", Map.of("name", name, "participant", participant, "payload", payload), more);
+        return add(
+                "steps",
+                Map.of("name", name, "participant", participant, "payload", payload),
+                more);
     }
 
     /** The transaction waits for the lock, and holds it until its participants are done. */
@@ -74,7 +78,8 @@ public final class Submission {
         Map<String, Object> all = new LinkedHashMap<>(some);
         all.putAll(more);
         @SuppressWarnings("unchecked") // only this method adds lists
-        List<Object> others = (List<Object>) members.computeIfAbsent(list, key -> new ArrayList<>());
+        List<Object> others =
+                (List<Object>) members.computeIfAbsent(list, key -> new ArrayList<>());
         others.add(all);
         return this;
     }

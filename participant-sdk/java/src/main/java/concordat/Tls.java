@@ -8,23 +8,27 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
+
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
 /** TLS settings from files as coordinators have them. */
 public final class Tls {
-    private Tls() { }
+    private Tls() {}
 
     /** Trusts the authorities in a PEM file, and no others. */
-    public static SSLContext trusting(Path authorities) throws IOException, GeneralSecurityException {
+    public static SSLContext trusting(Path authorities)
+            throws IOException, GeneralSecurityException {
         KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
         trusted.load(null, null);
         try (InputStream file = Files.newInputStream(authorities)) {
-            for (Certificate one : CertificateFactory.getInstance("X.509").generateCertificates(file)) {
+            for (Certificate one :
+                    CertificateFactory.getInstance("X.509").generateCertificates(file)) {
                 trusted.setCertificateEntry("authority-" + trusted.size(), one);
             }
         }
-        TrustManagerFactory managers = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+        TrustManagerFactory managers =
+                TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
         managers.init(trusted);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, managers.getTrustManagers(), null);

@@ -1,6 +1,7 @@
 package shop;
 
 import concordat.*;
+
 import java.util.Map;
 
 // Starts a transaction: XID SKU QUANTITY.
@@ -9,8 +10,11 @@ public class Checkout {
         int quantity = Integer.parseInt(args[2]);
         Client transactions = new Client(System.getenv("CONCORDAT_COORDINATORS").split(","));
         try {
-            transactions.submit(args[0], new Submission().branch("orders", Map.of("order", args[0], "quantity", quantity))
-                    .branch("inventory", Map.of("sku", args[1], "quantity", quantity)));
+            transactions.submit(
+                    args[0],
+                    new Submission()
+                            .branch("orders", Map.of("order", args[0], "quantity", quantity))
+                            .branch("inventory", Map.of("sku", args[1], "quantity", quantity)));
             System.out.println("committed");
         } catch (TransactionException e) {
             System.out.println((e instanceof Aborted ? "aborted: " : "unknown: ") + e.reason());

@@ -2,10 +2,12 @@ package shop;
 
 import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
+
 import concordat.Participants;
 import concordat.Refused;
 import concordat.Tls;
 import concordat.http.JdkRoutes;
+
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.sql.Connection;
@@ -15,33 +17,51 @@ import java.util.concurrent.Executors;
 
 /** Keeps stock, as the inventory-service in C++ does: plain JDBC and the JDK's HTTP server. */
 public class Inventory {
-    record Goods(String sku, long quantity) { }
+    record Goods(String sku, long quantity) {}
 
     public static void main(String[] args) throws Exception {
-        System.setProperty("sun.net.httpserver.nodelay", "true"); // or each answer takes 40 ms longer, up to Java 20
+        System.setProperty(
+                "sun.net.httpserver.nodelay",
+                "true"); // or each answer takes 40 ms longer, up to Java 20
         int port = Integer.parseInt(System.getenv("PORT"));
         String authorities = System.getenv("CONCORDAT_CA_FILE");
         HikariDataSource database = new HikariDataSource();
         database.setJdbcUrl(System.getenv("JDBC_DATABASE_URL"));
         database.setMaximumPoolSize(16);
         try (Connection connection = database.getConnection()) {
-            update(connection, "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))");
+            update(
+                    connection,
+                    "CREATE TABLE IF NOT EXISTS stock (sku text PRIMARY KEY, quantity bigint NOT NULL CHECK (quantity >= 0))");
         }
 
-        Participants service = Participants.builder(database)
-                .coordinators(System.getenv("CONCORDAT_COORDINATORS").split(","))
-                .url("http://127.0.0.1:" + port)
-                .tls(authorities == null ? null : Tls.trusting(Path.of(authorities)))
-                .build();
-        service.on("inventory", Goods.class, (connection, goods) -> {
-            String take = "UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?";
-            if (update(connection, take, goods.quantity(), goods.sku(), goods.quantity()) == 0) {
-                throw new Refused("out of stock");
-            }
-            return null;
-        });
-        service.undo("inventory", Goods.class, Void.class, (connection, goods, nothing) ->
-                update(connection, "UPDATE stock SET quantity = quantity + ? WHERE sku = ?", goods.quantity(), goods.sku()));
+        Participants service =
+                Participants.builder(database)
+                        .coordinators(System.getenv("CONCORDAT_COORDINATORS").split(","))
+                        .url("http://127.0.0.1:" + port)
+                        .tls(authorities == null ? null : Tls.trusting(Path.of(authorities)))
+                        .build();
+        service.on(
+                "inventory",
+                Goods.class,
+                (connection, goods) -> {
+                    String take =
+                            "UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?";
+                    if (update(connection, take, goods.quantity(), goods.sku(), goods.quantity())
+                            == 0) {
+                        throw new Refused("out of stock");
+                    }
+                    return null;
+                });
+        service.undo(
+                "inventory",
+                Goods.class,
+                Void.class,
+                (connection, goods, nothing) ->
+                        update(
+                                connection,
+                                "UPDATE stock SET quantity = quantity + ? WHERE sku = ?",
+                                goods.quantity(),
+                                goods.sku()));
 
         HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
         server.setExecutor(Executors.newFixedThreadPool(16));
@@ -50,7 +70,8 @@ public class Inventory {
         server.start();
     }
 
-    private static int update(Connection connection, String sql, Object... values) throws SQLException {
+    private static int update(Connection connection, String sql, Object... values)
+            throws SQLException {
         try (PreparedStatement statement = connection.prepareStatement(sql)) {
             for (int i = 0; i < values.length; i++) {
                 statement.setObject(i + 1, values[i]);

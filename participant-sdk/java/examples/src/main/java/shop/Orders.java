@@ -3,6 +3,7 @@ package shop;
 import concordat.Participants;
 import concordat.Refused;
 import concordat.spring.ConcordatParticipant;
+
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.http.ResponseEntity;
@@ -14,16 +15,18 @@ import org.springframework.web.bind.annotation.RestController;
 @RestController
 @SpringBootApplication(proxyBeanMethods = false)
 public record Orders(JdbcClient database, Participants participants) {
-    record PlaceOrder(String order, int quantity) { }
+    record PlaceOrder(String order, int quantity) {}
 
-    record Placed(String order) { }
+    record Placed(String order) {}
 
     @ConcordatParticipant("orders")
     Placed place(PlaceOrder order) {
         if (order.quantity() < 1) {
             throw new Refused("quantity must be positive");
         }
-        database.sql("INSERT INTO orders VALUES (?, ?)").params(order.order(), order.quantity()).update();
+        database.sql("INSERT INTO orders VALUES (?, ?)")
+                .params(order.order(), order.quantity())
+                .update();
         return new Placed(order.order());
     }
 

@@ -2,12 +2,17 @@ package concordat.http;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpHandler;
+
 import concordat.Participants;
 import concordat.Reply;
+
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 
-/** The routes for the JDK's HttpServer, in the context /v1/branches/. Give the server an executor with several threads. */
+/**
+ * The routes for the JDK's HttpServer, in the context /v1/branches/. Give the server an executor
+ * with several threads.
+ */
 public final class JdkRoutes implements HttpHandler {
     private final Participants participants;
 
@@ -18,8 +23,12 @@ public final class JdkRoutes implements HttpHandler {
     @Override
     public void handle(HttpExchange exchange) throws IOException {
         try (exchange) {
-            Reply reply = participants.serve(exchange.getRequestMethod(), exchange.getRequestURI().getPath(), exchange.getRequestHeaders()::getFirst,
-                    exchange.getRequestBody());
+            Reply reply =
+                    participants.serve(
+                            exchange.getRequestMethod(),
+                            exchange.getRequestURI().getPath(),
+                            exchange.getRequestHeaders()::getFirst,
+                            exchange.getRequestBody());
             byte[] body = reply.body().getBytes(StandardCharsets.UTF_8);
             exchange.getResponseHeaders().set("Content-Type", "application/json");
             exchange.sendResponseHeaders(reply.status(), body.length);

@@ -2,6 +2,7 @@ package concordat.http;
 
 import concordat.Participants;
 import concordat.Reply;
+
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
@@ -9,12 +10,13 @@ import jakarta.servlet.ServletRequest;
 import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
+
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 
 /**
- * The routes for a servlet container, at /v1/branches/*. It is a filter so that it can come before those that want a login or a CSRF token: coordinators show
- * a secret of their own.
+ * The routes for a servlet container, at /v1/branches/*. It is a filter so that it can come before
+ * those that want a login or a CSRF token: coordinators show a secret of their own.
  */
 public final class ServletRoutes implements Filter {
     private final Participants participants;
@@ -24,13 +26,21 @@ public final class ServletRoutes implements Filter {
     }
 
     @Override
-    public void doFilter(ServletRequest request, ServletResponse response, FilterChain others) throws IOException, ServletException {
-        if (participants.names().isEmpty()) { // an application that only starts transactions has no routes
+    public void doFilter(ServletRequest request, ServletResponse response, FilterChain others)
+            throws IOException, ServletException {
+        if (participants
+                .names()
+                .isEmpty()) { // an application that only starts transactions has no routes
             others.doFilter(request, response);
             return;
         }
         HttpServletRequest call = (HttpServletRequest) request;
-        Reply reply = participants.serve(call.getMethod(), call.getRequestURI(), call::getHeader, call.getInputStream());
+        Reply reply =
+                participants.serve(
+                        call.getMethod(),
+                        call.getRequestURI(),
+                        call::getHeader,
+                        call.getInputStream());
         byte[] body = reply.body().getBytes(StandardCharsets.UTF_8);
         ((HttpServletResponse) response).setStatus(reply.status());
         response.setContentType("application/json");

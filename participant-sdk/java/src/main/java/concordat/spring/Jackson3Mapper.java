@@ -1,8 +1,10 @@
 package concordat.spring;
 
-import java.lang.reflect.Type;
 import org.springframework.beans.factory.BeanFactory;
+
 import tools.jackson.databind.json.JsonMapper;
+
+import java.lang.reflect.Type;
 
 /** A class of its own, for Jackson 3 may be missing. */
 record Jackson3Mapper(JsonMapper mapper) implements PayloadMapper {

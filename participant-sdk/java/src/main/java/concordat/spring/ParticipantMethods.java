@@ -2,17 +2,10 @@ package concordat.spring;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.util.RawValue;
+
 import concordat.Participants;
 import concordat.Refused;
-import java.lang.annotation.Annotation;
-import java.lang.reflect.InvocationTargetException;
-import java.lang.reflect.Method;
-import java.lang.reflect.Type;
-import java.util.HashSet;
-import java.util.Map;
-import java.util.Set;
-import java.util.function.BiConsumer;
-import java.util.function.Function;
+
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.ObjectProvider;
@@ -26,15 +19,28 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.util.ReflectionUtils;
 
+import java.lang.annotation.Annotation;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Type;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+
 /**
- * Finds the annotated methods and starts the participants, before the web server takes calls. When the application begins to close, it puts off new work.
+ * Finds the annotated methods and starts the participants, before the web server takes calls. When
+ * the application begins to close, it puts off new work.
  */
-final class ParticipantMethods implements SmartInitializingSingleton, ApplicationListener<ContextClosedEvent> {
+final class ParticipantMethods
+        implements SmartInitializingSingleton, ApplicationListener<ContextClosedEvent> {
     private final ConfigurableApplicationContext application;
     private final ObjectProvider<Participants> participants;
     private PayloadMapper json;
 
-    ParticipantMethods(ConfigurableApplicationContext application, ObjectProvider<Participants> participants) {
+    ParticipantMethods(
+            ConfigurableApplicationContext application, ObjectProvider<Participants> participants) {
         this.application = application;
         this.participants = participants;
     }
@@ -43,19 +49,35 @@ final class ParticipantMethods implements SmartInitializingSingleton, Applicatio
     public void afterSingletonsInstantiated() {
         json = PayloadMapper.of(application.getBeanFactory());
         Set<String> undone = new HashSet<>();
-        each(ConcordatParticipant.class, ConcordatParticipant::value, (name, call) ->
-                service().on(name, JsonNode.class, (connection, payload) -> call.with(payload)));
-        each(ConcordatParticipant.Undo.class, ConcordatParticipant.Undo::value, (name, call) -> {
-            undone.add(name);
-            service().undo(name, JsonNode.class, JsonNode.class, (connection, payload, result) -> call.with(payload, result));
-        });
+        each(
+                ConcordatParticipant.class,
+                ConcordatParticipant::value,
+                (name, call) ->
+                        service()
+                                .on(
+                                        name,
+                                        JsonNode.class,
+                                        (connection, payload) -> call.with(payload)));
+        each(
+                ConcordatParticipant.Undo.class,
+                ConcordatParticipant.Undo::value,
+                (name, call) -> {
+                    undone.add(name);
+                    service()
+                            .undo(
+                                    name,
+                                    JsonNode.class,
+                                    JsonNode.class,
+                                    (connection, payload, result) -> call.with(payload, result));
+                });
         Participants service = participants.getIfAvailable();
         if (service == null) {
             return;
         }
         undone.removeAll(service.names());
         if (!undone.isEmpty()) {
-            throw new IllegalStateException("@ConcordatParticipant.Undo without a @ConcordatParticipant: " + undone);
+            throw new IllegalStateException(
+                    "@ConcordatParticipant.Undo without a @ConcordatParticipant: " + undone);
         }
         if (!service.names().isEmpty()) {
             service.start();
@@ -70,21 +92,28 @@ final class ParticipantMethods implements SmartInitializingSingleton, Applicatio
     }
 
     private Participants service() {
-        return participants.getIfAvailable(() -> {
-            throw new IllegalStateException("@ConcordatParticipant needs a DataSource and its transaction manager, or a bean of the class " + Participants.class.getName());
-        });
+        return participants.getIfAvailable(
+                () -> {
+                    throw new IllegalStateException(
+                            "@ConcordatParticipant needs a DataSource and its transaction manager, or a bean of the class "
+                                    + Participants.class.getName());
+                });
     }
 
-    private <A extends Annotation> void each(Class<A> kind, Function<A, String> name, BiConsumer<String, BeanMethod> take) {
+    private <A extends Annotation> void each(
+            Class<A> kind, Function<A, String> name, BiConsumer<String, BeanMethod> take) {
         ConfigurableListableBeanFactory beans = application.getBeanFactory();
         for (String bean : beans.getBeanDefinitionNames()) {
             Class<?> type = AutoProxyUtils.determineTargetClass(beans, bean);
             if (type == null || !AnnotationUtils.isCandidateClass(type, kind)) {
                 continue;
             }
-            MethodIntrospector.MetadataLookup<A> lookup = method -> AnnotatedElementUtils.findMergedAnnotation(method, kind);
+            MethodIntrospector.MetadataLookup<A> lookup =
+                    method -> AnnotatedElementUtils.findMergedAnnotation(method, kind);
             Map<Method, A> found = MethodIntrospector.selectMethods(type, lookup);
-            found.forEach((method, annotation) -> take.accept(name.apply(annotation), new BeanMethod(bean, method)));
+            found.forEach(
+                    (method, annotation) ->
+                            take.accept(name.apply(annotation), new BeanMethod(bean, method)));
         }
     }
 
@@ -120,8 +149,15 @@ final class ParticipantMethods implements SmartInitializingSingleton, Applicatio
             try {
                 return json.read(told.toString(), type);
             } catch (Exception e) { // of either Jackson
-                String name = type instanceof Class<?> ofValue ? ofValue.getSimpleName() : type.getTypeName();
-                throw new Refused("the payload does not fit " + name + ": " + String.valueOf(e.getMessage()).lines().findFirst().orElse(""));
+                String name =
+                        type instanceof Class<?> ofValue
+                                ? ofValue.getSimpleName()
+                                : type.getTypeName();
+                throw new Refused(
+                        "the payload does not fit "
+                                + name
+                                + ": "
+                                + String.valueOf(e.getMessage()).lines().findFirst().orElse(""));
             }
         }
     }

@@ -1,9 +1,7 @@
 package concordat.spring;
 
 import concordat.Participants;
-import java.io.IOException;
-import java.security.GeneralSecurityException;
-import javax.sql.DataSource;
+
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
@@ -15,19 +13,30 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
 
-/** The participants of an application with a DataSource. The names of other auto-configurations are those of Spring Boot 3 and 4. */
-@AutoConfiguration(afterName = {
-    "org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration",
-    "org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration",
-    "org.springframework.boot.jdbc.autoconfigure.DataSourceTransactionManagerAutoConfiguration",
-    "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration"})
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+
+import javax.sql.DataSource;
+
+/**
+ * The participants of an application with a DataSource. The names of other auto-configurations are
+ * those of Spring Boot 3 and 4.
+ */
+@AutoConfiguration(
+        afterName = {
+            "org.springframework.boot.autoconfigure.jdbc.DataSourceTransactionManagerAutoConfiguration",
+            "org.springframework.boot.autoconfigure.orm.jpa.HibernateJpaAutoConfiguration",
+            "org.springframework.boot.jdbc.autoconfigure.DataSourceTransactionManagerAutoConfiguration",
+            "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration"
+        })
 @EnableConfigurationProperties(ConcordatProperties.class)
 @ConditionalOnClass({DataSourceUtils.class, PlatformTransactionManager.class})
 public class ParticipantsAutoConfiguration {
     @Bean(destroyMethod = "close")
     @ConditionalOnMissingBean
     @ConditionalOnBean({DataSource.class, PlatformTransactionManager.class})
-    Participants concordatParticipants(DataSource database, PlatformTransactionManager manager, ConcordatProperties settings)
+    Participants concordatParticipants(
+            DataSource database, PlatformTransactionManager manager, ConcordatProperties settings)
             throws IOException, GeneralSecurityException {
         return Participants.builder(database)
                 .transactions(new SpringTransactions(manager, database))
@@ -42,7 +51,8 @@ public class ParticipantsAutoConfiguration {
     }
 
     @Bean
-    static ParticipantMethods concordatParticipantMethods(ConfigurableApplicationContext application, ObjectProvider<Participants> participants) {
+    static ParticipantMethods concordatParticipantMethods(
+            ConfigurableApplicationContext application, ObjectProvider<Participants> participants) {
         return new ParticipantMethods(application, participants);
     }
 }

@@ -2,6 +2,7 @@ package concordat.spring;
 
 import concordat.Participants;
 import concordat.http.ServletRoutes;
+
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
@@ -16,7 +17,8 @@ public class RoutesAutoConfiguration {
     @Bean
     @ConditionalOnBean(Participants.class)
     FilterRegistrationBean<ServletRoutes> concordatRoutes(Participants participants) {
-        FilterRegistrationBean<ServletRoutes> routes = new FilterRegistrationBean<>(new ServletRoutes(participants));
+        FilterRegistrationBean<ServletRoutes> routes =
+                new FilterRegistrationBean<>(new ServletRoutes(participants));
         routes.addUrlPatterns("/v1/branches/*");
         routes.setOrder(Ordered.HIGHEST_PRECEDENCE);
         return routes;

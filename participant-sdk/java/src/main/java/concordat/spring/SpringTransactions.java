@@ -1,8 +1,7 @@
 package concordat.spring;
 
 import concordat.Transactions;
-import java.sql.Connection;
-import javax.sql.DataSource;
+
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
@@ -10,6 +9,10 @@ import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
+
+import java.sql.Connection;
+
+import javax.sql.DataSource;
 
 /** Transactions of a Spring transaction manager, for JDBC or JPA. */
 public final class SpringTransactions implements Transactions {
@@ -24,12 +27,16 @@ public final class SpringTransactions implements Transactions {
 
     @Override
     public void run(boolean isPrepared, Body body) throws Exception {
-        TransactionStatus status = manager.getTransaction(new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_REQUIRES_NEW));
+        TransactionStatus status =
+                manager.getTransaction(
+                        new DefaultTransactionDefinition(
+                                TransactionDefinition.PROPAGATION_REQUIRES_NEW));
         try {
             Connection connection = DataSourceUtils.getConnection(database);
             try {
                 if (!DataSourceUtils.isConnectionTransactional(connection, database)) {
-                    throw new IllegalStateException("the transaction manager is not that of the DataSource");
+                    throw new IllegalStateException(
+                            "the transaction manager is not that of the DataSource");
                 }
                 body.run(connection, () -> flush(status, isPrepared));
             } finally {
@@ -48,7 +55,8 @@ public final class SpringTransactions implements Transactions {
 
     private static void flush(TransactionStatus status, boolean isPrepared) {
         if (status.isRollbackOnly()) { // commit() would notice, but PREPARE TRANSACTION does not
-            throw new UnexpectedRollbackException("a method marked the transaction for rollback, and the work caught its exception");
+            throw new UnexpectedRollbackException(
+                    "a method marked the transaction for rollback, and the work caught its exception");
         }
         if (isPrepared) { // Spring does it before a commit only
             TransactionSynchronizationUtils.triggerBeforeCommit(false);
