@@ -22,9 +22,12 @@ const (
 
 // What errors.Is finds in an error of Submit.
 var (
-	ErrAborted        = errors.New("aborted")   // nothing has happened anywhere, or is undone
-	ErrOutcomeUnknown = errors.New("unknown")   // it may have been committed, or may still be: submit the same again, with the same xid
-	ErrNotBegun       = errors.New("not begun") // no coordinator could be reached, or the submission is wrong
+	// nothing has happened anywhere, or is undone
+	ErrAborted = errors.New("aborted")
+	// it may have been committed, or may still be: submit the same again, with the same xid
+	ErrOutcomeUnknown = errors.New("unknown")
+	// no coordinator could be reached, or the submission is wrong
+	ErrNotBegun = errors.New("not begun")
 )
 
 // TransactionError is the error of Submit. An abort is one, so that nobody takes it for a success.
@@ -41,7 +44,8 @@ func (e *TransactionError) IsConflict() bool {
 	return errors.Is(e.kind, ErrAborted) && strings.Contains(e.Reason, "retryable: ")
 }
 
-// Submission of a transaction: branches take effect together, or steps one after the other. The members are those of the API.
+// Submission of a transaction: branches take effect together, or steps one after the other. The members are those of
+// the API.
 type Submission struct {
 	Branches []Branch          `json:"branches,omitempty"`
 	Steps    []SagaStep        `json:"steps,omitempty"`
@@ -61,16 +65,19 @@ type Branch struct {
 
 // SagaStep is a step of a saga. Its function in the participant is a Step or Work.
 type SagaStep struct {
-	Name         string   `json:"name"`
-	Participant  string   `json:"participant"`
-	Payload      any      `json:"payload"`
-	Compensation any      `json:"compensation,omitempty"` // Compensation or NothingToUndo, for each step before the pivot
-	After        []string `json:"after,omitzero"`         // nil: the step before; empty: none
-	Uses         []string `json:"uses,omitempty"`
-	Pivot        bool     `json:"pivot,omitempty"`
-	Hold         bool     `json:"hold,omitempty"`
-	Delay        Duration `json:"delay,omitempty"` // from the end of the steps before it
-	Timeout      Duration `json:"timeout,omitempty"`
+	Name        string `json:"name"`
+	Participant string `json:"participant"`
+	Payload     any    `json:"payload"`
+	// Compensation or NothingToUndo, for each step before the pivot
+	Compensation any `json:"compensation,omitempty"`
+	// nil: the step before; empty: none
+	After []string `json:"after,omitzero"`
+	Uses  []string `json:"uses,omitempty"`
+	Pivot bool     `json:"pivot,omitempty"`
+	Hold  bool     `json:"hold,omitempty"`
+	// from the end of the steps before it
+	Delay   Duration `json:"delay,omitempty"`
+	Timeout Duration `json:"timeout,omitempty"`
 }
 
 // Compensation is how a step is undone. What is absent is the step's own.
@@ -129,8 +136,9 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 	return &Client{coordinators: urlsOf(coordinators), options: options, calls: newCalls(options.TLS)}
 }
 
-// Submit begins a transaction and waits for its outcome. The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it,
-// and by whom, it is carried out once. The error is a *TransactionError, unless the submission is no JSON.
+// Submit begins a transaction and waits for its outcome. The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the
+// same submission is repeated under it, and by whom, it is carried out once. The error is a *TransactionError, unless
+// the submission is no JSON.
 func (c *Client) Submit(ctx context.Context, xid string, submission Submission) (*Committed, error) {
 	if len(c.coordinators) == 0 {
 		return nil, &TransactionError{xid, "the client has no URL of a coordinator", ErrNotBegun}

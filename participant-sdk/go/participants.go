@@ -1,7 +1,8 @@
 // Package concordat lets services in Go take part in Concordat's distributed transactions, and start them.
 //
-// The protocol is in the service's own database, as SQL functions that `concordat schema apply` makes. This package opens the service's own kind of
-// transaction, runs the work in it, and prepares it. It needs nothing but the standard library.
+// The protocol is in the service's own database, as SQL functions that `concordat schema apply` makes. This package
+// opens the service's own kind of transaction, runs the work in it, and prepares it. It needs nothing but the standard
+// library.
 package concordat
 
 import (
@@ -16,18 +17,26 @@ const pause = time.Second // between looks at branches in doubt
 
 // Options of participants. All have defaults that serve.
 type Options struct {
-	Coordinators string        // base URLs of all nodes, separated by commas
-	URL          string        // where coordinators and other participants reach this service; without it somebody else registers it
-	SecretFile   string        // what `concordat participant secret NAME` printed, a line each; without it whoever reaches the service is obeyed
-	Token        string        // for coordinators with an access file
-	TLS          *tls.Config   // towards coordinators and participants behind https://
-	MaxPrepares  int           // branches that are prepared at a time: 8, or fewer where the pool is small
-	Grace        time.Duration // after which a prepared branch is inquired about: 5 s
-	Log          *slog.Logger  // slog.Default()
+	// base URLs of all nodes, separated by commas
+	Coordinators string
+	// where coordinators and other participants reach this service; without it somebody else registers it
+	URL string
+	// what `concordat participant secret NAME` printed, a line each; without it whoever reaches the service is obeyed
+	SecretFile string
+	// for coordinators with an access file
+	Token string
+	// towards coordinators and participants behind https://
+	TLS *tls.Config
+	// branches that are prepared at a time: 8, or fewer where the pool is small
+	MaxPrepares int
+	// after which a prepared branch is inquired about: 5 s
+	Grace time.Duration
+	// slog.Default()
+	Log *slog.Logger
 }
 
-// Participants of a service: names, the work that is done under each, and the routes that coordinators call, as an http.Handler for /v1/branches/.
-// All methods but On may be called by any goroutine.
+// Participants of a service: names, the work that is done under each, and the routes that coordinators call, as an
+// http.Handler for /v1/branches/. All methods but On may be called by any goroutine.
 type Participants[Tx any] struct {
 	protocol *protocol[Tx]
 	recovery *recovery[Tx]
@@ -43,7 +52,8 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	if options.MaxPrepares == 0 {
 		options.MaxPrepares = 8
 	}
-	if sized, isSized := store.(Sized); isSized && sized.Connections() > 0 { // while prepares wait for locks, commits free them
+	// while prepares wait for locks, commits free them
+	if sized, isSized := store.(Sized); isSized && sized.Connections() > 0 {
 		options.MaxPrepares = max(1, min(options.MaxPrepares, sized.Connections()-2))
 	}
 	if options.Grace == 0 {

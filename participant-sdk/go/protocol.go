@@ -21,7 +21,8 @@ const (
 )
 
 var (
-	notHere     = []string{"42704", "0A000", "55000"} // no such prepared transaction, another database's, another replica is ending it
+	// no such prepared transaction, another database's, another replica is ending it
+	notHere     = []string{"42704", "0A000", "55000"}
 	errPrepared = errors.New("prepared")
 	errKnown    = errors.New("another delivery has done the work, or is at it")
 )
@@ -254,7 +255,8 @@ func (p *protocol[Tx]) finish(ctx context.Context, operation, xid string, branch
 	return p.ask(ctx, "answer", operation, xid, branch, reason)
 }
 
-// reasonOf is one line, which clients read. Of an error of the server it is the message, without what drivers write around it.
+// reasonOf is one line, which clients read. Of an error of the server it is the message, without what drivers write
+// around it.
 func reasonOf(err error, state string) string {
 	text := err.Error()
 	var refused refusal

@@ -21,7 +21,8 @@ const (
 
 var endings = map[string]string{"committed": commit, "aborted": abort}
 
-// recovery looks after branches that voted yes and hear nothing: their coordinators know the outcome, or the other participants do. One look at a time.
+// recovery looks after branches that voted yes and hear nothing: their coordinators know the outcome, or the other
+// participants do. One look at a time.
 type recovery[Tx any] struct {
 	protocol    *protocol[Tx]
 	options     Options

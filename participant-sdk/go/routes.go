@@ -38,7 +38,8 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 		said := fault{Status: http.StatusInternalServerError, Reason: reasonOf(err, sqlstate(err))}
 		if !errors.As(err, &said) {
 			p.options.Log.Error("concordat: a call has failed", "path", request.URL.Path, "error", err)
-			// A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
+			// A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an
+			// earlier call may have committed.
 			if found := route.FindStringSubmatch(request.URL.Path); strings.HasPrefix(sqlstate(err), "42") && found[3] == prepare {
 				said.Status = http.StatusConflict
 			}

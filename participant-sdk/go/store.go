@@ -14,8 +14,9 @@ import (
 type Store[Tx any] interface {
 	// Transaction commits when the work returns nil. Else it rolls back, and returns the error.
 	Transaction(ctx context.Context, work func(Tx) error) error
-	// Query scans the first column of the first row into `to`. With tx it is a part of that transaction. Without, it runs by itself: autocommit.
-	// Where `to` is nil there are no values, and it may be several statements, which go to the server in one message.
+	// Query scans the first column of the first row into `to`. With tx it is a part of that transaction. Without, it
+	// runs by itself: autocommit. Where `to` is nil there are no values, and it may be several statements, which go to
+	// the server in one message.
 	Query(ctx context.Context, tx *Tx, to any, statement string, values ...any) error
 }
 
@@ -126,8 +127,8 @@ func sqlstate(err error) string {
 	return ""
 }
 
-// isConnectionLost: nobody knows whether the last statement has had an effect. The server ends a session with classes 08 and 57, and refuses writes with
-// 25006 after a fail-over.
+// isConnectionLost: nobody knows whether the last statement has had an effect. The server ends a session with classes
+// 08 and 57, and refuses writes with 25006 after a fail-over.
 func isConnectionLost(err error) bool {
 	if state := sqlstate(err); state != "" {
 		return strings.HasPrefix(state, "08") || strings.HasPrefix(state, "57") && state != "57014" || state == "25006"

@@ -1,4 +1,5 @@
-// Package concordattest plays the coordinator in a test of a service, in process. The work runs in the service's own database.
+// Package concordattest plays the coordinator in a test of a service, in process. The work runs in the service's own
+// database.
 package concordattest
 
 import (

@@ -38,7 +38,10 @@ export class Client {
   #deadline;
   #first = 0; // the node that answered last
 
-  /** @param {Iterable<string>} coordinators @param {{ token?: string, tls?: SecureContextOptions, deadline?: number }} [options] */
+  /**
+   * @param {Iterable<string>} coordinators
+   * @param {{ token?: string, tls?: SecureContextOptions, deadline?: number }} [options]
+   */
   constructor(coordinators, { token, tls, deadline = 30_000 } = {}) {
     this.#coordinators = withoutSlash(coordinators);
     if (this.#coordinators.length === 0) throw new TypeError("a client needs the URL of a coordinator");

@@ -3,19 +3,26 @@ import type { SecureContextOptions } from "node:tls";
 
 export type Value = string | number | boolean | null;
 
-/** What the server says of an error. Class 08 also stands for a connection that broke: nobody knows whether the last statement has had an effect. */
+/**
+ * What the server says of an error. Class 08 also stands for a connection that broke: nobody knows whether the last
+ * statement has had an effect.
+ */
 export interface Explanation {
   sqlstate: string;
   message: string;
 }
 
-/** All that the package needs of a service's database library. Its transactions are those that the service has everywhere else. */
+/**
+ * All that the package needs of a service's database library. Its transactions are those that the service has
+ * everywhere else.
+ */
 export interface Store<Tx> {
   /** Commits when the work is fulfilled. When it is rejected, it rolls back and is rejected itself. */
   transaction(work: (tx: Tx) => Promise<void>): Promise<unknown>;
   /**
-   * Runs SQL with `$1` for the first value. The first value of the first row. With `tx` it is a part of that transaction. Without, it runs by itself: autocommit.
-   * Where there are no values it may be several statements, which go to the server in one message.
+   * Runs SQL with `$1` for the first value. The first value of the first row. With `tx` it is a part of that
+   * transaction. Without, it runs by itself: autocommit. Where there are no values it may be several statements, which
+   * go to the server in one message.
    */
   query(sql: string, values: Value[], tx?: Tx): Promise<unknown>;
   /** The most that the pool opens, if the store knows it. */
@@ -33,7 +40,9 @@ export interface ParticipantOptions {
   coordinators?: Iterable<string> | undefined;
   /** Where coordinators and other participants reach this service. Without it somebody else registers it. */
   url?: string | undefined;
-  /** What `concordat participant secret NAME` printed, a line each. Without it whoever reaches the service is obeyed. */
+  /**
+   * What `concordat participant secret NAME` printed, a line each. Without it whoever reaches the service is obeyed.
+   */
   secretFile?: string | undefined;
   /** For coordinators with an access file. */
   token?: string | undefined;
@@ -56,7 +65,10 @@ export interface Reply {
 /** The participants of a service: names, the work that is done under each, and the routes that coordinators call. */
 export class Participants<Tx> {
   constructor(store: Store<Tx>, options?: ParticipantOptions);
-  /** The work runs in a transaction of the store, which it neither commits nor rolls back. What it returns is the result of a saga's step. */
+  /**
+   * The work runs in a transaction of the store, which it neither commits nor rolls back. What it returns is the result
+   * of a saga's step.
+   */
   on<Payload = any>(name: string, work: (tx: Tx, payload: Payload) => unknown): this;
   /** Undoes a saga's step, whose result it gets. Without it the service refuses to undo the step. */
   undo<Payload = any, Result = any>(name: string, work: (tx: Tx, payload: Payload, result: Result) => unknown): this;
@@ -84,7 +96,9 @@ export interface Branch {
 export interface Step extends Branch {
   name: string;
 }
-/** Branches take effect together, or steps one after the other. Their members, and those of locks, are those of the API. */
+/**
+ * Branches take effect together, or steps one after the other. Their members, and those of locks, are those of the API.
+ */
 export type Submission = ({ branches: Branch[]; steps?: never } | { steps: Step[]; branches?: never }) & {
   locks?: { name: string; [member: string]: unknown }[];
   protocol?: string;
@@ -110,8 +124,8 @@ export class Client {
     options?: { token?: string | undefined; tls?: SecureContextOptions | undefined; deadline?: number | undefined },
   );
   /**
-   * The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom, it is carried out once.
-   * Rejected with Aborted, OutcomeUnknown or NotBegun.
+   * The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom, it
+   * is carried out once. Rejected with Aborted, OutcomeUnknown or NotBegun.
    */
   submit(xid: string, submission: Submission): Promise<Committed>;
 }

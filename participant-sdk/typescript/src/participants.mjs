@@ -106,11 +106,18 @@ export class Participants {
   /** @param {string} authorization */
   async #mayCall(authorization) {
     if (!this.#options.secretFile) return true;
-    const lines = (await readFile(this.#options.secretFile, "utf8")).split(/\s+/).filter(Boolean); // anew, for secrets are replaced
+    // anew, for secrets are replaced
+    const lines = (await readFile(this.#options.secretFile, "utf8")).split(/\s+/).filter(Boolean);
     return lines.map((line) => timingSafeEqual(digest(`Bearer ${line}`), digest(authorization))).includes(true);
   }
 
-  /** @param {string} method @param {string} path @param {IncomingHttpHeaders} headers @param {unknown} [body] @returns {Promise<Reply>} */
+  /**
+   * @param {string} method
+   * @param {string} path
+   * @param {IncomingHttpHeaders} headers
+   * @param {unknown} [body]
+   * @returns {Promise<Reply>}
+   */
   async serve(method, path, headers, body = "") {
     const route = readRoute(method, path);
     if ("status" in route) return route;
@@ -141,7 +148,8 @@ export class Participants {
         `concordat: ${branch.operation} of ${branch.xid}/${branch.branch}: ${why}`,
         ...(known ? [] : [error]),
       );
-      // A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
+      // A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier
+      // call may have committed.
       return reply(branch.operation === "prepare" && known?.sqlstate.startsWith("42") ? 409 : 500, why);
     }
   }

@@ -3,7 +3,10 @@ import { explain, isConnectionLost } from "./store.mjs";
 
 /** @import { Reply, Store, Value } from "./index.mjs" */
 
-/** @typedef {{ schema: string, prefix: string, confirm: boolean, problem: string | null }} Home what concordat_ready() says */
+/**
+ * @typedef {{ schema: string, prefix: string, confirm: boolean, problem: string | null }} Home what concordat_ready()
+ *   says
+ */
 /**
  * A branch, and what is to be done with it.
  *
@@ -21,7 +24,8 @@ const ORDERS = ["prepare", "commit", "abort", "commit-one-phase", "learn", "seal
 const ROUTE = new RegExp(
   `/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${ORDERS.join("|")}|ballots/promise|ballots/accept))?$`,
 );
-const NOT_HERE = ["42704", "0A000", "55000"]; // no such prepared transaction, another database's, another replica is ending it
+// no such prepared transaction, another database's, another replica is ending it
+const NOT_HERE = ["42704", "0A000", "55000"];
 const SCHEMA_VERSION = 1;
 
 export class Refused extends Error {
@@ -41,7 +45,11 @@ export function firstLine(error) {
   return /** @type {string} */ (text.replaceAll("\0", "").split("\n")[0]);
 }
 
-/** @param {string} method @param {string} path @returns {{ operation: string, xid: string, branch: number, isOrder: boolean } | Reply} a Reply is a refusal */
+/**
+ * @param {string} method
+ * @param {string} path
+ * @returns {{ operation: string, xid: string, branch: number, isOrder: boolean } | Reply} a Reply is a refusal
+ */
 export function readRoute(method, path) {
   const [found, xid = "", branch, operation = "status"] = ROUTE.exec(/** @type {string} */ (path.split("?")[0])) ?? [];
   if (!found || Number(branch) > 65535) return reply(404, "no such path");
@@ -54,7 +62,12 @@ export function readRoute(method, path) {
   };
 }
 
-/** The body of a call. Undefined: it is no JSON object, or not what this order needs. @param {unknown} body @param {string | undefined} order @returns {Record<string, any> | undefined} */
+/**
+ * The body of a call. Undefined: it is no JSON object, or not what this order needs.
+ * @param {unknown} body
+ * @param {string | undefined} order
+ * @returns {Record<string, any> | undefined}
+ */
 export function readBody(body, order) {
   try {
     const told =
@@ -119,7 +132,13 @@ export class Protocol {
     return this.#home;
   }
 
-  /** One of the SQL functions, wherever search_path leads to. @param {string} name @param {Value[]} [values] @param {Tx} [tx] @returns {Promise<any>} */
+  /**
+   * One of the SQL functions, wherever search_path leads to.
+   * @param {string} name
+   * @param {Value[]} [values]
+   * @param {Tx} [tx]
+   * @returns {Promise<any>}
+   */
   async call(name, values = [], tx) {
     const { schema } = await this.#at();
     return this.store.query(
@@ -165,12 +184,14 @@ export class Protocol {
           throw new Error("another delivery has done the work, or is at it");
         }
         const { undone, done } = await this.#work(call, payload, tx);
-        result = inOnePhase && undone === null ? (JSON.stringify(done ?? undefined) ?? null) : null; // only steps have results
+        // only steps have results
+        result = inOnePhase && undone === null ? (JSON.stringify(done ?? undefined) ?? null) : null;
         progress = "ending";
         await this.store.query(ending, [], tx);
         if (!inOnePhase) {
           progress = "prepared";
-          throw new Error("prepared"); // so that the library rolls back, an empty transaction: what it does after a commit must not run yet
+          // so that the library rolls back, an empty transaction: what it does after a commit must not run yet
+          throw new Error("prepared");
         }
         await this.call("leave", [xid, branch, undone, result], tx);
       });
@@ -191,7 +212,8 @@ export class Protocol {
       sqlstate: "",
       message: "",
     };
-    if (sqlstate ? isConnectionLost(sqlstate) : isEnding) throw error; // the effect is unknown: the coordinator asks again
+    // the effect is unknown: the coordinator asks again
+    if (sqlstate ? isConnectionLost(sqlstate) : isEnding) throw error;
     const reason =
       error instanceof Refused ? firstLine(error.message) : sqlstate ? firstLine(message) : firstLine(error);
     if (!(error instanceof Refused))
@@ -199,7 +221,12 @@ export class Protocol {
     return this.call("answer", [operation, xid, branch, reason, sqlstate]);
   }
 
-  /** @param {Call} call @param {any} payload @param {Tx} tx @returns {Promise<{ undone: number | null, done?: unknown }>} `undone`: the branch of the step that this undoes */
+  /**
+   * @param {Call} call
+   * @param {any} payload
+   * @param {Tx} tx
+   * @returns {Promise<{ undone: number | null, done?: unknown }>} `undone`: the branch of the step that this undoes
+   */
   async #work({ operation, branch, body }, payload, tx) {
     const name = this.works.size === 1 ? [...this.works.keys()][0] : body.participant,
       work = this.works.get(name),
@@ -213,7 +240,13 @@ export class Protocol {
     return { undone: payload.branch };
   }
 
-  /** Commits or aborts a branch, whatever its state. @param {"commit" | "abort"} operation @param {string} xid @param {number} branch @returns {Promise<string>} */
+  /**
+   * Commits or aborts a branch, whatever its state.
+   * @param {"commit" | "abort"} operation
+   * @param {string} xid
+   * @param {number} branch
+   * @returns {Promise<string>}
+   */
   async finish(operation, xid, branch) {
     const { prefix, confirm } = await this.#at();
     try {

@@ -77,7 +77,13 @@ export class Recovery {
       throw new Error("prepared for more than a minute, and neither coordinators nor participants know the outcome");
   }
 
-  /** @param {string} method @param {string} url @param {Record<string, string>} headers @param {string} [body] @returns {Promise<Heard>} */
+  /**
+   * @param {string} method
+   * @param {string} url
+   * @param {Record<string, string>} headers
+   * @param {string} [body]
+   * @returns {Promise<Heard>}
+   */
   async #ask(method, url, headers, body) {
     const { host } = new URL(url);
     if (this.#silent.has(host)) return { status: 0, body: {}, why: `${host} does not answer`, isSent: false };
@@ -122,7 +128,11 @@ export class Recovery {
     return isWhole ? this.#inquire(branch, { "Concordat-Peers": "undecided" }) : undefined;
   }
 
-  /** committed, aborted, undecided; unknown: the group was restored; silent: nobody answers. @param {Doubt} branch @param {Record<string, string>} more */
+  /**
+   * committed, aborted, undecided; unknown: the group was restored; silent: nobody answers.
+   * @param {Doubt} branch
+   * @param {Record<string, string>} more
+   */
   async #inquire({ xid, branch, context }, more) {
     const name = context?.participant ?? this.#protocol.works.keys().next().value ?? "";
     const headers = { "Concordat-Branch": `${branch} ${name}`, ...bearer(this.#options.token), ...more };

@@ -6,7 +6,11 @@
 const BROKEN =
   /^Connection terminated|^Client has encountered a connection error|^Client was closed|^Query read timeout|^timeout exceeded when trying to connect/;
 
-/** The server's word on an error, however deep a library has wrapped it. Undefined: it is no error of the database. @param {any} error @returns {Explanation | undefined} */
+/**
+ * The server's word on an error, however deep a library has wrapped it. Undefined: it is no error of the database.
+ * @param {any} error
+ * @returns {Explanation | undefined}
+ */
 export function explain(error) {
   for (let one = error; one instanceof Error; one = one.cause) {
     const { severity, code, syscall, message } = /** @type {any} */ (one);
@@ -16,7 +20,10 @@ export function explain(error) {
   return undefined;
 }
 
-/** The server ends a session with classes 08 and 57, and refuses writes with 25006 after a fail-over. @param {string} sqlstate */
+/**
+ * The server ends a session with classes 08 and 57, and refuses writes with 25006 after a fail-over.
+ * @param {string} sqlstate
+ */
 export const isConnectionLost = (sqlstate) => /^(08|57(?!014)|25006)/.test(sqlstate);
 
 /** @param {any} row */
@@ -25,7 +32,8 @@ export const firstValue = (row) => (row ? Object.values(row)[0] : undefined);
 const ignore = () => {};
 
 /**
- * Without listeners Node.js ends the process when the server closes a connection. The query that needs it fails anyway, and the pool makes a new one.
+ * Without listeners Node.js ends the process when the server closes a connection. The query that needs it fails anyway,
+ * and the pool makes a new one.
  *
  * @param {EventEmitter} pool of pg
  */

@@ -12,7 +12,13 @@ const FIRST_UNDO_BRANCH = 32768;
 /** Without peers and coordinators, so that recovery asks nobody. */
 const ALONE = { epoch: 1, participants: [], coordinators: [] };
 
-/** @param {Participants} service @param {string} operation @param {string} xid @param {number} branch @param {object} [more] */
+/**
+ * @param {Participants} service
+ * @param {string} operation
+ * @param {string} xid
+ * @param {number} branch
+ * @param {object} [more]
+ */
 async function carryOut(service, operation, xid, branch, more) {
   const { status, body } = await service.carryOut(operation, xid, branch, { operation, ...ALONE, ...more }),
     said = JSON.parse(body);

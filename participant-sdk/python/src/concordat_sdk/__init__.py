@@ -1,7 +1,8 @@
 """Services in Python take part in Concordat's distributed transactions, and start them.
 
-The protocol is in the service's own database, as SQL functions that `concordat schema apply` makes. This package opens the service's own
-kind of transaction, runs the work in it, and prepares it. Stores for SQLAlchemy, Django, psycopg and asyncpg are modules of their own.
+The protocol is in the service's own database, as SQL functions that `concordat schema apply` makes. This package opens
+the service's own kind of transaction, runs the work in it, and prepares it. Stores for SQLAlchemy, Django, psycopg and
+asyncpg are modules of their own.
 """
 
 from concordat_sdk.client import Aborted, Client, Committed, NotBegun, OutcomeUnknown

@@ -83,10 +83,13 @@ class Client:
         wait_for: str | None = None,
         metadata: Mapping[str, str] | None = None,
     ) -> Committed:
-        """Branches take effect together, or steps one after the other. Their members, and those of locks, are those of the API.
+        """Branches take effect together, or steps one after the other.
 
-        The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom, it is carried out once.
-        Raises Aborted, OutcomeUnknown or NotBegun. With `wait_for="begun"` the result says nothing about the outcome.
+        Their members, and those of locks, are those of the API.
+
+        The xid is yours, `[A-Za-z0-9._-]{1,64}`: however often the same submission is repeated under it, and by whom,
+        it is carried out once. Raises Aborted, OutcomeUnknown or NotBegun. With `wait_for="begun"` the result says
+        nothing about the outcome.
         """
         if not XID.fullmatch(xid):
             raise NotBegun(xid, f"the xid {xid!r} does not match {XID.pattern}")

@@ -21,7 +21,10 @@ from concordat_sdk.store import Value, is_connection_lost
 
 
 class DjangoStore:
-    """Models use the connection of their thread, and so does the work. What it gets as `tx` is that connection, for plain SQL."""
+    """Models use the connection of their thread, and so does the work.
+
+    What it gets as `tx` is that connection, for plain SQL.
+    """
 
     def __init__(self, using: str = "default") -> None:
         self._using = using

@@ -1,4 +1,7 @@
-"""Requests to coordinators and to other participants, without proxies and redirects. By urllib, which OpenTelemetry's instrumentation knows: traces go on."""
+"""Requests to coordinators and to other participants, without proxies and redirects.
+
+By urllib, which OpenTelemetry's instrumentation knows: traces go on.
+"""
 
 from __future__ import annotations
 

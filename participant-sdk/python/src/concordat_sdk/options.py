@@ -22,16 +22,17 @@ class Options(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class Settings:
-    coordinators: Iterable[str] = ()  # base URLs of all nodes
-    url: str | None = (
-        None  # where coordinators and other participants reach this service; None: somebody else registers it
-    )
-    secret_file: str | None = (
-        None  # what `concordat participant secret NAME` printed, a line each; None: whoever reaches the service is obeyed
-    )
-    token: str | None = None  # for coordinators with an access file
-    tls: ssl.SSLContext | None = None  # towards coordinators and participants behind https://
-    max_prepares: int = (
-        8  # branches that are prepared at a time, fewer than connections of the pool and threads of the server
-    )
-    grace: float = 5  # seconds after which a prepared branch is inquired about
+    # base URLs of all nodes
+    coordinators: Iterable[str] = ()
+    # where coordinators and other participants reach this service; None: somebody else registers it
+    url: str | None = None
+    # what `concordat participant secret NAME` printed, a line each; None: whoever reaches the service is obeyed
+    secret_file: str | None = None
+    # for coordinators with an access file
+    token: str | None = None
+    # towards coordinators and participants behind https://
+    tls: ssl.SSLContext | None = None
+    # branches that are prepared at a time, fewer than connections of the pool and threads of the server
+    max_prepares: int = 8
+    # seconds after which a prepared branch is inquired about
+    grace: float = 5

@@ -38,19 +38,26 @@ class _Service(Generic[Tx]):
         self._stopped = threading.Event()
 
     def on(self, name: str) -> Callable[[Work], Work]:
-        """Decorates the work of a participant: function(tx, payload). It runs in a transaction of the store, which it neither commits nor rolls
-        back. What it returns is the result of a saga's step."""
+        """Decorates the work of a participant: function(tx, payload).
+
+        It runs in a transaction of the store, which it neither commits nor rolls back. What it returns is the result of
+        a saga's step.
+        """
         return self._keep(self._protocol.works, name)
 
     def undo(self, name: str) -> Callable[[Work], Work]:
-        """Decorates what undoes a saga's step: function(tx, payload, result). Without it the service refuses to undo the step."""
+        """Decorates what undoes a saga's step: function(tx, payload, result).
+
+        Without it the service refuses to undo the step.
+        """
         return self._keep(self._protocol.undoes, name)
 
     def _keep(self, functions: dict[str, Callable[..., Any]], name: str) -> Callable[[Work], Work]:
         def keep(function: Work) -> Work:
             if inspect.iscoroutinefunction(function) != self._is_async:
                 raise TypeError(
-                    f"{function.__name__} must be {'`async def`' if self._is_async else '`def`, or the service AsyncParticipants'}"
+                    f"{function.__name__} must be "
+                    f"{'`async def`' if self._is_async else '`def`, or the service AsyncParticipants'}"
                 )
             if name in functions:
                 raise ValueError(f"{name} is there twice")
@@ -110,7 +117,8 @@ class _Service(Generic[Tx]):
             message(error),
             exc_info=None if sqlstate(error) else error,
         )
-        # A missing right or table stays missing, so a prepare votes no. In one phase 409 means aborted, but an earlier call may have committed.
+        # A missing right or table stays missing, so a prepare votes no.
+        # In one phase 409 means aborted, but an earlier call may have committed.
         status = (
             409
             if call.operation == "prepare" and sqlstate(error).startswith("42") and not self._store.is_lost(error)

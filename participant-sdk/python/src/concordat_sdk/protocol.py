@@ -105,7 +105,10 @@ class Protocol:
             home = json.loads(await self._store.query("SELECT concordat_ready(%s)", [self._max_prepares], None))
         except Exception as error:  # noqa: BLE001 - stores raise what their library does
             if sqlstate(error) == "42883":
-                return "the database lacks Concordat's functions, or search_path does not lead to them: concordat schema apply --database URL"
+                return (
+                    "the database lacks Concordat's functions, or search_path does not lead to them: "
+                    "concordat schema apply --database URL"
+                )
             return f"the database does not answer: {message(error)}"
         if home["version"] < SCHEMA_VERSION:
             return "Concordat's functions are of an earlier version: concordat schema apply --database URL"

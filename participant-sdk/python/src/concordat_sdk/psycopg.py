@@ -14,7 +14,10 @@ Connection = psycopg.Connection[Any]
 
 
 class PsycopgStore:
-    """`connect` lends a connection for a block: that of psycopg_pool.ConnectionPool, or `lambda: psycopg.connect(url)`."""
+    """`connect` lends a connection for a block.
+
+    It is that of psycopg_pool.ConnectionPool, or `lambda: psycopg.connect(url)`.
+    """
 
     def __init__(self, connect: Callable[[], AbstractContextManager[Connection]]) -> None:
         self._connect = connect

@@ -1,7 +1,7 @@
 """What the package needs of a service's database library.
 
-A store is all that knows the library: 10 to 25 lines. It opens the service's own kind of transaction, so that the work runs in the session that the service
-has everywhere else.
+A store is all that knows the library: 10 to 25 lines. It opens the service's own kind of transaction, so that the work
+runs in the session that the service has everywhere else.
 """
 
 from __future__ import annotations
@@ -25,8 +25,9 @@ class Store(Protocol[Tx]):
     def query(self, sql: str, values: Sequence[Value], tx: Tx | None) -> Any:
         """Runs SQL with `%s` for each value. The first value of the first row, or None.
 
-        With `tx` it is a part of that transaction, behind everything that the library has put off. Without, it runs by itself: autocommit. Where there are no values
-        it may be several statements, which go to the server in one message.
+        With `tx` it is a part of that transaction, behind everything that the library has put off. Without, it runs by
+        itself: autocommit. Where there are no values it may be several statements, which go to the server in one
+        message.
         """
 
     def is_lost(self, error: BaseException) -> bool:
@@ -44,7 +45,10 @@ class AsyncStore(Protocol[Tx]):
 
 
 class Blocking:
-    """Makes the same coroutines serve a store that blocks. Nothing in it ever waits, so that run() finishes them at once."""
+    """Makes the same coroutines serve a store that blocks.
+
+    Nothing in it ever waits, so that run() finishes them at once.
+    """
 
     def __init__(self, store: Store[Any]) -> None:
         self._store = store
@@ -107,7 +111,10 @@ def first_line(text: str) -> str:
 
 
 def is_connection_lost(error: BaseException, *, without_state: bool) -> bool:
-    """For stores: the server ends a session with classes 08 and 57, and refuses writes with 25006 after a fail-over. `without_state` is the answer for errors that have none."""
+    """For stores: the server ends a session with classes 08 and 57, and refuses writes with 25006 after a fail-over.
+
+    `without_state` is the answer for errors that have none.
+    """
     state = sqlstate(error)
     return (
         state == "25006"

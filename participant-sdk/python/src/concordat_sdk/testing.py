@@ -1,7 +1,10 @@
 """Plays the coordinator in a test of the service, in process. The work runs in the service's own database.
 
-taken = Rehearsal(service).prepare("orders", {"order": "A-1", "quantity": 2})  # raises Refused when the work refuses
-taken.commit()
+Example:
+
+    # raises Refused when the work refuses
+    taken = Rehearsal(service).prepare("orders", {"order": "A-1", "quantity": 2})
+    taken.commit()
 """
 
 from __future__ import annotations

@@ -12,7 +12,8 @@ import java.util.UUID;
  * database.
  *
  * <pre>
- * Rehearsal.Branch placed = new Rehearsal(participants).prepare("orders", order); // throws Refused when the work refuses
+ * // throws Refused when the work refuses
+ * Rehearsal.Branch placed = new Rehearsal(participants).prepare("orders", order);
  * placed.commit();
  * </pre>
  */
