@@ -60,7 +60,7 @@ class PackageTest {
     @Test
     void itNeedsNothingButJackson(@TempDir Path folder) throws IOException, InterruptedException {
         Path source = Path.of("").toAbsolutePath();
-        Files.writeString(folder.resolve("pom.xml"), POM.replace("/path/to", source.resolve("build").toString()));
+        Files.writeString(folder.resolve("pom.xml"), POM.replace("/path/to", source.resolve("build/languages/java").toString()));
         Files.writeString(folder.resolve("settings.xml"), SETTINGS.formatted(folder.resolve("cache"), System.getProperty("user.home")));
         Files.writeString(folder.resolve("Main.java"), PROGRAM);
         run(folder, "mvn", "-q", "-B", "-s", "settings.xml", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=lib");
