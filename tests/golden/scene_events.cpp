@@ -14,14 +14,15 @@ constexpr std::size_t digits_of_request = 40; // of an xid that follows from a k
 constexpr std::size_t digits_of_caller = 8;
 
 /// `a` after the one before it, `b<a,c` after those, `b<` at once, `b<<a` with the result of a,
-/// `p!` the pivot, `a?` without anything to undo.
+/// `p!` the pivot, `a?` without anything to undo, `h~` on hold.
 BranchSpec step_of(const std::string& text, const std::vector<BranchSpec>& earlier,
                    bool committed) {
     Step step;
-    std::size_t end = text.find_first_of("<!?");
+    std::size_t end = text.find_first_of("<!?~");
     step.name = text.substr(0, end);
     step.pivot = text.ends_with('!');
-    if (!step.pivot && !committed && !text.ends_with('?')) {
+    step.hold = text.ends_with('~');
+    if (!step.pivot && !step.hold && !committed && !text.ends_with('?')) {
         step.undo.emplace();
     }
     const bool uses = text.find("<<") != std::string::npos;

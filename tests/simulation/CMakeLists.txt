@@ -21,6 +21,7 @@ concordat_add_library(
         participant_replica.cpp
         plain_sagas.cpp
         plain_services.cpp
+        rare_courses.cpp
         saga_ledger.cpp
         sagas.cpp
         story.cpp

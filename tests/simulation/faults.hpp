@@ -30,6 +30,9 @@ enum class Course : std::uint8_t {
     plain_services,
     /// The same as `restored_group`, with such sagas. An operator compares the books.
     plain_restored,
+    /// A committed saga is forgotten and submitted again, while the participant of its step on hold
+    /// is down until after the deadline.
+    reused_saga,
 };
 
 /// Each breaks one rule of docs/protocols.md, outside of the code under test: a simulator

@@ -319,7 +319,17 @@ void Node::forget_request(core::RequestToken token) {
 }
 
 void Node::call_result(core::CallResult result) {
-    handle([this, result = std::move(result)] { process_->coordinator.call_result(result); });
+    handle([this, result = std::move(result)] {
+        const auto alarms = [this] {
+            return process_->coordinator.core().figures().heuristic_alarms;
+        };
+        const bool is_refusal = std::holds_alternative<core::CallResult::Refused>(result.answer);
+        const std::uint64_t before = is_refusal ? alarms() : 0;
+        process_->coordinator.call_result(result);
+        if (is_refusal && alarms() > before) {
+            host_.alarmed(result.key);
+        }
+    });
 }
 
 void Node::transfer_leadership() {

@@ -41,6 +41,8 @@ public:
     virtual log::PeerHealth way(log::NodeName from, log::Peer to) const = 0;
     /// Exactly one result must come back, if the node still lives.
     virtual void call(log::Peer node, core::ParticipantCall call) = 0;
+    /// The participant refused this call, and the node has raised an alarm.
+    virtual void alarmed(const core::CallKey& call) = 0;
     virtual void reply(log::Peer node, core::RequestToken token, core::Reply reply) = 0;
     virtual void leads(log::Peer node, log::Term term) = 0;
     virtual void applied(const log::Entry& entry, const std::vector<core::Command>& commands) = 0;

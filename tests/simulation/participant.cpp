@@ -103,8 +103,9 @@ void Participant::serve(const core::ParticipantCall& call,
     } else if (const ReplicaPtr replica = some_replica()) {
         replica->serve(call, std::move(answer));
     } else {
-        // What it may have done for an earlier use of the xid nobody remembers
-        // (docs/guarantees.md).
+        // A leader closes a step that it never reached, although an earlier use of the xid may
+        // have done it (docs/guarantees.md). That breaks S3 without an alarm, so here the call
+        // counts as sent. The transcript saga_reused_never_reached shows the other case.
         const bool may_be_known = host_.ledger().sagas().is_used_again(call.key.xid.value());
         answer({call.key, core::CallResult::Unknown{"connection refused"}, may_be_known});
     }

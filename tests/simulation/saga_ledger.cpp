@@ -138,6 +138,9 @@ void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step&
     if (saga.decision == core::Outcome::aborted && step.is_left()) {
         throw Violation("S3: " + xid + " ends as aborted, and " + name + " is not undone");
     }
+    if (saga.decision == core::Outcome::aborted && step.stays && !step.has_alarm) {
+        throw Violation("S3: " + xid + " ends as aborted, and " + name + " stays without an alarm");
+    }
 }
 
 void SagaLedger::restored(const core::ReplicatedState& state) {
@@ -310,6 +313,21 @@ void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResu
     } else if (result.key.operation == core::Operation::abort) {
         step.stays |= is_refusal && saga.uses > 1 && step.is_done && !step.was_refused;
     }
+}
+
+void SagaLedger::alarmed(const core::CallKey& call) {
+    const auto found = sagas_.find(call.xid.value());
+    if (found != sagas_.end() && call.operation == core::Operation::abort) {
+        found->second.steps.at(core::step_run_of(call.branch).step).has_alarm = true;
+    }
+}
+
+std::size_t SagaLedger::steps_that_stay() const {
+    std::size_t count = 0;
+    for (const auto& [xid, saga] : sagas_) {
+        count += static_cast<std::size_t>(std::ranges::count_if(saga.steps, &Step::stays));
+    }
+    return count;
 }
 
 bool SagaLedger::is_used_again(const std::string& xid) const {

@@ -51,6 +51,8 @@ public:
     /// without the step.
     void asked(std::uint64_t node, const core::CallKey& call, Milliseconds now);
     void heard(std::uint64_t node, const core::CallResult& result, Milliseconds now);
+    /// A node has raised an alarm about the answer to this call.
+    void alarmed(const core::CallKey& call);
     /// Its client uses the name once more, when the group has forgotten it.
     [[nodiscard]] bool is_used_again(const std::string& xid) const;
     /// A step on hold is prepared, or rolled back, or had nothing to change.
@@ -82,6 +84,8 @@ public:
     }
     /// Of that: what people have to even out, because they have settled a step or one stays.
     [[nodiscard]] std::int64_t left_to_people() const;
+    /// The number of confirmed steps on hold that an abort could not release.
+    [[nodiscard]] std::size_t steps_that_stay() const;
 
 private:
     struct Step {
@@ -102,6 +106,7 @@ private:
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
         bool stays = false;       ///< on hold: see hear_of_hold()
+        bool has_alarm = false;   ///< on hold: a leader has reported that it cannot be released
 
         /// There is something that must be undone when the saga is aborted.
         [[nodiscard]] bool is_left() const {

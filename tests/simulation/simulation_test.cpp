@@ -184,9 +184,12 @@ TEST(Simulation, asks_for_a_result_only_with_the_results_before_it) {
     EXPECT_NO_THROW(World(4007066193, Bug::none).run(Course::trouble));
 }
 
-// A forgotten saga is submitted again, and the participant of its step on hold is silent.
+// A forgotten saga is submitted again, and the participant of its step on hold is silent. The
+// ledger accepts that the step stays only if the leader raises an alarm.
 TEST(Simulation, knows_that_a_confirmed_step_stays_when_a_name_is_used_again) {
-    EXPECT_NO_THROW(World(1668074773, Bug::none).run(Course::trouble));
+    for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+        EXPECT_EQ(World(seed, Bug::none).run(Course::reused_saga).steps_that_stay, 1U) << seed;
+    }
 }
 
 // The faults end while a leader that got an old disk is down. It must stay down until another

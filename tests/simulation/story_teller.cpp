@@ -128,6 +128,9 @@ std::optional<Course> course_named(std::string_view name) {
     if (name == "plain_restored") {
         return Course::plain_restored;
     }
+    if (name == "reused_saga") {
+        return Course::reused_saga;
+    }
     return name == "restored_group" ? std::optional{Course::restored_group} : std::nullopt;
 }
 

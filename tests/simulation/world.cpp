@@ -59,6 +59,9 @@ Figures World::run(Course course) {
         use_plain_services();
         lose_all_and_restore();
         break;
+    case Course::reused_saga:
+        reuse_a_saga();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
@@ -67,7 +70,8 @@ Figures World::run(Course course) {
             .faults = timeline_.faults(),
             .faults_while_undoing = timeline_.faults_while_undoing(),
             .plain_calls = plain_ ? plain_->calls() : 0,
-            .questions = questions_};
+            .questions = questions_,
+            .steps_that_stay = ledger_.sagas().steps_that_stay()};
 }
 
 void World::go_through_trouble() {

@@ -7,7 +7,8 @@
 //
 // world.cpp: composition and phases; network.cpp: what travels; clients.cpp: who asks; sagas.cpp:
 // sagas, and the operator who helps them; plain_sagas.cpp: the same with plain services; group.cpp:
-// members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader.
+// members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader;
+// rare_courses.cpp: situations that random faults rarely produce.
 
 #include "tests/simulation/faults.hpp"
 #include "tests/simulation/ledger.hpp"
@@ -37,7 +38,8 @@ struct Figures {
     FaultCounts faults;
     FaultCounts faults_while_undoing; ///< a saga
     std::size_t plain_calls = 0;
-    std::size_t questions = 0; ///< that a person has answered
+    std::size_t questions = 0;       ///< that a person has answered
+    std::size_t steps_that_stay = 0; ///< on hold, confirmed by an earlier use of an aborted xid
 };
 
 /// How long a run takes. The default is that of the test suite.
@@ -110,6 +112,7 @@ private:
     void dial(log::Peer from, log::Peer to) override;
     log::PeerHealth way(log::NodeName from, log::Peer to) const override;
     void call(log::Peer node, core::ParticipantCall call) override;
+    void alarmed(const core::CallKey& call) override { ledger_.sagas().alarmed(call); }
     void reply(log::Peer node, core::RequestToken token, core::Reply reply) override;
     void leads(log::Peer node, log::Term term) override;
     void applied(const log::Entry& entry, const std::vector<core::Command>& commands) override;
@@ -127,6 +130,7 @@ private:
     void go_without_trouble();
     void lose_a_majority();
     void lose_all_and_restore();
+    void reuse_a_saga();
     void bring_up();
     void register_participants();
     [[nodiscard]] bool is_prepared(const std::string& xid) const;

@@ -1,0 +1,61 @@
+// Courses that provoke a situation which random faults produce too rarely. A fixed seed would not
+// do: it leads to another run whenever the timing of the code changes.
+
+#include "tests/simulation/world.hpp"
+
+namespace concordat::simulation {
+namespace {
+
+/// Two steps at once: alpha holds 5, and beta pays them.
+core::BeginRequest saga_with_a_hold(const core::Xid& xid) {
+    core::Step held;
+    held.name = "s0";
+    held.hold = true;
+    core::Step paid;
+    paid.name = "s1";
+    paid.undo.emplace();
+    core::BeginRequest begin;
+    begin.xid = xid;
+    begin.digest = xid.value();
+    begin.protocol = core::Protocol::saga;
+    begin.timeout = std::chrono::seconds{2};
+    begin.branches.push_back({core::ParticipantName{"alpha"},
+                              std::make_shared<const std::string>("5"), std::nullopt,
+                              std::make_shared<const core::Step>(std::move(held))});
+    begin.branches.push_back({core::ParticipantName{"beta"},
+                              std::make_shared<const std::string>("-5"), std::nullopt,
+                              std::make_shared<const core::Step>(std::move(paid))});
+    return begin;
+}
+
+} // namespace
+
+void World::reuse_a_saga() {
+    bring_up();
+    go_without_trouble();
+    const core::Xid xid{"reused"};
+    Order& order = orders_[xid.value()];
+    order.xid = xid;
+    order.begin = saga_with_a_hold(xid);
+    proceed(xid.value());
+    come_to_rest();
+    const std::uint64_t remembered = retention.finished_transactions + retention.remembered_names;
+    while (last_order_ < 2 * remembered) {
+        go_without_trouble();
+    }
+    cut_power_of(leader()); // it still has the saga's timeline, and would reject the xid
+    go_without_trouble();
+    timeline_.inject(Fault::participant_crash, "alpha");
+    participants_.at("alpha")->crash();
+    timeline_.inject(Fault::request_repeated, "client", xid.value());
+    PendingRequest pending;
+    pending.kind = PendingRequest::Kind::repetition;
+    pending.name = xid.value();
+    pending.xid = xid.value();
+    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), order.begin);
+    timeline_.run_until(timeline_.now() + timeline_.between(4'000, 8'000));
+    heal();
+    come_to_rest();
+}
+
+} // namespace concordat::simulation
