@@ -53,6 +53,8 @@ private:
     void on_cut(const Line& line);
     void on_refuse(const Line& line);
     void on_advance(const Line& line);
+    void on_save(const Line& line);
+    void on_restore(const Line& line);
     // Requests.
     void on_register(const Line& line);
     void on_remove(const Line& line);
@@ -84,6 +86,7 @@ private:
     std::size_t leader_ = 0;
     std::vector<std::vector<core::Command>> log_;
     std::size_t committed_ = 0;
+    core::SnapshotContent saved_;
     bool refuse_next_ = false;
     bool refuse_with_loss_ = false;
     core::Instant now_{};

@@ -1,3 +1,5 @@
+#include "coordinator/http/plain/answers.hpp"
+#include "coordinator/http/registry/registry_requests.hpp"
 #include "tests/golden/scene.hpp"
 
 #include <algorithm>
@@ -40,6 +42,15 @@ BranchSpec step_of(const std::string& text, const std::vector<BranchSpec>& earli
             std::make_shared<const Step>(step)};
 }
 
+/// A plain service that remembers its keys for an hour.
+std::shared_ptr<const PlainService> plain_service() {
+    const std::string promise = R"("repeats":"Key","remembers":"1h","lingers":"2s",)";
+    return http::decode_participant(R"({"base_url":"http://plain","plain":{"do":{)" + promise +
+                                    R"("path":"/do"},"undo":{)" + promise + R"("path":"/undo"}}})")
+        .value()
+        .plain;
+}
+
 std::string spaced(std::string text) {
     std::ranges::replace(text, '_', ' ');
     return text;
@@ -62,6 +73,7 @@ Scene::Scene() {
         {"figures", &Scene::on_figures}, {"promise", &Scene::on_ballot},
         {"accept", &Scene::on_ballot},   {"timeline", &Scene::on_timeline},
         {"settle", &Scene::on_settle},   {"step", &Scene::on_step},
+        {"save", &Scene::on_save},       {"restore", &Scene::on_restore},
     };
 }
 
@@ -143,6 +155,7 @@ void Scene::on_nodes(const Line& line) {
         options.node = NodeId{i + 1};
         options.seed = i + 1;
         options.max_branches = 4;
+        options.plain_reading = &http::plain::reading;
         options.max_in_flight = std::stoul(line.option("max_in_flight", "1000"));
         options.retention.finished_transactions = std::stoul(line.option("retain", "100"));
         options.retention.remembered_names = std::stoul(line.option("remember", "100"));
@@ -207,6 +220,22 @@ void Scene::on_advance(const Line& line) {
     }
 }
 
+void Scene::on_save(const Line& line) {
+    saved_ = nodes_[target(line)].coordinator->state().capture();
+}
+
+/// A new group begins from the saved state, which takes the place of one entry.
+void Scene::on_restore(const Line&) {
+    calls_.clear();
+    log_.emplace_back();
+    committed_ = log_.size();
+    for (Node& node : nodes_) {
+        node.coordinator->lost_leadership(std::nullopt);
+        node.coordinator->restore(as_restored(saved_, LogIndex{committed_}));
+        node.applied = committed_;
+    }
+}
+
 // ------------------------------------------------------------------------------------- requests
 
 void Scene::request(const Line& line, ClientRequest request) {
@@ -217,6 +246,7 @@ void Scene::on_register(const Line& line) {
     for (std::size_t i = 1; i < line.words.size(); ++i) {
         ParticipantDefinition definition;
         definition.base_url = "http://" + line.words[i];
+        definition.plain = line.option("kind") == "plain" ? plain_service() : nullptr;
         definition.max_concurrent_calls =
             static_cast<std::uint32_t>(std::stoul(line.option("calls", "64")));
         request(line, PutParticipantRequest{ParticipantName{line.words[i]}, definition, "ops",

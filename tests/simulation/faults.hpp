@@ -33,6 +33,8 @@ enum class Course : std::uint8_t {
     /// A committed saga is forgotten and submitted again, while the participant of its step on hold
     /// is down until after the deadline.
     reused_saga,
+    /// The leader gets an old copy of its disk, and the faults end before another node leads.
+    old_leader_disk,
 };
 
 /// Each breaks one rule of docs/protocols.md, outside of the code under test: a simulator

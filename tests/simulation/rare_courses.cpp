@@ -58,4 +58,19 @@ void World::reuse_a_saga() {
     come_to_rest();
 }
 
+void World::set_back_the_leader() {
+    bring_up();
+    go_without_trouble();
+    for (log::Peer id = 1; id <= first_members; ++id) {
+        kill_node(id); // keeps a copy of its disk
+        go_without_trouble();
+    }
+    if (leader() == 0) {
+        throw Violation("the group does not take work" + describe());
+    }
+    set_back(log::node_of(leader()));
+    heal();
+    go_without_trouble();
+}
+
 } // namespace concordat::simulation

@@ -171,19 +171,6 @@ TEST(Simulation, finds_out_what_became_of_calls_of_plain_services) {
     EXPECT_GT(sums.questions, count);
 }
 
-// Rarely met: a step uses a result that the restored group has still to find out, and a participant
-// without `seal` cannot say that the lost group has undone its step, and a result is gone for good.
-TEST(Simulation, finds_out_about_lost_steps_in_their_order) {
-    for (const std::uint64_t seed : {285U, 546U, 3636298829U}) {
-        EXPECT_NO_THROW(World(seed, Bug::none).run(Course::plain_restored)) << seed;
-    }
-}
-
-// A participant without `seal` has done its step, and that of the step before it is silent.
-TEST(Simulation, asks_for_a_result_only_with_the_results_before_it) {
-    EXPECT_NO_THROW(World(4007066193, Bug::none).run(Course::trouble));
-}
-
 // A forgotten saga is submitted again, and the participant of its step on hold is silent. The
 // ledger accepts that the step stays only if the leader raises an alarm.
 TEST(Simulation, knows_that_a_confirmed_step_stays_when_a_name_is_used_again) {
@@ -195,7 +182,11 @@ TEST(Simulation, knows_that_a_confirmed_step_stays_when_a_name_is_used_again) {
 // The faults end while a leader that got an old disk is down. It must stay down until another
 // leads.
 TEST(Simulation, starts_a_node_with_an_old_disk_only_beside_a_leader) {
-    EXPECT_NO_THROW(World(700407, Bug::none).run(Course::plain_restored));
+    for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+        const Figures figures = World(seed, Bug::none).run(Course::old_leader_disk);
+        EXPECT_EQ(figures.old_disks_kept_down, 1U) << seed;
+        EXPECT_EQ(figures.faults.of(Fault::old_disk), 1U) << "it has not caught up: " << seed;
+    }
 }
 
 // The same seed gives the same run, event by event; otherwise no failure could be replayed.

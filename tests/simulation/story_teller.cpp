@@ -131,6 +131,9 @@ std::optional<Course> course_named(std::string_view name) {
     if (name == "reused_saga") {
         return Course::reused_saga;
     }
+    if (name == "old_leader_disk") {
+        return Course::old_leader_disk;
+    }
     return name == "restored_group" ? std::optional{Course::restored_group} : std::nullopt;
 }
 

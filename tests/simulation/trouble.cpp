@@ -211,18 +211,21 @@ void World::put_old_disk_back() {
             set_back_.reset();
             return;
         }
-        log::Index until = 0;
-        for (const log::VotingMember& voter : voters_) {
-            const log::Index applied = node(voter.id).applied_index();
-            until = std::max(until, applied);
-        }
-        set_back_->until = until;
-        set_back_->awaits_leader = true;
-        timeline_.tell("-", "world", "old disk put back", name_of_node(victim));
-        node(victim).put_old_disk_back();
-        remembers_since_[victim] = node(victim).life();
-        start_beside_leader(victim);
+        set_back(victim);
     });
+}
+
+void World::set_back(log::NodeName victim) {
+    log::Index until = 0;
+    for (const log::VotingMember& voter : voters_) {
+        const log::Index applied = node(voter.id).applied_index();
+        until = std::max(until, applied);
+    }
+    set_back_ = SetBack{.node = victim, .until = until, .awaits_leader = true};
+    timeline_.tell("-", "world", "old disk put back", name_of_node(victim));
+    node(victim).put_old_disk_back();
+    remembers_since_[victim] = node(victim).life();
+    start_beside_leader(victim);
 }
 
 /// Before that nobody may know what the node itself had committed.
@@ -298,6 +301,9 @@ void World::heal() {
         plain_->set_faulty(false);
     }
     heal_nodes();
+    if (set_back_ && set_back_->awaits_leader && leader() == 0 && !node(set_back_->node).is_up()) {
+        ++old_disks_kept_down_;
+    }
     for (auto& [name, participant] : participants_) {
         participant->start();
     }

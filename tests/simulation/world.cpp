@@ -62,6 +62,9 @@ Figures World::run(Course course) {
     case Course::reused_saga:
         reuse_a_saga();
         break;
+    case Course::old_leader_disk:
+        set_back_the_leader();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
@@ -71,7 +74,8 @@ Figures World::run(Course course) {
             .faults_while_undoing = timeline_.faults_while_undoing(),
             .plain_calls = plain_ ? plain_->calls() : 0,
             .questions = questions_,
-            .steps_that_stay = ledger_.sagas().steps_that_stay()};
+            .steps_that_stay = ledger_.sagas().steps_that_stay(),
+            .old_disks_kept_down = old_disks_kept_down_};
 }
 
 void World::go_through_trouble() {
