@@ -93,8 +93,8 @@ def mutant(model: str, bug: str, rule: str, *defines: str) -> Run:
 
 
 def undoing(invariant: str, bug: str, rule: str, *defines: str) -> Run:
-    """A mutant of the sagas, and the invariant that it must violate."""
-    return Run(SAGA, (*defines, f"BUG_{bug}"), False, rule, 0, f"||{invariant})")
+    """A mutant of the sagas, and the invariant that it must violate. The others are off, or one might fail first."""
+    return Run(SAGA, (*defines, f"ONLY={invariant}", f"BUG_{bug}"), False, rule, 0, f"||{invariant})")
 
 
 R1, R2 = "RUNS=1", "RUNS=2"
@@ -179,7 +179,7 @@ RULES = (
          (mutant(QUORUM, "TIMEOUT_DECIDES", "a timeout decides", B2),
           Run(CLASSIC, ("TIMEOUTS",), False, "classic 3PC's timeouts break agreement"))),
     Rule("S1", "a step takes effect at most once over all its runs, and so does its undo",
-         (undoing("S3", "UNANSWERED_RUNS_AGAIN", "a call without an answer gets the next run", L1, R2, "PIVOT_GONE"),
+         (undoing("S1", "UNANSWERED_RUNS_AGAIN", "a call without an answer gets the next run", L1, R2, "PIVOT_GONE"),
           undoing("S1", "SETTLED_UNSEALED", "what a person does by hand is not sealed first", L1, R1, "SETTLE"),
           undoing("S1", "SETTLED_UNSAID", "the tombstone of that looks like a refusal", R2, "SETTLE"))),
     Rule("S2", "committed and ended: every step took effect, and none is undone",
@@ -205,7 +205,7 @@ RULES = (
           undoing("S4", "UNDO_WITHOUT_SEAL", "undone without asking whether it was done", L1, R1))),
     Rule("S5", "no plain step before BEGIN is committed; none is in effect without those that it comes after",
          (undoing("S5", "STEP_BEFORE_BEGIN", "called in parallel with BEGIN, as PREPARE is", L1, R1),
-          undoing("S3", "AFTER_IGNORED", "called before the one before it is done", L1, R1),
+          undoing("S5", "AFTER_IGNORED", "called before the one before it is done", L1, R1),
           undoing("S5", "UNDO_OUT_OF_ORDER", "undone before the one after it", L1, R1, "NO_PIVOT"))),
     Rule("S6", "when the pivot took effect, the decision is commit",
          (undoing("S6", "ABORT_AT_ONCE", "the deadline aborts without a closed step", L1, R1),)),

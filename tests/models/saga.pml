@@ -32,6 +32,7 @@
  * -DPIVOT_GONE        the participant of PIVOT never answers
  * -DUNREACHED         connections may be refused: a leader that has begun the saga knows what it has never sent
  * -DGIVES_UP          with -DNO_PIVOT: silence holds up neither the abort nor the undo of others. No step uses results
+ * -DONLY=S1           only this invariant is checked
  * -DBUG_...           mutants, each one rule broken; see tests/models/run
  */
 #ifndef L
@@ -107,7 +108,7 @@ byte decided;
 bit happened[STEPS], undone[STEPS], settled[STEPS];
 #define IN_EFFECT(s) (happened[s] && !undone[s])
 #define TAKEN_BACK(s) (!IN_EFFECT(s) || settled[s] || !ENLISTED(s))
-hidden byte S1, S2, S3, S4, S5, S6, S7, S9;                  /* always 0: spin shows the name of what is violated */
+hidden byte S1, S2, S3, S4, S5, S6, S7, S9;                  /* 1: not checked. spin shows the name of what is violated */
 #define CHECK(invariant, what) assert((what) || invariant)
 #ifdef NO_PIVOT
 #define PIVOT_COMMITS true
@@ -525,6 +526,9 @@ active proctype Monitor() {
 init {
     byte i;
     atomic {
+#ifdef ONLY
+        S1 = 1; S2 = 1; S3 = 1; S4 = 1; S5 = 1; S6 = 1; S7 = 1; S9 = 1; ONLY = 0;
+#endif
         for (i : 0 .. (STEPS - 1)) {
             if
             :: ANSWERS(i) -> run Participant(i)

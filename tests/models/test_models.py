@@ -62,6 +62,12 @@ def test_every_rule_of_the_protocols_is_broken_by_a_mutant():
             assert (HERE.parents[1] / test).exists(), test
 
 
+def test_every_mutant_of_the_sagas_violates_the_rule_that_it_is_listed_under():
+    for rule in catalogue.RULES:
+        for run in rule.mutants:
+            assert run.model != catalogue.SAGA or run.violation == f"||{rule.key})", run.name
+
+
 def test_the_readme_lists_rules_and_mutants_as_the_catalogue_does():
     assert catalogue.rules_table() in (HERE / "README.md").read_text(encoding="utf-8")
 

@@ -114,6 +114,7 @@ SAGAS += [
                     "plan.decides_first() || plan.may_give_up(now)"),)),
     Mutant(
         "lost_calls_forgotten", "E1", "a restored group takes a call for never made that its saved state does not announce",
-        "plain", ("E", "S", "I5"),
-        (expression("coordinator/core/transactions/saga/records.cpp", "step.is_plain() && is_open", "false"),)),
+        "plain", ("E1",),
+        (expression("coordinator/core/transactions/saga/records.cpp", "step.is_plain() && is_open", "false"),),
+        others_ignored=True),
 ]

@@ -56,7 +56,7 @@ def table(mutants: list[Mutant]) -> str:
         checks = ", ".join(json.dumps(text) for text in mutant.caught_by)
         lines.append(f'        {{{number}, "{mutant.name}", "{mutant.rule}", {json.dumps(mutant.breaks)}, '
                      f"Scene::{mutant.scene}, {{{checks}}}, "
-                     f"{seeds.get(mutant.name, 1)}}},")
+                     f"{seeds.get(mutant.name, 1)}, {json.dumps(mutant.others_ignored)}}},")
     return "\n".join([*lines, "    };", "    return mutants;", "}", "", "} // namespace concordat::mutants", ""])
 
 

@@ -105,6 +105,9 @@ private:
             try {
                 run_scene(scene_, seed);
             } catch (const std::exception& violation) {
+                if (!survey_ && is_ignored(violation.what())) {
+                    continue;
+                }
                 tell(pipe, "@caught " + first_line(violation.what()));
                 if (!survey_) {
                     break;
@@ -112,6 +115,12 @@ private:
             }
         }
         ::_exit(0);
+    }
+
+    [[nodiscard]] bool is_ignored(const std::string& violation) const {
+        const auto mutant = std::ranges::find(all_mutants(), number_, &Mutant::number);
+        return mutant != all_mutants().end() && mutant->others_ignored &&
+               !mutant->expects(violation);
     }
 
     /// A busy machine must not make a run look stuck, so what counts is the processor's time.

@@ -34,6 +34,7 @@ class Mutant:
     scene: str  # who hunts it
     caught_by: tuple[str, ...]  # beginnings of the texts of the checks that may catch it
     edits: tuple[Edit, ...]
+    others_ignored: bool = False  # a run that another check ends does not count, and the hunt goes on
 
 
 def statement(path: str, original: str, mutated: str) -> Edit:

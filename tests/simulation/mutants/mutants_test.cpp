@@ -95,11 +95,6 @@ std::map<int, Catch>& catches() {
     return found;
 }
 
-bool is_expected(const Mutant& mutant, const std::string& what) {
-    return std::ranges::any_of(mutant.caught_by,
-                               [&](const std::string& text) { return what.starts_with(text); });
-}
-
 class SeededBugs : public testing::TestWithParam<Mutant> {};
 
 // The mutant is noticed, and by a check that is meant for it.
@@ -108,7 +103,7 @@ TEST_P(SeededBugs, are_caught) {
     const Catch& found = catches().at(mutant.number);
     ASSERT_TRUE(found.caught) << mutant.name << " (" << mutant.rule << ") was not noticed in "
                               << found.runs << " runs: " << mutant.breaks;
-    EXPECT_TRUE(is_expected(mutant, found.what))
+    EXPECT_TRUE(mutant.expects(found.what))
         << mutant.name << " was caught by another check than the catalogue says: " << found.what;
 }
 

@@ -2,7 +2,14 @@
 
 #include "tests/unit/core/lock_history.hpp"
 
+#include <algorithm>
+
 namespace concordat::mutants {
+
+bool Mutant::expects(const std::string& violation) const {
+    return std::ranges::any_of(
+        caught_by, [&](const std::string& text) { return violation.starts_with(text); });
+}
 
 void run_locks(std::uint64_t seed) {
     core::LockHistory{seed}.run();

@@ -35,6 +35,9 @@ struct Mutant {
     Scene scene = Scene::world;
     std::vector<std::string> caught_by; ///< beginnings of the texts that may catch it
     std::uint64_t known_seed = 1;       ///< looked at first
+    bool others_ignored = false;        ///< a run that another check ends does not count
+
+    [[nodiscard]] bool expects(const std::string& violation) const;
 };
 
 /// Generated from catalogue.py.
