@@ -14,7 +14,7 @@ class Run:
     least_states: int = 0  # a model that shrank below this no longer says what it said
     violation: str = ""  # a part of the assertion that must be the violated one
     compiler: tuple[str, ...] = ()  # options of the checker's compilation
-    minutes: int = 15  # at most
+    minutes: int = 15  # of processor time, at most
 
     @property
     def name(self) -> str:

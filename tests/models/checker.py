@@ -11,6 +11,7 @@ import hashlib
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -18,11 +19,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+import processor_time
 from catalogue import Run
 
 HERE = Path(__file__).resolve().parent
 MAXIMUM_MEGABYTES = 6_000
-TIMEOUT_SECONDS = 900
+PROCESSOR_SECONDS = 600  # of each process
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/spin"
 
 
@@ -48,9 +52,8 @@ class Verdict:
     problem: str  # empty: as expected
 
 
-def _step(command: list[str], folder: Path, seconds: int = TIMEOUT_SECONDS) -> str:
-    done = subprocess.run(
-        command, cwd=folder, capture_output=True, text=True, timeout=seconds, check=False)
+def _step(command: list[str], folder: Path, seconds: int = PROCESSOR_SECONDS) -> str:
+    done = processor_time.run(command, seconds, cwd=folder, stderr=subprocess.PIPE)
     return done.stdout + done.stderr
 
 
@@ -81,7 +84,7 @@ def tools() -> str:
 
 
 def explore(before: str, model: Path, defines: tuple[str, ...], effort: Effort = USUAL,
-            options: tuple[str, ...] = (), seconds: int = TIMEOUT_SECONDS) -> str:
+            options: tuple[str, ...] = (), seconds: int = PROCESSOR_SECONDS) -> str:
     """What the checker of a model says, with `before` in front of the model; or why there is none."""
     asked = repr((tools(), before, model.read_text(encoding="utf-8"), defines, effort, options))
     kept = CACHE / hashlib.sha256(asked.encode()).hexdigest()
@@ -110,8 +113,8 @@ def search(before: str, model: Path, defines: tuple[str, ...], effort: Effort, o
             return "the checker did not compile: " + output.strip()
         try:
             return _step(["./pan", *effort.limits], folder, seconds)
-        except subprocess.TimeoutExpired:
-            return f"timed out after {seconds} s"
+        except processor_time.LimitExceeded as error:
+            return str(error)
 
 
 def check(run: Run) -> Verdict:

@@ -5,14 +5,15 @@ from __future__ import annotations
 import re
 import resource
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-import catalogue  # noqa: E402
-import checker  # noqa: E402
+import catalogue
+import checker
 
 HERE = Path(__file__).resolve().parent
 MOST_STATES = 6_200_000  # half a minute of two cores, with the compilers
@@ -27,7 +28,7 @@ def processor_seconds() -> float:
 def verdicts(request) -> dict[str, checker.Verdict]:
     """All runs at once, in parallel; the tests below only look at their own."""
     before = processor_seconds()
-    found = checker.check_all(list(catalogue.RUNS))
+    found = checker.check_all([replace(run, minutes=checker.PROCESSOR_SECONDS // 60) for run in catalogue.RUNS])
     used = processor_seconds() - before
     with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
         print("\n" + checker.table(found))

@@ -8,17 +8,20 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-import check_traces  # noqa: E402
+import check_traces
+import processor_time
 
 SEEDS = 25
+PROCESSOR_SECONDS = 600
 
 
 def test_the_simulator_takes_every_row_and_nothing_else(capsys):
     """What the code does in many faulty runs is what the models were checked for, all of it."""
     program = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin" / "simulation_trace"
     replay = check_traces.Replay()
-    with subprocess.Popen([program, "1", str(SEEDS)], stdout=subprocess.PIPE, text=True) as running:
+    with processor_time.limited([program, "1", str(SEEDS)], PROCESSOR_SECONDS, stdout=subprocess.PIPE) as running:
         for run in check_traces.split_runs(running.stdout):
             replay.run(run)
     assert running.returncode == 0

@@ -10,23 +10,29 @@ from __future__ import annotations
 import json
 import os
 import re
-import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+import processor_time
 
 PROGRAM = Path(os.environ.get("CONCORDAT_BUILD_DIR", "build/release")).resolve() / "bin" / "hot_paths"
 RECORDED = Path(__file__).with_name("costs.json")
 TRANSACTIONS = 640
 LARGE_PAYLOAD = 1 << 16
-PATIENCE = 1200  # seconds; scripts/test runs this job at low priority, on a tenth of a core
+PROCESSOR_SECONDS = 120  # of each process
 REMEMBERED = 20_000
 CACHE = ("--cache-sim=yes", "--I1=32768,8,64", "--D1=32768,8,64", "--LL=1048576,16,64")
 STAGE = re.compile(r"^ *([\d,]+) .*\bstages::(\w+)[\[(]", re.MULTILINE)
 
 
 def output_of(*command: str | Path) -> str:
-    return subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True, timeout=PATIENCE).stdout
+    done = processor_time.run(command, PROCESSOR_SECONDS)
+    done.check_returncode()
+    return done.stdout
 
 
 def count_by_stage(event: str, protocol: str, folder: Path, *options: str, remembered: int = 0) -> dict[str, int]:
