@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 
+from process_watch import check
 from stack import Answer, Cluster, StackFailure, call, wait_until
 
 # Elections are quick so that a test is short; heartbeats leave a busy machine room.
@@ -34,6 +35,7 @@ def submit(cluster: Cluster, xid: str, body: dict, first: int = 0, stop: threadi
     end = time.monotonic() + GIVE_UP_SECONDS
     position = first
     while time.monotonic() < end:
+        check()
         node = cluster.nodes[position % len(cluster.nodes)]
         answer = submit_once(node.url, xid, body)
         if answer.status == 200:

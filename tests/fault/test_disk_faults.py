@@ -46,6 +46,7 @@ def test_a_node_exits_when_a_write_fails(make_cluster):
     node.prepare = lambda: signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     node.start()
     cluster.wait_for_leader()
+    node.watch.expect_exit()
     resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (FILE_LIMIT_BYTES, FILE_LIMIT_BYTES))
     write_until_exit(node, told)
     assert node.wait_for_exit() != 0
@@ -130,6 +131,7 @@ def test_damage_to_any_file_loses_nothing_silently(make_cluster):
         data[used_bytes(path) // 2] ^= 0x01
         path.write_bytes(bytes(data))
         node.start()
+        node.watch.expect_exit()
 
         def settled():
             return not node.is_running() or call("GET", f"{node.url}/readyz", timeout=5).status == 200

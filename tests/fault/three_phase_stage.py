@@ -23,6 +23,7 @@ import psycopg  # noqa: E402
 from branch_process import Database  # noqa: E402
 from clients import FAST  # noqa: E402
 from postgres import PostgresCluster  # noqa: E402
+from process_watch import block  # noqa: E402
 from stack import Cluster, call, register_participant, wait_until  # noqa: E402
 
 GATE = 7  # key of the advisory lock that votes of the last participant wait for
@@ -213,7 +214,7 @@ class Watch:
             self._look()
 
     def wait_until_empty(self, seconds: float) -> bool:
-        return self._empty.wait(seconds)
+        return block(self._empty.wait, seconds)
 
     def stop(self) -> None:
         self._stop.set()

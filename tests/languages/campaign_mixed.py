@@ -86,13 +86,20 @@ def test_all_books_are_equal(postgres: PostgresCluster, new_database: Callable[.
             victim.program.wait_for_url(f"{victim.url}/readyz")
             killed.append(victim.participant)
 
-    with ThreadPoolExecutor(CUSTOMERS + 1) as pool:
-        killing = pool.submit(killer)
+    def customers() -> None:
         try:
             list(pool.map(customer, range(CUSTOMERS)))
         finally:
             ended.set()
-        killing.result()
+
+    with ThreadPoolExecutor(CUSTOMERS + 1) as pool:
+        ordering = pool.submit(customers)
+        try:
+            killer()  # in this thread, because a service dies with the thread that started it
+        except BaseException:
+            ended.set()
+            raise
+        ordering.result()
     wait_until(lambda: postgres.prepared_transactions() == [], "nothing is prepared any more")
     committed = {xid for xid, outcome in outcomes.items() if outcome == "committed"}
     wait_until(lambda: all(call("GET", f"{url}/v1/transactions/{xid}").member("state") in ("committed", "aborted") for xid in outcomes),

@@ -110,7 +110,6 @@ class Installation:
         self.restart(self.mail)
 
     def restart(self, one):
-        assert one.is_running(), one.log_tail(60)
         one.kill()
         one.start()
 
@@ -121,6 +120,8 @@ class Installation:
             self.built / "nightly", "--coordinator", self.node, "--night", f"n{self.nights}", "--accounts", ",".join(ACCOUNTS)],
             self.folder / f"nightly-{self.nights}-{machine}.log") for machine in range(3)]
         self.programs += jobs
+        for job in jobs:
+            job.watch.allow_exits()  # has_succeeded() reads the exit codes.
         first.start()
         self.until(lambda: self.count(f"fee-n{self.nights}-%") or not first.is_running(), "the job takes a fee")
         first.kill()

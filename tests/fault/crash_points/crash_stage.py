@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import os
 import re
+import signal
 import socket
 import threading
 import time
@@ -21,6 +22,7 @@ from pathlib import Path
 
 import psycopg
 from postgres import UNSYNCED, PostgresCluster
+from process_watch import block, check
 from stack import Answer, Cluster, Program, StackFailure, call, free_ports, metric, program, wait_until
 
 # Quick elections and repetitions make short cases; they decide nothing.
@@ -89,7 +91,7 @@ class Client(threading.Thread):
         self.error = f"{self.xid}: no outcome, last answer {answer}"
 
     def told(self) -> str:
-        self.join(GIVE_UP_SECONDS + 10)
+        block(lambda seconds: self.join(seconds) or not self.is_alive(), GIVE_UP_SECONDS + 10)
         if self.outcome is None:
             raise StackFailure(f"{self.error or self.xid + ': still waiting'}\n{self.stage.log_tails()}")
         return self.outcome
@@ -157,6 +159,7 @@ class Stage:
 
     def _own(self, name: str, process: Program) -> None:
         self.programs[name] = process
+        process.watch.allow_exits(-signal.SIGKILL)  # at a crash point
         process.command = ["env", f"CONCORDAT_FAILPOINTS={self.plans / name}", *process.command]
 
     # --------------------------------------------------------------------------------------- life cycle
@@ -257,6 +260,7 @@ class Stage:
             done = until() or time.monotonic() > end
             found = self.evidence(name)
             if found is None and done:
+                check()
                 return None
             time.sleep(0.002)
         return next(name for name, process in self.programs.items()

@@ -23,6 +23,7 @@ from crash_choice import SEED, choose
 from crash_matrix import Case, all_cases
 from crash_stage import Stage
 from crash_stories import Report, run
+from process_watch import separately
 from stack import build_directory
 
 REPEAT = int(os.environ.get("CONCORDAT_CRASH_REPEAT", "1"))
@@ -61,6 +62,7 @@ class Lanes:
             self._add(case)
         return self._reports[case].result()
 
+    @separately()
     def _work(self) -> None:
         stage = None
         while (case := self._waiting.get()) is not None:

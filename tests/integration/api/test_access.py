@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from openapi import Specification
-from stack import Cluster, StackFailure, call, program
+from stack import Cluster, call, program
 
 ROLES = ("client", "participant", "operator", "viewer")
 SPECIFICATION = Specification()
@@ -100,8 +100,7 @@ def test_unusable_access_file_stops_the_start(tmp_path, text, reason):
         access.write_text(text)
     with Cluster(1, tmp_path, {"api.access_file": str(access)}) as cluster:
         cluster.nodes[0].start()
-        with pytest.raises(StackFailure):
-            cluster.nodes[0].wait_until_ready()
+        assert cluster.nodes[0].wait_for_exit() != 0
         assert reason in cluster.nodes[0].log_text()
 
 

@@ -19,11 +19,11 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import uuid
 from pathlib import Path
 
 from ports import free_ports
+from process_watch import Watch, poll
 
 START_SECONDS = 240  # a broker takes two; many at once on a busy machine take their time
 STOP_SECONDS = 30
@@ -132,6 +132,7 @@ class KafkaBroker:
         self.log = self.directory / "broker.log"
         self.port, self.controller_port = free_ports(2)
         self.cluster_id = new_id()
+        self.watch = Watch(f"Kafka on port {self.port}", self.log_since)
         self.process = None
         properties = dict(properties or {})
         if joins is not None:
@@ -165,17 +166,11 @@ class KafkaBroker:
         """Starts the broker and returns when it takes connections and has finished its recovery."""
         marker = self._log_size()
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(
+            self.process = self.watch.popen(
                 self._command("kafka.Kafka", str(self.directory / "server.properties")),
                 stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True)
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline:
-            if self.process.poll() is not None:
-                raise KafkaFailure(f"the broker ended with {self.process.returncode}:\n{self.log_since(marker)}")
-            if self._answers():
-                return
-            time.sleep(0.05)
-        raise KafkaFailure(f"the broker did not start in {START_SECONDS} s:\n{self.log_since(marker)}")
+        if not poll(self._answers, START_SECONDS, first_pause=0.05):
+            raise KafkaFailure(f"the broker did not start in {START_SECONDS} s:\n{self.log_since(marker)}")
 
     def stop(self):
         """Orderly stop."""

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Self
 
 from ports import free_ports
+from process_watch import Watch
 from stack import wait_until
 
 REALM = "EXAMPLE.TEST"
@@ -52,12 +53,12 @@ kdc = FILE:{folder / "kdc.log"}
 """, encoding="ascii")
         self.environment = {**os.environ, "KRB5_CONFIG": str(self.configuration), "KRB5_KDC_PROFILE": str(server)}
         self._run("kdb5_util", "-r", REALM, "-P", "secret", "create", "-s")
-        self.process = subprocess.Popen(["/usr/sbin/krb5kdc", "-n", "-r", REALM], env=self.environment,
-                                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.process = Watch("krb5kdc", self._log).popen(
+            ["/usr/sbin/krb5kdc", "-n", "-r", REALM], env=self.environment,
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def __enter__(self) -> Self:
-        log = self.folder / "kdc.log"
-        wait_until(lambda: log.exists() and "commencing operation" in log.read_text(), "the realm to begin")
+        wait_until(lambda: "commencing operation" in self._log(), "the realm to begin")
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -70,6 +71,10 @@ kdc = FILE:{folder / "kdc.log"}
         self._run("kadmin.local", "-r", REALM, "addprinc", "-randkey", principal)
         self._run("kadmin.local", "-r", REALM, "ktadd", "-k", str(file), principal)
         return file
+
+    def _log(self) -> str:
+        log = self.folder / "kdc.log"
+        return log.read_text() if log.exists() else ""
 
     def _run(self, program: str, *arguments: str) -> None:
         subprocess.run([f"/usr/sbin/{program}", *arguments], env=self.environment, check=True, capture_output=True)

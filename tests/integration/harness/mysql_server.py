@@ -107,6 +107,7 @@ class MysqlServer(Program):
             f"--tmpdir={self.directory}", f"--server-id={self.port}", "--log-bin=binlog", "--relay-log=relay", "--sync-binlog=1",
             "--skip-name-resolve", "--innodb-use-native-aio=0", *(["--mysqlx=OFF"] if kind == "mysql" else []), *options,
         ], self.directory / "server.log")
+        self.watch.log_tail = functools.partial(self.log_tail, 80)  # The report of a crash is long.
         try:
             shutil.copytree(empty, self.directory / "data")
             self.start()
@@ -130,8 +131,6 @@ class MysqlServer(Program):
         super().start()
 
         def answers() -> bool:
-            if not self.is_running():
-                raise StackFailure(f"{self.kind} has ended\n{self.log_tail(30)}")
             try:
                 return bool(self.execute(None, "SELECT 1"))
             except pymysql.MySQLError:

@@ -7,11 +7,11 @@
 import os
 import shutil
 import socket
-import subprocess
 import tempfile
 from pathlib import Path
 
 from ports import free_ports
+from process_watch import Watch
 from stack import wait_until
 
 
@@ -36,13 +36,12 @@ default_pool_size = 50
 """, encoding="utf-8")
         self.directory.chmod(0o755)
         account = ["-u", "postgres"] if os.geteuid() == 0 else []  # it refuses to run as root
+        watch = Watch("PgBouncer", (self.directory / "log").read_text)
         with open(self.directory / "log", "wb") as log:
-            self.process = subprocess.Popen(["/usr/sbin/pgbouncer", *account, configuration], stdout=log, stderr=log)
+            self.process = watch.popen(["/usr/sbin/pgbouncer", *account, configuration], stdout=log, stderr=log)
         wait_until(self._listens, "PgBouncer to listen")
 
     def _listens(self):
-        if self.process.poll() is not None:
-            raise RuntimeError((self.directory / "log").read_text())
         try:
             socket.create_connection(("127.0.0.1", self.port), 1).close()
         except OSError:

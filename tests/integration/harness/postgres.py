@@ -31,6 +31,7 @@ import time
 from pathlib import Path
 
 from ports import free_ports
+from process_watch import Watch, is_alive
 from sessions import Sessions
 
 START_SECONDS = 60
@@ -78,6 +79,7 @@ class PostgresCluster:
         self.port, = free_ports(1)
         self.user = "concordat"
         self.sessions = Sessions()
+        self.watch = Watch(f"PostgreSQL on port {self.port}", self._log_tail)
         self._account = pwd.getpwnam("postgres") if os.geteuid() == 0 else None
         if self._account:
             os.chown(self.directory, self._account.pw_uid, self._account.pw_gid)
@@ -115,6 +117,7 @@ class PostgresCluster:
                     "pg_ctl", "start", "-D", self.data, "-l", self.log, "-w", "-t", str(START_SECONDS),
                     "-o", f"-p {self.port}",
                 )
+                self.watch.follow(self.pid())
                 return
             except PostgresFailure:
                 # Another process took the port between the choice and the bind, or its last owner lingers.
@@ -124,11 +127,13 @@ class PostgresCluster:
 
     def stop(self, mode="fast"):
         """Orderly stop: smart, fast or immediate."""
+        self.watch.release()
         self.sessions.close()
         self._run("pg_ctl", "stop", "-D", self.data, "-m", mode, "-w", "-t", str(STOP_SECONDS))
 
     def kill(self):
         """kill -9 of the postmaster and of every backend: the crash that recovery must survive."""
+        self.watch.release()
         self.sessions.close()
         # It must not start another backend between the census and its end: that one would go on beside the next server.
         with contextlib.suppress(ProcessLookupError):
@@ -139,7 +144,7 @@ class PostgresCluster:
                 os.kill(pid, signal.SIGKILL)
         deadline = time.monotonic() + STOP_SECONDS
         for pid in pids:
-            while _is_alive(pid):
+            while is_alive(pid):
                 if time.monotonic() > deadline:
                     raise PostgresFailure(f"process {pid} of the server does not die")
                 time.sleep(0.01)
@@ -173,7 +178,7 @@ class PostgresCluster:
 
     def is_running(self):
         try:
-            return _is_alive(self.pid())
+            return is_alive(self.pid())
         except PostgresFailure:
             return False
 
@@ -194,6 +199,7 @@ class PostgresCluster:
 
     def close(self):
         """Stops the server and removes everything. Safe to call twice."""
+        self.watch.release()
         try:
             if self.is_running():
                 self.kill()
@@ -289,12 +295,3 @@ class PostgresCluster:
             return "\n".join(self.log.read_text(errors="replace").splitlines()[-40:])
         except FileNotFoundError:
             return "(no server log)"
-
-
-def _is_alive(pid):
-    """False for a process that has ended, also when nobody has collected it yet."""
-    try:
-        state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-    return state not in ("Z", "X")

@@ -20,11 +20,13 @@ import threading
 import time
 from collections import Counter
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from certificates import Certificates
 from language import Language
 from postgres import PostgresCluster
+from process_watch import block, check
 from stack import (
     Answer, Cluster, Program, StackFailure, call, free_ports, program, wait_until)
 
@@ -168,6 +170,7 @@ class Shop:
         position = first
         last = None
         while time.monotonic() < end:
+            check()
             nodes = self.cluster.nodes
             last = self.submit_once(order, nodes[position % len(nodes)].url, timeout=10)
             if last.status == 200:
@@ -281,12 +284,13 @@ class Customers:
         """Until that many more outcomes are known, or the time is over; true in the first case."""
         with self._condition:
             wanted = len(self.outcomes) + count
-            return self._condition.wait_for(lambda: len(self.outcomes) >= wanted or self._ended, seconds)
+            has_come = partial(self._condition.wait_for, lambda: len(self.outcomes) >= wanted or self._ended)
+            return block(has_come, seconds)
 
     def pause(self) -> None:
         with self._condition:
             self._running = False
-            idle = self._condition.wait_for(lambda: self._busy == 0, GIVE_UP_SECONDS + 30)
+            idle = block(partial(self._condition.wait_for, lambda: self._busy == 0), GIVE_UP_SECONDS + 30)
         if self.failures:
             raise self.failures[0]
         if not idle:

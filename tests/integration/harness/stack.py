@@ -11,35 +11,33 @@ Why one module: scripts/demo, tests/bench/run, the order tests and the fault tes
         leader.kill(); leader.start()
 
 Waiting is always for a condition, with a deadline that a busy machine does not reach; what was waited for and
-the tail of every log is in the error. Threads: one owner; the read-only helpers may be called from any thread.
+the tail of every log is in the error. A wait fails at once when a process has ended unexpectedly (process_watch.py).
+Threads: one owner; the read-only helpers may be called from any thread.
 Processes die with this one (unless keep=True), so that nothing is left running.
 """
 
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import os
 import signal
 import ssl
 import subprocess
-import time
 import urllib.error
 import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
 from ports import free_ports
+from process_watch import StackFailure, Watch, block, poll
 
 SOURCE = Path(__file__).resolve().parents[3]
 DEADLINE_SECONDS = 60.0
 _POLL_SECONDS = 0.02
 _PR_SET_PDEATHSIG = 1
 _LIBC = ctypes.CDLL(None)
-
-
-class StackFailure(Exception):
-    """A program did not do what was waited for; the message says what, and quotes its log."""
 
 
 def build_directory() -> Path:
@@ -55,16 +53,10 @@ def program(name: str) -> Path:
 
 def wait_until(condition, what: str, seconds: float = DEADLINE_SECONDS, explain=None):
     """Polls until the condition returns something true, and returns that. The pauses grow with the time that passes."""
-    started = time.monotonic()
-    end = started + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > end:
-            detail = explain() if explain else ""
-            raise StackFailure(f"waited {seconds:.0f} s in vain: {what}\n{detail}")
-        time.sleep(min(_POLL_SECONDS + (time.monotonic() - started) / 10, 10 * _POLL_SECONDS))
+    if value := poll(condition, seconds, _POLL_SECONDS):
+        return value
+    detail = explain() if explain else ""
+    raise StackFailure(f"waited {seconds:.0f} s in vain: {what}\n{detail}")
 
 
 # ------------------------------------------------------------------------------------------------ HTTP
@@ -175,6 +167,7 @@ class Program:
         self.keep = keep
         self.prepare = prepare  # runs in the child before the program, for resource limits
         self.process: subprocess.Popen | None = None
+        self.watch = Watch(name, self.log_tail)
 
     @property
     def pid(self) -> int:
@@ -189,7 +182,7 @@ class Program:
         if self.prepare:
             setups.append(self.prepare)
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(
+            self.process = self.watch.popen(
                 self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.log.parent,
                 start_new_session=True, preexec_fn=(lambda: [step() for step in setups]) if setups else None)
 
@@ -226,10 +219,17 @@ class Program:
             raise StackFailure(f"{self.name} did not stop within {seconds} s\n{self.log_tail()}") from None
 
     def wait_for_exit(self, seconds: float = DEADLINE_SECONDS) -> int:
-        try:
-            return self.process.wait(seconds)
-        except subprocess.TimeoutExpired:
-            raise StackFailure(f"{self.name} is still running\n{self.log_tail()}") from None
+        """The exit code. The exit counts as expected."""
+        self.watch.expect_exit()
+
+        def has_ended(timeout: float) -> bool:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(timeout)
+            return self.process.returncode is not None
+
+        if not block(has_ended, seconds):
+            raise StackFailure(f"{self.name} is still running\n{self.log_tail()}")
+        return self.process.returncode
 
     def log_text(self) -> str:
         return self.log.read_text(errors="replace") if self.log.exists() else ""

@@ -15,6 +15,7 @@ def findings(database, service, pool, yes, *options):
              """-e "SELECT count(*) FROM item WHERE name = '$1'" """)
     command = [program("concordat"), "-o", "json", "participant", "check", service.url, "--yes", json.dumps(yes), "--no", '{"vote": "no"}',
                "--count", count, "--restart", f"kill -9 {service.pid}", *options]
+    service.watch.expect_exit()  # The check kills it.
     check = pool.submit(subprocess.run, list(map(str, command)), capture_output=True, text=True, timeout=400, check=False)
     wait_until(lambda: check.done() or not service.is_running(), "the check kills the service", 400)
     if not service.is_running():

@@ -14,7 +14,7 @@ import os
 import random
 import threading
 from collections import Counter
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
 import pytest
@@ -113,13 +113,6 @@ class Stage:
         servers = [again(self.postgres), *(functools.partial(crash_during_commits, database) for database in self.databases.values())]
         return [leader, *map(again, self.services.values()), *servers]
 
-    def wait_for(self, answer: Future) -> str:
-        """Fails at once if a database server ends by itself."""
-        while not wait([answer], timeout=1).done:
-            for server in (database.server for database in self.databases.values()):
-                assert server.is_running(), f"{server.kind} has ended with {server.process.returncode}\n{server.log_tail(80)}"
-        return answer.result()
-
     def outcome(self, number: int) -> str:
         """Insists, node after node, until one says the outcome."""
         urls = itertools.cycle(self.cluster.urls)
@@ -168,9 +161,9 @@ def test_books_and_replicas_are_equal_after_kills(tmp_path):
         stack.callback(clients.shutdown, wait=False, cancel_futures=True)
         answers = [clients.submit(stage.outcome, number) for number in range(TRANSACTIONS)]
         for kill in range(KILLS):  # each while the clients are at work
-            stage.wait_for(answers[(kill + 1) * (TRANSACTIONS - CLIENTS) // (KILLS + 1)])
+            answers[(kill + 1) * (TRANSACTIONS - CLIENTS) // (KILLS + 1)].result()
             victims[kill % len(victims)]()
-        committed = [number for number, answer in enumerate(answers) if stage.wait_for(answer) == "committed"]
+        committed = [number for number, answer in enumerate(answers) if answer.result() == "committed"]
         expected = (Counter(f"t{number}" for number in committed), Counter(f"s{number % SKUS}" for number in committed))
 
         def differences() -> dict:

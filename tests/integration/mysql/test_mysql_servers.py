@@ -106,6 +106,7 @@ def test_tls_verifies_the_server(tmp_path, servers):
 def test_a_silent_server_does_not_hold_a_call_for_ever(database):
     assert database.service().ask("prepare", "a", work("a")).vote == "yes"
     service = database.service(start=False, answer_timeout=2)
+    service.watch.allow_exits(1)  # a refused start
 
     def has_started():
         with contextlib.suppress(StackFailure):  # a busy machine may be slower than that limit

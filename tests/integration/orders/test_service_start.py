@@ -93,7 +93,7 @@ def test_replicas_that_start_together_make_their_tables_once(postgres, tmp_path)
                 wait_until(lambda count=count: postgres.execute("postgres", waiting)[0][0] == count, "the replica waits",
                            explain=replica.log_tail)
         for replica in replicas:
-            wait_until(lambda one=replica: "service_not_registered: SERVICE_COORDINATORS" in one.log_text() or not one.is_running(),
+            wait_until(lambda one=replica: "service_not_registered: SERVICE_COORDINATORS" in one.log_text(),
                        "it names the setting of its coordinators", explain=replica.log_tail)
             assert replica.terminate() == 0, replica.log_tail()
     finally:

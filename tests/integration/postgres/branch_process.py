@@ -8,12 +8,12 @@ import os
 import signal
 import subprocess
 import threading
-import time
 from contextlib import contextmanager
 from pathlib import Path
 
 from openapi import Specification
 from ports import free_ports
+from process_watch import Watch, poll
 
 CONTRACT = Specification()
 SOURCE = Path(__file__).resolve().parents[3]
@@ -24,14 +24,9 @@ NUMBERS = itertools.count(1)
 
 def wait_until(condition, what, seconds=WAIT_SECONDS):
     """Polls until the condition holds and returns what it returned. The pauses grow with the time that passes."""
-    started = time.monotonic()
-    deadline = started + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        assert time.monotonic() < deadline, f"did not happen in {seconds} s: {what}"
-        time.sleep(min(0.01 + (time.monotonic() - started) / 10, 0.2))
+    value = poll(condition, seconds)
+    assert value, f"did not happen in {seconds} s: {what}"
+    return value
 
 
 @contextmanager
@@ -95,6 +90,7 @@ class BranchService:
         self.options = options
         self.port, = free_ports(1)  # where it listens again after a restart
         self.lines = []
+        self.watch = Watch(f"branch_service on port {self.port}", self._last_output)
         self.start()
 
     def start(self):
@@ -102,12 +98,17 @@ class BranchService:
         for name, value in self.options.items():
             for one in value if isinstance(value, list) else [value]:
                 command += [f"--{name.replace('_', '-')}", str(one)]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+        self.process = self.watch.popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                                         errors="replace")
         first = self.process.stdout.readline()
         assert first.startswith("listening"), self.process.stderr.read()
         self.reader = threading.Thread(target=lambda: self.lines.extend(self.process.stdout), daemon=True)
         self.reader.start()
+
+    def _last_output(self):
+        """Call it only after the process has ended: it reads the pipe to its end."""
+        errors = [] if self.process.stderr.closed else self.process.stderr.readlines()
+        return "".join(self.lines[-15:] + errors[-15:])
 
     @property
     def base_url(self):

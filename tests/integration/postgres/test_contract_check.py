@@ -31,6 +31,7 @@ def test_the_sdk_keeps_to_the_contract(database, pool, tmp_path, style):
         service.close_pipes()
         service.start()
 
+    service.watch.expect_exit()  # The check kills it.
     killed = pool.submit(start_again)
     done = check(f"http://127.0.0.1:{service.port}", json.dumps(PAYLOADS[style]), json.dumps({"steps": [], "vote": "no"}),
                  "--secret-file", secret, "--restart", f"kill -9 {service.process.pid}",
@@ -51,6 +52,7 @@ def test_the_sdk_keeps_to_the_contract_of_steps(database, pool, style):
         service.close_pipes()
         service.start()
 
+    service.watch.expect_exit()  # The check kills it.
     killed = pool.submit(start_again)
     result = {"result": "7"} if style == "prepared" else {}
     taken_back = {"steps": ["DELETE FROM item WHERE name = '$id'"], "vote": "yes"}

@@ -10,12 +10,14 @@ import urllib.request
 from pathlib import Path
 
 from held_threads import held, threads_named
+from process_watch import Watch, poll
 
 SOURCE = Path(__file__).resolve().parents[3]
 PROGRAMS = Path(os.environ.get("CONCORDAT_BUILD_DIR", SOURCE / "build" / "release")) / "bin"
 # No condition takes so long, even where compilers have all processors. Shorter for those who expect a failure
 # (techniques.py).
 PATIENCE_SECONDS = int(os.environ.get("CONCORDAT_RELAY_PATIENCE", "90"))
+LOG_TAIL = 4000  # characters
 
 
 def pause(seconds):
@@ -28,15 +30,9 @@ def wait_until(condition, what, seconds=PATIENCE_SECONDS):
 
     The pauses grow with the time that has passed: asking a database costs it a process each time.
     """
-    started = time.monotonic()
-    deadline = started + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds} s: {what() if callable(what) else what}")
-        time.sleep(min(0.01 + (time.monotonic() - started) / 10, 0.2))
+    if value := poll(condition, seconds):
+        return value
+    raise AssertionError(f"not within {seconds} s: {what() if callable(what) else what}")
 
 
 class Relay:
@@ -54,10 +50,11 @@ class Relay:
         folder.mkdir(parents=True, exist_ok=True)
         self.log_path = folder / f"relay-{time.monotonic_ns()}.log"
         arguments = [f"--{name.replace('__', '.', 1)}={value}" for name, value in settings.items()]
+        self.watch = Watch("concordat-relay", lambda: self.log()[-LOG_TAIL:])
         with open(self.log_path, "wb") as log:
-            self.process = subprocess.Popen(
+            self.process = self.watch.popen(
                 [PROGRAMS / "concordat-relay", *arguments], stdin=subprocess.DEVNULL, stderr=log)
-        self.port = wait_until(lambda: self.event("started") or self._ended(), self.log)["http_port"]
+        self.port = wait_until(lambda: self.event("started"), self.log)["http_port"]
 
     def __enter__(self):
         return self
@@ -164,10 +161,6 @@ class Relay:
         except urllib.error.HTTPError as error:
             return error.code, json.loads(error.read())
 
-    def _ended(self):
-        if self.process.poll() is not None:
-            raise AssertionError(f"the relay ended with {self.process.returncode}:\n{self.log()}")
-
 
 def probe(*arguments):
     """Runs kafka_probe; its output."""
@@ -190,7 +183,8 @@ class MockCluster:
     """librdkafka's mock cluster in a process of its own."""
 
     def __init__(self, partitions, *topics):
-        self.process = subprocess.Popen(
+        self.watch = Watch("Kafka's mock cluster", lambda: "(it has no log)")
+        self.process = self.watch.popen(
             [PROGRAMS / "kafka_probe", "mock", str(partitions), *topics], stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.bootstrap = self.process.stdout.readline().strip()
@@ -199,6 +193,7 @@ class MockCluster:
         return self
 
     def __exit__(self, *_):
+        self.watch.release()
         self.process.stdin.close()
         self.process.wait(PATIENCE_SECONDS)
 
@@ -214,8 +209,9 @@ class Worker:
     def __init__(self, folder, bootstrap, url, topic, *arguments):
         folder.mkdir(parents=True, exist_ok=True)
         self.log_path = folder / f"worker-{time.monotonic_ns()}.log"
+        self.watch = Watch("inbox_worker", lambda: self.log()[-LOG_TAIL:])
         with open(self.log_path, "wb") as log:
-            self.process = subprocess.Popen(
+            self.process = self.watch.popen(
                 [PROGRAMS / "inbox_worker", "--bootstrap", bootstrap, "--url", url, "--topic", topic,
                  *map(str, arguments)],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)

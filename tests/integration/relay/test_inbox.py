@@ -241,6 +241,7 @@ def test_static_member_ends_when_another_takes_its_place(effects):
     topic = effects.topic()
     with effects.worker(topic, "--instance", "one") as older:
         wait_until(lambda: "assigned" in older.log(), older.log)
+        older.watch.expect_exit()
         with effects.worker(topic, "--instance", "one") as newer:
             wait_until(lambda: older.process.poll() is not None, lambda: older.log() + newer.log())
             assert older.process.returncode == 1

@@ -152,6 +152,7 @@ def test_full_disk_of_the_broker_loses_nothing(outbox, small_disk):
         with outbox.relay(bootstrap=broker.bootstrap, kafka__stall_timeout="3s") as relay:
             outbox.publish_many(topic, 100)
             outbox.wait_empty()
+            broker.watch.expect_exit()
             ballast = small_disk / "ballast"
             with open(ballast, "wb") as file:
                 try:
