@@ -169,7 +169,9 @@ def test_an_old_disk_that_is_put_back_is_caught_up(make_cluster, tmp_path):
     print(f"caught up after {time.monotonic() - started:.1f} s")
     wait_until(lambda: any("came back with an older disk" in node.log_text() for node in cluster.nodes), "a log tells of it",
                explain=cluster.log_tails)
-    next(node for node in cluster.nodes if node not in (victim, cluster.wait_for_leader())).kill()
+    victim.wait_until_ready()
+    leader = cluster.wait_for_leader()
+    next(node for node in cluster.nodes if node not in (victim, leader)).kill()
     assert submit(cluster, "with-it", COMMITTING) == "committed"
 
 

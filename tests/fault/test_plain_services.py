@@ -68,6 +68,7 @@ def test_books_agree_after_kills(tmp_path, rng):
         try:
             services.start()
             group.start()
+            services.wait_for_url(f"http://127.0.0.1:{port}/find")
             for name in SERVICES:
                 register_participant(group, name, f"http://127.0.0.1:{port}/{name}", call_timeout="1s",
                                      plain={function: function_of(name, function) for function in ("do", "undo")})
@@ -81,6 +82,8 @@ def test_books_agree_after_kills(tmp_path, rng):
                     victim = rng.choice([services, group.wait_for_leader(), group.wait_for_leader(), rng.choice(group.nodes)])
                     victim.kill()
                     victim.start()
+                    services.wait_for_url(f"http://127.0.0.1:{port}/find")
+                    group.wait_until_ready()
                     kills += 1
             outcomes = {xid: future.result() for xid, future in told.items()}
             unfinished = f"{group.urls[0]}/v1/transactions?unfinished=true"

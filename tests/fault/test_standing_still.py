@@ -43,7 +43,7 @@ def test_a_group_whose_logs_nobody_reads_answers_at_once(make_cluster):
         node.start()
         os.close(writer)
         readers.append(reader)
-    cluster.restart_the_dead()
+        cluster.wait_until_ready()
     leader = cluster.wait_for_leader()
     for number, node in enumerate(cluster.nodes):
         assert submit_once(node.url, f"unread-{number}", COMMITTING).member("outcome") == "committed"

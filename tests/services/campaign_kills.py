@@ -100,18 +100,19 @@ class Installation:
             self.outcomes[xid] = (outcome, shares)
 
     def kill_points(self):
-        before = self.count()
-        self.until(lambda: self.count() > before, "points confirms something")
-        self.restart(self.points)
+        self.restart(self.points, self.count, "points confirms something")
 
     def kill_mail(self):
-        before = len(self.mails())
-        self.until(lambda: len(self.mails()) > before, "a mail is sent")
-        self.restart(self.mail)
+        self.restart(self.mail, lambda: len(self.mails()), "a mail is sent")
 
-    def restart(self, one):
+    def restart(self, one, count, what):
+        """Kills the program while it works, and returns when it works again. `count` counts its effects."""
+        before = count()
+        self.until(lambda: count() > before, what)
         one.kill()
+        at_the_kill = count()
         one.start()
+        self.until(lambda: count() > at_the_kill, f"{what} again")
 
     def kill_job(self):
         """A night: the job is killed after its first fee, then two machines start it. False if it ended before the kill."""

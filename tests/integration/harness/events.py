@@ -69,7 +69,7 @@ class Events:
 
     def wait_until_ready(self) -> None:
         self.relay.wait_for_url(f"{self.relay_url}/readyz")
-        wait_until(lambda: any("reads" in shipper.log_text() for shipper in self.shippers if shipper.is_running()),
+        wait_until(lambda: any("reads" in one.log_since_start() for one in self.shippers if one.is_running()),
                    "a shipping service has partitions to read", explain=self.log_tails)
 
     def close(self) -> None:

@@ -168,6 +168,7 @@ class Program:
         self.prepare = prepare  # runs in the child before the program, for resource limits
         self.process: subprocess.Popen | None = None
         self.watch = Watch(name, self.log_tail)
+        self._log_start = 0  # offset at which the current run began to write
 
     @property
     def pid(self) -> int:
@@ -182,6 +183,7 @@ class Program:
         if self.prepare:
             setups.append(self.prepare)
         with open(self.log, "ab") as log:
+            self._log_start = log.tell()
             self.process = self.watch.popen(
                 self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=self.log.parent,
                 start_new_session=True, preexec_fn=(lambda: [step() for step in setups]) if setups else None)
@@ -233,6 +235,10 @@ class Program:
 
     def log_text(self) -> str:
         return self.log.read_text(errors="replace") if self.log.exists() else ""
+
+    def log_since_start(self) -> str:
+        """The log without what earlier runs wrote."""
+        return self.log.read_bytes()[self._log_start:].decode(errors="replace") if self.log.exists() else ""
 
     def log_tail(self, lines: int = 15) -> str:
         tail = self.log_text().splitlines()[-lines:]
@@ -308,6 +314,10 @@ class Cluster:
         """Starts all nodes and returns when there is a leader that takes work."""
         for node in self.nodes:
             node.start()
+        self.wait_until_ready()
+
+    def wait_until_ready(self) -> None:
+        """Until every node is ready and a leader takes work."""
         for node in self.nodes:
             node.wait_until_ready()
         self.wait_for_leader()

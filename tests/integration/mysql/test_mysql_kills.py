@@ -4,6 +4,8 @@ At the end each committed transaction has one effect in each database, no other 
 of MySQL and MariaDB equal their primaries. A replica notices what no answer shows. CONCORDAT_TRANSACTIONS and CONCORDAT_KILLS set
 the size; `scripts/campaign mysql` runs 10,000 and 100. On a machine without MySQL the other two databases take part.
 
+One process is down at a time: everything is ready again before the next kill.
+
 MySQL gets its replica only in a run of a chosen size, because another server takes long to start.
 """
 
@@ -14,7 +16,7 @@ import os
 import random
 import threading
 from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
 import pymysql
 import pytest
@@ -81,8 +83,7 @@ class Stage:
         ], folder / "postgres.log")}
         stack.callback(self.services["postgres"].kill)
         self.services["postgres"].start()
-        self.services["postgres"].wait_for_url(f"http://127.0.0.1:{port}/readyz")
-        register_participant(self.cluster, "postgres", f"http://127.0.0.1:{port}")
+        self.urls = {"postgres": f"http://127.0.0.1:{port}"}
         self.databases, self.replicas = {}, {}
         for kind in kinds:
             server = stack.enter_context(MysqlServer(kind))
@@ -93,7 +94,16 @@ class Stage:
             stack.callback(database.stop_services)
             database.execute("DELETE FROM stock", stock, "CREATE TABLE visit (id serial PRIMARY KEY)")
             self.services[kind] = database.service(interval_ms=200, grace_ms=1000, lock_timeout=5)
-            register_participant(self.cluster, kind, self.services[kind].url)
+            self.urls[kind] = self.services[kind].url
+        self.wait_until_ready()
+        for name, url in self.urls.items():
+            register_participant(self.cluster, name, url)
+
+    def wait_until_ready(self) -> None:
+        """A service that loses its database during its start ends, so no server may be killed before this returns."""
+        self.cluster.wait_until_ready()
+        for name, service in self.services.items():
+            service.wait_for_url(f"{self.urls[name]}/readyz", PATIENCE)
 
     def undecided(self) -> list[str]:
         return self.postgres.prepared_transactions() + [xid for database in self.databases.values() for xid in database.undecided()]
@@ -159,10 +169,19 @@ def test_books_and_replicas_are_equal_after_kills(tmp_path):
         random.Random(SEED).shuffle(victims)
         clients = ThreadPoolExecutor(CLIENTS)
         stack.callback(clients.shutdown, wait=False, cancel_futures=True)
-        answers = [clients.submit(stage.outcome, number) for number in range(TRANSACTIONS)]
-        for kill in range(KILLS):  # each while the clients are at work
-            answers[(kill + 1) * (TRANSACTIONS - CLIENTS) // (KILLS + 1)].result()
+        answers = []
+
+        def submit_up_to(count: int) -> None:
+            answers.extend([clients.submit(stage.outcome, number) for number in range(len(answers), count)])
+
+        # Each kill has its own share of the transactions, so that it meets clients at work however slow a restart is.
+        for kill in range(KILLS):
+            first = len(answers)
+            submit_up_to((kill + 1) * TRANSACTIONS // (KILLS + 1))
+            wait(answers[first:], return_when=FIRST_COMPLETED)
             victims[kill % len(victims)]()
+            stage.wait_until_ready()
+        submit_up_to(TRANSACTIONS)
         committed = [number for number, answer in enumerate(answers) if answer.result() == "committed"]
         expected = (Counter(f"t{number}" for number in committed), Counter(f"s{number % SKUS}" for number in committed))
 

@@ -52,6 +52,7 @@ def shop(running_shop):
     """The shop, whole before the test and with balanced books after it."""
     running_shop.cluster.restart_the_dead()
     running_shop.restart_the_dead()
+    running_shop.cluster.wait_for_leader()
     yield running_shop
     for service in running_shop.services:
         service.resume()

@@ -4,6 +4,7 @@ import itertools
 import random
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -60,25 +61,27 @@ def test_sagas_survive_the_death_of_everything(group, databases):
         while not stop.is_set():
             xid = f"trip-{worker}-{next(numbers)}"
             urls = itertools.cycle(group.urls)
-            while xid not in told:
-                got = call("PUT", f"{next(urls)}/v1/transactions/{xid}", trip(xid, refused=hash(xid) % 3 == 0), timeout=10)
-                if got.status == 200:
-                    told[xid] = got.member("outcome")
 
-    clients = [threading.Thread(target=client, args=(worker,), daemon=True) for worker in range(4)]
-    for one in clients:
-        one.start()
-    try:
-        victims = [*group.nodes, *services.values()]
-        for victim in random.sample(victims, len(victims)):
-            before = len(told)
-            wait_until(lambda before=before: len(told) > before + 4, "sagas go on")
-            victim.kill()
-            victim.start()
-    finally:
-        stop.set()
+            def outcome(xid=xid, urls=urls):
+                got = call("PUT", f"{next(urls)}/v1/transactions/{xid}", trip(xid, refused=hash(xid) % 3 == 0), timeout=10)
+                return got.status == 200 and got.member("outcome")
+
+            told[xid] = wait_until(outcome, f"{xid} has an outcome", 240)
+
+    with ThreadPoolExecutor(4) as pool:
+        clients = [pool.submit(client, worker) for worker in range(4)]
+        try:
+            victims = [*group.nodes, *services.values()]
+            for victim in random.sample(victims, len(victims)):
+                before = len(told)
+                wait_until(lambda before=before: len(told) > before + 4, "sagas go on")
+                victim.kill()
+                victim.start()  # A service's start returns when it listens.
+                group.wait_until_ready()
+        finally:
+            stop.set()
         for one in clients:
-            one.join()
+            one.result()
     assert set(told.values()) == {"committed", "aborted"}
     outcomes = {xid: ended(group, xid).member("outcome") for xid in told}
     assert outcomes == told

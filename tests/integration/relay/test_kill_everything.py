@@ -3,6 +3,7 @@
 CONCORDAT_RELAY_EVENTS (default 4000), CONCORDAT_RELAY_KILLS (default 6), CONCORDAT_RELAY_SEED and CONCORDAT_RELAY_DATABASE choose:
 CONCORDAT_RELAY_EVENTS=100000 CONCORDAT_RELAY_KILLS=200 is the long campaign (scripts/campaign relay-kills), by
 its own pace at least ten minutes. During every other kill and the restart after it, one of the others stands still (SIGSTOP).
+The victim is ready again before the next kill; the others may still be recovering from its absence.
 """
 
 import collections
@@ -89,7 +90,13 @@ class Victims:
         self.outbox = outbox
         self.chance = chance
         self.relays = [outbox.relay(**SETTINGS) for _ in range(2)]
+        self.starting = list(self.relays)
         self.dead_relays = []
+
+    def wait_for_new_relays(self):
+        """A server's start returns when it is ready. A relay cannot become ready while a server stands still."""
+        while self.starting:
+            self.starting.pop().wait_ready()
 
     def kill(self, name):
         if name == "relay":
@@ -97,6 +104,7 @@ class Victims:
             self.relays[index].kill()
             self.dead_relays.append(self.relays[index])
             self.relays[index] = self.outbox.relay(**SETTINGS)
+            self.starting.append(self.relays[index])
         else:
             server = {"broker": self.outbox.kafka, "database": self.outbox.postgres}[name]
             server.kill()
@@ -134,6 +142,7 @@ def test_nothing_is_lost_invented_or_reordered_when_everything_is_killed(outbox)
     stalled = collections.Counter()
     try:
         for turn, victim in enumerate(order):
+            victims.wait_for_new_relays()
             assert writer.poll() is None, "the writers were through before the killing was"
             pause = time.monotonic() + chance.uniform(0.2, 2.0)
             wait_until(lambda until=pause: time.monotonic() > until, "pause")

@@ -38,6 +38,11 @@ def replace_node(shop, node):
     shop.cluster.wait_for_leader()
 
 
+def replace_relay_or_consumer(events, one):
+    replace(one)
+    events.wait_until_ready()
+
+
 def replace_service(shop, service, url, database):
     """While branches of it are prepared and no node answers: it must start in spite of them, for nobody else can end them."""
 
@@ -75,7 +80,7 @@ def test_a_released_version_is_upgraded_under_load(earlier_shop, rng, round_):
     steps = [*(partial(replace_node, shop, node) for node in shop.cluster.nodes),
              partial(replace_service, shop, shop.orders, shop.orders_url, shop.ORDERS),
              partial(replace_service, shop, shop.inventory, shop.inventory_url, shop.INVENTORY),
-             partial(replace, events.relay), partial(replace, events.shippers[0])]
+             *(partial(replace_relay_or_consumer, events, one) for one in (events.relay, events.shippers[0]))]
     rng.shuffle(steps)
     customers = Customers(shop, WORKERS, order)
     placed = set()
