@@ -1,7 +1,5 @@
 """Fixtures of the fault tests: nodes on free ports, and the witness that sees every breach of the protocol."""
 
-import os
-import random
 import sys
 from pathlib import Path
 
@@ -10,6 +8,7 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
 
 from clients import FAST  # noqa: E402
+from run_seed import generator  # noqa: E402
 from stack import Cluster, register_participant  # noqa: E402
 from witness import Witness  # noqa: E402
 
@@ -47,7 +46,4 @@ def make_cluster(tmp_path, witness):
 
 @pytest.fixture
 def rng(request):
-    """A generator whose seed is printed when the test fails; CONCORDAT_SEED repeats a run."""
-    seed = int(os.environ.get("CONCORDAT_SEED") or random.SystemRandom().randrange(2**32))
-    print(f"CONCORDAT_SEED={seed} repeats this run of {request.node.name}")
-    return random.Random(seed)
+    return generator(request.node.name)

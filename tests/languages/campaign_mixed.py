@@ -12,6 +12,7 @@ from pathlib import Path
 
 from language import LANGUAGES, Language
 from postgres import PostgresCluster
+from run_seed import generator, generator_for
 from stack import Cluster, call, free_ports, register_participant, wait_until
 
 COUNT = int(os.environ.get("CONCORDAT_TRANSACTIONS", "340"))
@@ -50,8 +51,7 @@ def submission(number: int, xid: str, books: list[Books], choice: random.Random)
 
 def test_all_books_are_equal(postgres: PostgresCluster, new_database: Callable[..., str], coordinator: Cluster, stock: str, tmp_path: Path) -> None:
     """What clients were told committed is in each of them, and nothing else."""
-    seed = int(os.environ.get("CONCORDAT_SEED", random.randrange(2**32)))
-    print(f"CONCORDAT_SEED={seed}")
+    choice = generator("the languages' campaign")
     [url] = coordinator.urls
     books = [Books(name, postgres, new_database(), tmp_path) for name in LANGUAGES]
     for one in books:
@@ -69,12 +69,12 @@ def test_all_books_are_equal(postgres: PostgresCluster, new_database: Callable[.
             # The kills set the pace, so that each one meets transactions however slowly the services start.
             wait_until(lambda: len(killed) >= min(number // share - 1, KILLS) or ended.is_set(), "the next kill", 600)  # noqa: B023
             xid = f"mixed-{number}"
-            body = submission(number, xid, books, random.Random(seed + number))
+            body = submission(number, xid, books, generator_for(number))
             outcomes[xid] = wait_until(lambda: call("PUT", f"{url}/v1/transactions/{xid}", body, timeout=70).member("outcome"), f"the outcome of {xid}", 300)  # noqa: B023
             if outcomes[xid] == "aborted" and number % 4 != 0:
                 print(xid, body["protocol"], call("GET", f"{url}/v1/transactions/{xid}").member("detail"))
 
-    ended, choice = threading.Event(), random.Random(seed)
+    ended = threading.Event()
 
     def killer() -> None:
         """One after the other, for a service that is killed while it starts would never do anything."""

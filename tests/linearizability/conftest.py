@@ -1,7 +1,5 @@
 """What the histories need: the harness of real processes, the witness, and the checker, built by Go's ordinary client."""
 
-import os
-import random
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +8,8 @@ import pytest
 
 HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / "integration" / "harness"), str(HERE.parent / "fault")]
+
+from run_seed import generator
 
 
 @pytest.fixture(scope="session")
@@ -26,6 +26,4 @@ def checker(tmp_path_factory):
 
 @pytest.fixture
 def rng(request):
-    seed = int(os.environ.get("CONCORDAT_SEED") or random.SystemRandom().randrange(2**32))
-    print(f"CONCORDAT_SEED={seed} repeats the choices of {request.node.name}")
-    return random.Random(seed)
+    return generator(request.node.name)

@@ -3,7 +3,6 @@
 import itertools
 import json
 import os
-import random
 import re
 import subprocess
 import threading
@@ -13,10 +12,10 @@ from pathlib import Path
 
 import pytest
 from kafka import KafkaBroker
+from run_seed import generator, generator_for
 from stack import SOURCE, Program, call, free_ports, program, wait_until
 
 KILLS = int(os.environ.get("CONCORDAT_KILLS", "50"))
-SEED = int(os.environ.get("CONCORDAT_SEED") or random.randrange(2**32))
 COMPILERS = {"address": ("gcc", "g++"), "thread": ("clang-19", "clang++-19")}
 ACCOUNTS = [f"member{number}" for number in range(20)]
 START = 1_000_000
@@ -89,7 +88,7 @@ class Installation:
 
     def buy(self, customer, ended):
         """Two accounts pay together. In every fourth purchase the second cannot, so the first one's points are released."""
-        choice = random.Random(f"{SEED}-{customer}")
+        choice = generator_for(customer)
         for number in itertools.count():
             if ended.wait(0.05):
                 return
@@ -161,9 +160,8 @@ def audit(it):
     print(f"purchases {dict(outcomes)}, {it.nights} nights, {spent.total()} spendings, {len(mails)} mails")
 
 
-def test_kills_leave_equal_books(built, postgres, cluster, tmp_path):
-    print(f"CONCORDAT_SEED={SEED}")
-    choice = random.Random(SEED)
+def test_kills_leave_equal_books(built, postgres, cluster, tmp_path, request):
+    choice = generator(request.node.name)
     with KafkaBroker(properties={"group.min.session.timeout.ms": "500"}) as broker, ThreadPoolExecutor() as pool:
         subprocess.run([program("kafka_probe"), "create", broker.bootstrap, "outbox.event.points:4"], check=True)
         it = Installation(built, postgres, cluster, broker, tmp_path)

@@ -1,7 +1,7 @@
 """Says which cases of the crash-point matrix were drawn."""
 
-from crash_choice import SEED
 from crash_matrix import all_cases
+from run_seed import SEED
 
 
 def pytest_report_collectionfinish(items):

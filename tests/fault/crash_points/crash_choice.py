@@ -2,27 +2,17 @@
 
 CONCORDAT_CRASH_CASES=all runs the whole matrix; otherwise a seed draws about 220 cases, new each time and fixed by
 CONCORDAT_SEED. The tests are collected by several processes when pytest-xdist runs them, and all must draw the same:
-there the seed comes from the identifier that they share.
+run_seed.py gives them one seed.
 """
 
 from __future__ import annotations
 
-import os
 import random
-import zlib
 from collections.abc import Callable, Hashable
 
 from crash_matrix import Case
 
 WANTED = 220
-
-
-def seed_of_this_run(environment: dict[str, str]) -> int:
-    """CONCORDAT_SEED; without it the same in all workers of one run, and another one in each run."""
-    if given := environment.get("CONCORDAT_SEED"):
-        return int(given)
-    shared = environment.get("PYTEST_XDIST_TESTRUNUID")
-    return zlib.crc32(shared.encode()) if shared else random.SystemRandom().randrange(2**32)
 
 
 def draw(cases: list[Case], seed: int, wanted: int = WANTED) -> list[Case]:
@@ -64,6 +54,3 @@ def choose(cases: list[Case], environment: dict[str, str], seed: int) -> list[Ca
     if asked not in ("", "all"):
         raise ValueError(f"CONCORDAT_CRASH_CASES is 'all' or empty, not '{asked}'")
     return cases if asked else draw(cases, seed)
-
-
-SEED = seed_of_this_run(dict(os.environ))

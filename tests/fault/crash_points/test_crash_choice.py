@@ -6,8 +6,9 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from crash_choice import WANTED, choose, draw, scene_of, seed_of_this_run
+from crash_choice import WANTED, choose, draw, scene_of
 from crash_matrix import all_cases
+from run_seed import seed_of_this_run
 
 SEEDS = range(200)
 

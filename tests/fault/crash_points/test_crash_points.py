@@ -19,11 +19,12 @@ from queue import Empty, Queue
 from tempfile import mkdtemp
 
 import pytest
-from crash_choice import SEED, choose
+from crash_choice import choose
 from crash_matrix import Case, all_cases
 from crash_stage import Stage
 from crash_stories import Report, run
 from process_watch import separately
+from run_seed import SEED
 from stack import build_directory
 
 REPEAT = int(os.environ.get("CONCORDAT_CRASH_REPEAT", "1"))

@@ -13,7 +13,6 @@ import contextlib
 import functools
 import itertools
 import os
-import random
 import threading
 from collections import Counter
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
@@ -23,11 +22,11 @@ import pytest
 from mysql_branches import Database, insert
 from mysql_server import MysqlServer, mysqld
 from postgres import PostgresCluster
+from run_seed import generator
 from stack import Cluster, Program, call, free_ports, program, register_participant, wait_until
 
 TRANSACTIONS = int(os.environ.get("CONCORDAT_TRANSACTIONS", "80"))
 KILLS = int(os.environ.get("CONCORDAT_KILLS", "7"))
-SEED = int(os.environ.get("CONCORDAT_SEED", "1"))
 CLIENTS = 8
 SKUS = 32
 STOCK = 1_000_000
@@ -162,11 +161,12 @@ def wait_for_equal_replica(database: Database, replica: MysqlServer) -> None:
 
 
 @pytest.mark.timeout(900 + TRANSACTIONS // 2 + 30 * KILLS)
-def test_books_and_replicas_are_equal_after_kills(tmp_path):
+def test_books_and_replicas_are_equal_after_kills(tmp_path, request):
+    rng = generator(request.node.name)
     with contextlib.ExitStack() as stack:
         stage = Stage(stack, tmp_path, ["mysql", "mariadb"] if mysqld() else ["mariadb"])
         victims = stage.victims()
-        random.Random(SEED).shuffle(victims)
+        rng.shuffle(victims)
         clients = ThreadPoolExecutor(CLIENTS)
         stack.callback(clients.shutdown, wait=False, cancel_futures=True)
         answers = []
@@ -194,6 +194,7 @@ def test_books_and_replicas_are_equal_after_kills(tmp_path):
         assert 0 < len(committed) < TRANSACTIONS
         for database in stage.databases.values():
             assert database.execute("SELECT * FROM concordat_alarm") == []
-        print(f"\n{TRANSACTIONS} transactions over {', '.join(stage.services)}, {len(committed)} committed, {KILLS} kills, seed {SEED}")
+        print(f"\n{TRANSACTIONS} transactions over {', '.join(stage.services)}, {len(committed)} committed, "
+              f"{KILLS} kills")
         for kind, replica in stage.replicas.items():
             wait_for_equal_replica(stage.databases[kind], replica)

@@ -8,6 +8,7 @@ import threading
 
 import pytest
 from branch_process import Database, wait_until
+from run_seed import generator
 from stack import Cluster, call, register_participant
 
 IDS = itertools.count(1)
@@ -40,7 +41,7 @@ def read_both(url: str, databases: list[Database], locks: list[dict]) -> int:
 
 
 @pytest.mark.parametrize("locks", [[LOCK], []], ids=["with the lock", "without"])
-def test_a_reader_that_shares_the_lock_sees_whole_transactions(coordinators, databases, locks):
+def test_a_reader_that_shares_the_lock_sees_whole_transactions(coordinators, databases, locks, request):
     """Without it, the same reader meets money that is on its way: the check can fail."""
     url = coordinators.nodes[0].url
     for name, database in zip(("one", "two"), databases, strict=False):
@@ -49,11 +50,12 @@ def test_a_reader_that_shares_the_lock_sees_whole_transactions(coordinators, dat
     stop = threading.Event()
     outcomes = []
 
-    def pay() -> None:
+    def pay(choice: random.Random) -> None:
         while not stop.is_set():
-            outcomes.append(transfer(url, random.randint(1, 9), locks))
+            outcomes.append(transfer(url, choice.randint(1, 9), locks))
 
-    writers = [threading.Thread(target=pay) for _ in range(3)]
+    rng = generator(request.node.name)
+    writers = [threading.Thread(target=pay, args=(random.Random(rng.random()),)) for _ in range(3)]
     for writer in writers:
         writer.start()
     try:

@@ -1,7 +1,6 @@
 """Sagas of three services while everything is killed, one after the other: each ends as its client was told."""
 
 import itertools
-import random
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -12,14 +11,17 @@ import pytest
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from branch_process import wait_until
+from run_seed import generator, generator_for
 from stack import Cluster, call, register_participant
 
 NAMES = ("hotels", "flights", "payments")
 QUICK = {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}
 
 
-def trip(xid, refused):
+def trip(xid):
     """Hotel and flight side by side, then the payment, which may be refused. Every other hotel is on hold until then."""
+    choice = generator_for(xid)
+    refused, on_hold = choice.randrange(3) == 0, choice.randrange(2) == 0
     add, remove = f"INSERT INTO item VALUES ('{xid}', 1)", f"DELETE FROM item WHERE name = '{xid}'"
 
     def step(name, **members):
@@ -28,7 +30,7 @@ def trip(xid, refused):
 
     pay = {"steps": [add], "vote": "no" if refused else "yes"}
     hotels = step("hotels", after=[])
-    if hash(xid) % 2 == 0:
+    if on_hold:
         hotels["hold"] = hotels.pop("compensation") is not None
     return {"protocol": "saga", "timeout": "60s", "steps": [
         hotels, step("flights", after=[]),
@@ -50,20 +52,22 @@ def ended(group, xid):
 
 
 @pytest.mark.timeout(300)
-def test_sagas_survive_the_death_of_everything(group, databases):
+def test_sagas_survive_the_death_of_everything(group, databases, request):
+    rng = generator(request.node.name)
     services = dict(zip(NAMES, [database.service(undo="true") for database in databases], strict=True))
     for name, service in services.items():
         register_participant(group, name, service.base_url)
-    told, stop, numbers = {}, threading.Event(), itertools.count()
+    told, stop = {}, threading.Event()
 
     def client(worker):
         """Insists under the same xid until somebody says the outcome."""
+        numbers = itertools.count()
         while not stop.is_set():
             xid = f"trip-{worker}-{next(numbers)}"
             urls = itertools.cycle(group.urls)
 
             def outcome(xid=xid, urls=urls):
-                got = call("PUT", f"{next(urls)}/v1/transactions/{xid}", trip(xid, refused=hash(xid) % 3 == 0), timeout=10)
+                got = call("PUT", f"{next(urls)}/v1/transactions/{xid}", trip(xid), timeout=10)
                 return got.status == 200 and got.member("outcome")
 
             told[xid] = wait_until(outcome, f"{xid} has an outcome", 240)
@@ -72,7 +76,7 @@ def test_sagas_survive_the_death_of_everything(group, databases):
         clients = [pool.submit(client, worker) for worker in range(4)]
         try:
             victims = [*group.nodes, *services.values()]
-            for victim in random.sample(victims, len(victims)):
+            for victim in rng.sample(victims, len(victims)):
                 before = len(told)
                 wait_until(lambda before=before: len(told) > before + 4, "sagas go on")
                 victim.kill()

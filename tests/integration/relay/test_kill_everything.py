@@ -1,7 +1,7 @@
 """kill -9 of relay, broker and PostgreSQL at random times, and stalls: nothing lost, invented or out of order.
 
-CONCORDAT_RELAY_EVENTS (default 4000), CONCORDAT_RELAY_KILLS (default 6), CONCORDAT_RELAY_SEED and CONCORDAT_RELAY_DATABASE choose:
-CONCORDAT_RELAY_EVENTS=100000 CONCORDAT_RELAY_KILLS=200 is the long campaign (scripts/campaign relay-kills), by
+CONCORDAT_RELAY_EVENTS (default 4000), CONCORDAT_RELAY_KILLS (default 6), CONCORDAT_SEED and CONCORDAT_RELAY_DATABASE
+choose: CONCORDAT_RELAY_EVENTS=100000 CONCORDAT_RELAY_KILLS=200 is the long campaign (scripts/campaign relay-kills), by
 its own pace at least ten minutes. During every other kill and the restart after it, one of the others stands still (SIGSTOP).
 The victim is ready again before the next kill; the others may still be recovering from its absence.
 """
@@ -10,7 +10,6 @@ import collections
 import contextlib
 import json
 import os
-import random
 import signal
 import subprocess
 import time
@@ -20,13 +19,13 @@ import pytest
 from conftest import MIGRATIONS, SOON_BACK, Outbox, first_deliveries, values_by_key
 from kafka import KafkaBroker
 from relay_process import PROGRAMS, wait_until
+from run_seed import SEED, generator, generator_for
 
 EVENTS = int(os.environ.get("CONCORDAT_RELAY_EVENTS", "4000"))
 KILLS = int(os.environ.get("CONCORDAT_RELAY_KILLS", "6"))
-SEED = int(os.environ.get("CONCORDAT_RELAY_SEED", str(int(time.time()))))
 # Databases as they are found; what is read of them must not depend on it.
 FORMS = {"plain": "", "german": "", "ascii": "SQL_ASCII", "latin1": "LATIN1"}  # -> encoding
-FORM = os.environ.get("CONCORDAT_RELAY_DATABASE") or random.Random(SEED).choice(sorted(FORMS))
+FORM = os.environ.get("CONCORDAT_RELAY_DATABASE") or generator_for("database").choice(sorted(FORMS))
 KEYS = 50
 WINDOW_ROWS = 16_000  # pipeline.window_rows
 # A kill, the restart and the pause before it take about three seconds. The writers go on until both are through.
@@ -119,10 +118,10 @@ class Victims:
         return [event for relay in self.dead_relays + self.relays for event in relay.events(name)]
 
 
-def test_nothing_is_lost_invented_or_reordered_when_everything_is_killed(outbox):
+def test_nothing_is_lost_invented_or_reordered_when_everything_is_killed(outbox, request):
     """Two relays, one broker, one database, writers that prepare, commit and abort; then the books are compared."""
-    print(f"seed {SEED}, database: {FORM}")
-    chance = random.Random(SEED)
+    print(f"database: {FORM}")
+    chance = generator(request.node.name)
     topic = outbox.topic("stress")
     outbox.execute("CREATE TABLE relay_key (key text PRIMARY KEY, seq bigint NOT NULL DEFAULT 0)")
     outbox.execute("CREATE TABLE relay_ledger (event_id uuid PRIMARY KEY, key text, seq bigint)")
@@ -133,7 +132,7 @@ def test_nothing_is_lost_invented_or_reordered_when_everything_is_killed(outbox)
     worker = outbox.worker(topic)
     writer = subprocess.Popen(
         [PROGRAMS / "outbox_writer", "--url", outbox.url, "--topic", topic, "--events", str(EVENTS), "--keys", str(KEYS),
-         "--rate", str(RATE), "--seed", str(SEED), "--until", through],
+         "--rate", str(RATE), "--seed", str(SEED % 2**32), "--until", through],
         stdout=subprocess.PIPE, text=True)
     names = ["relay", "broker", "database"]
     order = (names * (KILLS // 3 + 1))[:KILLS]

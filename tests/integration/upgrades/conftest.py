@@ -1,7 +1,5 @@
 """Fixtures of the upgrade tests: an installation whose programs are those of a released version."""
 
-import os
-import random
 import sys
 from pathlib import Path
 
@@ -13,6 +11,7 @@ import released
 from events import Events
 from kafka import KafkaBroker
 from postgres import UNSYNCED, PostgresCluster
+from run_seed import generator
 from shop import Shop
 from stack import Cluster
 
@@ -21,10 +20,7 @@ PROGRAMS = ("concordatd", "order-service", "inventory-service", "concordat-relay
 
 @pytest.fixture
 def rng(request):
-    """A generator whose seed is printed when the test fails; CONCORDAT_SEED repeats a run."""
-    seed = int(os.environ.get("CONCORDAT_SEED") or random.SystemRandom().randrange(2**32))
-    print(f"CONCORDAT_SEED={seed} repeats this run of {request.node.name}")
-    return random.Random(seed)
+    return generator(request.node.name)
 
 
 @pytest.fixture
