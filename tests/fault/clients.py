@@ -56,6 +56,16 @@ def outcome_at(url: str, xid: str, stale: bool = False) -> str | None:
     return answer.member("outcome") if answer.status == 200 else None
 
 
+def first_answer(url: str, xid: str, cluster: Cluster) -> Answer:
+    """The first read that the node answers with 200 or 404. During an election it can say neither."""
+
+    def answered() -> Answer | None:
+        answer = call("GET", f"{url}/v1/transactions/{xid}", timeout=10)
+        return answer if answer.status in (200, 404) else None
+
+    return wait_until(answered, f"{url} answers a read of {xid}", explain=cluster.log_tails)
+
+
 def wait_for_outcome(url: str, xid: str, wanted: str, cluster: Cluster, stale: bool = False) -> None:
     wait_until(lambda: outcome_at(url, xid, stale) == wanted, f"{url} says {xid} is {wanted}",
                explain=cluster.log_tails)

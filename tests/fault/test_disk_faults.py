@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from clients import COMMITTING, outcome_at, submit, submit_once, wait_for_outcome
+from clients import COMMITTING, first_answer, submit, submit_once, wait_for_outcome
 from stack import Program, StackFailure, call, free_ports, wait_until
 
 FILE_LIMIT_BYTES = 1 << 20
@@ -200,7 +200,8 @@ def test_an_empty_disk_under_a_known_name_is_refused(make_cluster):
     assert submit(cluster, "with-two", COMMITTING) == "committed"
 
     # With one more node gone the empty one would make a majority, if it were let in.
-    other = next(node for node in cluster.nodes if node not in (empty, cluster.wait_for_leader()))
+    leader = cluster.wait_for_leader()
+    other = next(node for node in cluster.nodes if node not in (empty, leader))
     other.kill()
     survivor = next(node for node in cluster.nodes if node not in (empty, other))
     wait_until(lambda: submit_once(survivor.url, "with-one", COMMITTING, timeout=30).status == 503,
@@ -210,4 +211,4 @@ def test_an_empty_disk_under_a_known_name_is_refused(make_cluster):
     other.start()
     other.wait_until_ready()
     assert submit(cluster, "after", COMMITTING, first=cluster.nodes.index(survivor)) == "committed"
-    assert outcome_at(survivor.url, "before") == "committed"
+    assert first_answer(survivor.url, "before", cluster).member("outcome") == "committed"

@@ -1,7 +1,7 @@
 """The leader dies or stops for a while: what was promised holds, what was in flight is finished by the next one."""
 
-from clients import ABORTING, COMMITTING, Background, outcome_at, settle, submit, wait_for_outcome
-from stack import call, metric, wait_until
+from clients import ABORTING, COMMITTING, Background, first_answer, settle, submit, wait_for_outcome
+from stack import metric, wait_until
 
 IN_FLIGHT = 20
 
@@ -58,7 +58,7 @@ def test_a_paused_leader_does_no_harm_when_it_wakes_up(make_cluster, witness):
     wait_until(lambda: metric(leader.url, "concordat_serving") == 0 or leader is cluster.leader(),
                "the old leader knows its place", explain=cluster.log_tails)
     for xid, outcome in outcomes.items():
-        assert {outcome_at(node.url, xid) for node in cluster.nodes} == {outcome}
+        assert {first_answer(url, xid, cluster).member("outcome") for url in cluster.urls} == {outcome}
 
 
 def test_a_paused_leader_never_answers_from_its_own_past(make_cluster, witness):
@@ -69,9 +69,7 @@ def test_a_paused_leader_never_answers_from_its_own_past(make_cluster, witness):
     successor = another_leader(cluster, leader)
     assert submit(cluster, "new", COMMITTING, cluster.nodes.index(successor)) == "committed"
     leader.resume()
-    first = wait_until(
-        lambda: (answer := call("GET", f"{leader.url}/v1/transactions/new", timeout=10)).status in (200, 404) and answer,
-        "the old leader answers a read", explain=cluster.log_tails)
+    first = first_answer(leader.url, "new", cluster)
     assert first.status == 200, f"a linearizable read missed an acknowledged transaction: {first.text}"
     assert first.json["outcome"] == "committed"
 

@@ -130,3 +130,4 @@ def test_a_nightly_job_is_done_once(cluster: Cluster, tmp_path: Path, rng: rando
         errors = [machine.process.communicate(timeout=120)[1] for machine in machines]
         assert done(out) == 1, f"{trouble.__name__}: {lines(out)}\n{errors}"
         cluster.restart_the_dead()
+        cluster.wait_for_leader()

@@ -216,7 +216,8 @@ def test_a_person_ends_what_a_silent_participant_holds_up(concordat, api, make_p
     silent.script("seal", hang())
     steps = [{"name": "hotel", "participant": hotel.name, "payload": 1, "compensation": {}},
              {"name": "pay", "participant": silent.name, "payload": 1, "pivot": True}]
-    api("PUT", f"/v1/transactions/{xid}", {"protocol": "saga", "steps": steps}, {"Prefer": "wait=1"})
+    api("PUT", f"/v1/transactions/{xid}", {"protocol": "saga", "steps": steps}, {"Prefer": "respond-async"})
+    wait_until(lambda: silent.of(xid), "the pivot is called")
     done = concordat("txn", "abort", xid, "--wait", "1", "--yes", "--reason", "the customer has called")
     assert done.returncode == OUTCOME_UNKNOWN
     assert f"pay ({silent.name})" in done.stderr and f"txn settle {xid} --step NAME --force" in done.stderr
@@ -244,9 +245,10 @@ def test_participants(concordat, make_participant):
 def test_retry_makes_waiting_calls_due(concordat, api, make_participant, xid):
     """txn retry: a call that would wait for a minute is made now."""
     busy, other = make_participant(), make_participant()
-    busy.script("commit", answer(503, retry_after_ms=60000), answer(200, outcome="committed"))
+    busy.script("commit", answer(503, retry_after_ms=60000, reason="busy"), answer(200, outcome="committed"))
     api("PUT", f"/v1/transactions/{xid}", transaction(busy, other))
-    wait_until(lambda: busy.of(xid, "commit"), "the first commit call")
+    wait_until(lambda: "busy" in api("GET", f"/v1/transactions/{xid}").json["branches"][0].get("last_error", ""),
+               "the node has the answer to the first commit call")
     assert concordat("txn", "retry", xid, "--reason", "it is back").returncode == OK
     wait_until(lambda: api("GET", f"/v1/transactions/{xid}").json["state"] == "committed", "it is finished")
 

@@ -106,6 +106,9 @@ def test_single_node_has_nobody_to_hand_over_to(api):
 def test_views_of_the_cluster(three_nodes, specification):
     """Every node tells the same leader, and only one says that it serves."""
     leader, _, _ = nodes(three_nodes, specification)
+    wait_until(lambda: all(call("GET", f"{url}/v1/cluster").member("leader_id") == leader.number
+                           for url in three_nodes.urls),
+               "every node has heard of the leader", explain=three_nodes.log_tails)
     views = [Api(node.url, specification)("GET", "/v1/cluster").json for node in three_nodes.nodes]
     assert {view["leader_id"] for view in views} == {leader.number}
     assert sum(view["serving"] for view in views) == 1

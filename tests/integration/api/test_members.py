@@ -111,6 +111,9 @@ def test_group_grows_from_one_and_shrinks(tmp_path, specification, make_particip
         alone.terminate()
         for node in three.nodes:
             node.start()
+        for node in three.nodes:
+            node.wait_for_url(f"{node.url}/livez")
+        first.wait_until_ready()
         resized = concordat(first, "cluster", "resize", 3, "--yes", "--reason", "grow")
         assert (resized.returncode, resized.stdout) == (0, "the group has 3 nodes\n"), resized.stderr
         for node in three.nodes[1:]:
@@ -152,7 +155,7 @@ def test_who_was_let_go_still_serves_its_clients(tmp_path, specification, make_p
         assert asked.stdout == "the group has 3 nodes\n", asked
         four.nodes = [gone, *rest]  # participants are registered at the first one
         commit(four, specification, make_participant, xid, gone)
-        next(node for node in rest if node.is_serving_leader()).kill()
+        four.wait_for_leader().kill()
         commit(four, specification, make_participant, f"{xid}-later", gone)
 
 

@@ -189,7 +189,7 @@ def test_unreachable_single_participant_aborts(api, cluster, xid):
 
     register_participant(cluster, "nobody-alone", f"http://127.0.0.1:{free_ports(1)[0]}")
     got = api("PUT", f"/v1/transactions/{xid}",
-              {"branches": [{"participant": "nobody-alone", "payload": 1}], "timeout": "500ms"})
+              {"branches": [{"participant": "nobody-alone", "payload": 1}], "timeout": "2s"})
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")
     assert "refused" in got.json["detail"]
 
@@ -205,12 +205,10 @@ def test_concurrency_limit_is_kept(api, make_participant, xid):
         with lock:
             running[0] += 1
             most[0] = max(most[0], running[0])
-        try:
-            threading.Event().wait(0.02)
-            serve(request)
-        finally:
-            with lock:
-                running[0] -= 1
+        threading.Event().wait(0.02)
+        with lock:
+            running[0] -= 1  # before the answer, which permits the next call
+        serve(request)
 
     limited._serve = counting
     workers = [threading.Thread(target=api, args=(

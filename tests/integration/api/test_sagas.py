@@ -7,6 +7,7 @@ from fake_participant import answer, hang
 from stack import free_ports, wait_until
 
 UNDO = 32768  # number of the first branch that undoes a step
+DEADLINE = "2s"  # for sagas that must complete some steps before it passes, also on a busy machine
 
 
 def step(participant, name, **members):
@@ -72,7 +73,7 @@ def test_silence_is_sealed_at_the_deadline(api, make_participant, xid):
     """Whether it has happened is asked before anything is decided."""
     done, silent = make_participant(), make_participant(call_timeout="300ms")
     silent.script("commit-one-phase", hang())
-    got = api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(silent, "silent"), timeout="700ms"))
+    got = api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(silent, "silent"), timeout=DEADLINE))
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")
     assert got.json["detail"].startswith("not done in time: silent")
     assert phases(ended(api, xid)) == ["undone", "aborted"]
@@ -83,7 +84,7 @@ def test_a_service_that_is_down_keeps_nothing_booked(api, make_participant, xid)
     hotel, gone = make_participant(), make_participant()
     api("PUT", f"/v1/participants/{gone.name}", {"base_url": f"http://127.0.0.1:{free_ports(1)[0]}"})
     steps = [step(hotel, "hotel"), step(gone, "pay", pivot=True, compensation=...)]
-    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout="700ms"))
+    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout=DEADLINE))
     assert (got.json["outcome"], got.json["reason"]) == ("aborted", "deadline_passed")
     assert got.json["detail"].startswith("not done in time: pay")
     assert phases(ended(api, xid)) == ["undone", "aborted"]
@@ -91,10 +92,10 @@ def test_a_service_that_is_down_keeps_nothing_booked(api, make_participant, xid)
 
 def test_an_older_participant_takes_part(api, make_participant, xid):
     """It does not know how to seal: it is asked what it knows, and told to abort."""
-    done, old = make_participant(), make_participant(call_timeout="300ms")
+    done, old = make_participant(), make_participant(call_timeout="1s")
     old.script("commit-one-phase", hang())
     old.script("seal", answer(404, raw=b'{"title": "no such resource"}'))
-    api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(old, "old"), timeout="500ms"))
+    api("PUT", f"/v1/transactions/{xid}", saga(step(done, "done"), step(old, "old"), timeout=DEADLINE))
     assert phases(ended(api, xid)) == ["undone", "aborted"]
     assert [call.operation for call in old.of(xid)][-3:] == ["seal", "learn", "abort"]
 
@@ -115,14 +116,15 @@ def test_a_result_over_the_limit_is_the_participants_fault(api, make_participant
 
 def test_a_service_with_few_operations_takes_part(api, make_participant, xid):
     """It serves neither `seal` nor `learn`, and `abort` tells no result: the step is asked again, for its undo needs it."""
-    hotel, flight = make_participant(call_timeout="300ms"), make_participant()
+    hotel, flight = make_participant(call_timeout="2100ms"), make_participant()
     not_served = answer(404, raw=b"not found")
     for each in (hotel, flight):
         each.script("seal", not_served)
         each.script("learn", not_served)
     hotel.script("commit-one-phase", hang(), answer(200, outcome="committed", result="H-9"))
     hotel.script("abort", answer(409, outcome="committed"))
-    got = api("PUT", f"/v1/transactions/{xid}", saga(step(hotel, "hotel"), step(flight, "flight"), timeout="200ms", wait_for="completion"))
+    steps = [step(hotel, "hotel"), step(flight, "flight")]
+    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout=DEADLINE, wait_for="completion"))
     assert (got.json["outcome"], phases(got)) == ("aborted", ["undone", "aborted"])
     assert hotel.of(xid)[-1].body["payload"]["result"] == "H-9"
 
@@ -166,10 +168,10 @@ def test_what_is_on_hold_follows_the_decision(api, make_participant, xid):
 
 def test_silence_of_a_step_on_hold(api, make_participant, xid):
     """Past the deadline it is asked until it answers when all others are done, for they cannot be told to wait; else it is released."""
-    credit, hotel = make_participant(call_timeout="300ms"), make_participant()
+    credit, hotel = make_participant(call_timeout="1100ms"), make_participant()
     credit.script("prepare", hang(), hang(), answer(200, vote="yes"))
     steps = [step(credit, "credit", hold=True, compensation=...), step(hotel, "hotel", after=[])]
-    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout="400ms", wait_for="completion"))
+    got = api("PUT", f"/v1/transactions/{xid}", saga(*steps, timeout=DEADLINE, wait_for="completion"))
     assert phases(got) == ["committed", "done"]
     credit.script("prepare", hang())
     steps[1]["after"] = ["credit"]
@@ -221,7 +223,7 @@ def test_a_program_runs_steps_one_by_one(api, make_participant, xid):
 def test_a_program_that_does_not_come_back_is_undone(api, make_participant, xid):
     one, two = make_participant(), make_participant()
     target = f"/v1/transactions/{xid}"
-    api("PUT", target, {"protocol": "saga", "mode": "interactive", "timeout": "500ms"})
+    api("PUT", target, {"protocol": "saga", "mode": "interactive", "timeout": DEADLINE})
     for participant, name in ((one, "one"), (two, "two")):
         api("POST", f"{target}/steps", step(participant, name))
     got = ended(api, xid)

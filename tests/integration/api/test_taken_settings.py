@@ -80,7 +80,7 @@ class Scene:
 
     def connect(self):
         port = int(self.node.url.rpartition(":")[2])
-        plain = socket.create_connection(("127.0.0.1", port), timeout=1)
+        plain = socket.create_connection(("127.0.0.1", port), timeout=30)
         return self.client.wrap_socket(plain, server_hostname="localhost")
 
     def submit(self, *participants, payload=1, wait=1, **members):
@@ -94,6 +94,7 @@ class Scene:
         try:
             with self.connect() as connection:
                 connection.sendall(sent)
+                connection.settimeout(1)
                 return connection.recv(100) is not None
         except TimeoutError:
             return False

@@ -9,6 +9,7 @@ from fake_participant import answer
 from stack import wait_until
 
 READ = {"Prefer": "wait=0"}
+LATER, COMMITTED = answer(503, retry_after_ms=300), answer(200, outcome="committed")
 
 
 @pytest.fixture
@@ -24,7 +25,7 @@ def order(*participants, locks, **members):
 def test_one_after_the_other(api, make_participant, xid, lock, protocol):
     """The second begins when the first one's participants have done what was decided."""
     busy, other = make_participant(), make_participant()
-    busy.script("commit", answer(503, retry_after_ms=300), answer(200, outcome="committed"))
+    busy.script("commit", LATER)
     first = api("PUT", f"/v1/transactions/{xid}", order(busy, other, locks=[{"name": lock}], protocol=protocol))
     assert first.json["outcome"] == "committed"
     assert first.json["locks"][0]["name"] == lock
@@ -33,6 +34,7 @@ def test_one_after_the_other(api, make_participant, xid, lock, protocol):
         second = pool.submit(api, "PUT", f"/v1/transactions/{xid}-2", order(busy, other, locks=[{"name": lock}], protocol=protocol))
         waits = wait_until(lambda: (got := api("GET", f"/v1/transactions/{xid}-2")).status == 200 and got, "it is known")
         assert waits.json["waits_for_locks"] is True
+        busy.script("commit", COMMITTED)
         assert second.result().json["outcome"] == "committed"
     assert busy.of(f"{xid}-2")[0].at > busy.of(xid)[-1].at
     events = [event["event"] for event in api("GET", f"/v1/transactions/{xid}-2").json["timeline"]]
@@ -55,7 +57,7 @@ def test_a_transaction_joins_the_hold_of_its_client(api, make_participant, xid, 
 
 def test_an_interactive_one_opens_when_it_is_its_turn(api, make_participant, xid, lock):
     slow, other = make_participant(), make_participant()
-    slow.script("commit", answer(503, retry_after_ms=300), answer(200, outcome="committed"))
+    slow.script("commit", LATER)
     api("PUT", f"/v1/transactions/{xid}", order(slow, other, locks=[{"name": lock}]))
     opens = {"mode": "interactive", "locks": [{"name": lock}]}
     waits = api("PUT", f"/v1/transactions/{xid}-2", opens, READ)
@@ -63,6 +65,7 @@ def test_an_interactive_one_opens_when_it_is_its_turn(api, make_participant, xid
     branch = {"participant": other.name, "payload": {}}
     api.problem("POST", f"/v1/transactions/{xid}-2/branches", 409, "lock-taken", branch)
     api.problem("POST", f"/v1/transactions/{xid}-2/commit", 409, "lock-taken", {})
+    slow.script("commit", COMMITTED)
     assert api("PUT", f"/v1/transactions/{xid}-2", opens, {"Prefer": "wait=10"}).status in (200, 201)
     assert api("POST", f"/v1/transactions/{xid}-2/branches", branch).status == 201
     assert api("POST", f"/v1/transactions/{xid}-2/abort", {}).json["outcome"] == "aborted"

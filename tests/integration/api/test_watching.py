@@ -7,6 +7,16 @@ import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from api_client import Api
+from stack import Cluster
+
+
+@pytest.fixture
+def quiet_node(tmp_path):
+    """The shared node also sends the events of transactions that earlier tests have left unfinished."""
+    with Cluster(1, tmp_path) as one:
+        one.start()
+        yield one
 
 
 def test_transactions_are_found_by_their_metadata(api, make_participant, xid):
@@ -22,9 +32,10 @@ def test_transactions_are_found_by_their_metadata(api, make_participant, xid):
     assert found(f"customer%3D{xid}") == found(f"order%3D{xid[:-1]}") == []
 
 
-def test_a_reader_has_no_more_events_than_it_wants(api, make_participant, xid):
+def test_a_reader_has_no_more_events_than_it_wants(quiet_node, specification, make_participant, xid):
     """And hears how many it has missed, so that it knows what its picture is worth."""
-    branches = [{"participant": make_participant().name, "payload": {}}]
+    api = Api(quiet_node.urls[0], specification)
+    branches = [{"participant": make_participant(quiet_node).name, "payload": {}}]
     with urllib.request.urlopen(f"{api.url}/v1/events?rate=3", timeout=20) as stream, ThreadPoolExecutor(4) as pool:
         assert stream.readline().startswith(b":")
         list(pool.map(lambda n: api("PUT", f"/v1/transactions/{xid}-{n}", {"branches": branches, "wait_for": "completion"}), range(10)))

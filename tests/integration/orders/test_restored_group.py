@@ -83,7 +83,8 @@ def test_services_settle_what_a_saved_state_does_not_know(own_shop, tmp_path):
         service.pause()
     asking = threading.Thread(target=shop.submit_once, args=(order("undecided"), cluster.wait_for_leader().url, 5))
     asking.start()
-    wait_until(lambda: call("GET", f"{cluster.leader().url}/v1/transactions/undecided").status == 200, "it is begun")
+    wait_until(lambda: call("GET", f"{cluster.wait_for_leader().url}/v1/transactions/undecided").status == 200,
+               "it is begun")
     for node in cluster.nodes:
         node.kill()
         shutil.rmtree(node.data)
@@ -122,7 +123,7 @@ def test_one_disk_of_three_is_enough(own_shop, tmp_path):
     """The majority is lost for good: the node that is left begins a new group with all that it knows."""
     shop, cluster = own_shop, own_shop.cluster
     commit(shop, "one", "two")
-    survivor = cluster.leader()
+    survivor = cluster.wait_for_leader()
     names = {"one", "two"}
     for node in cluster.nodes:
         node.kill()
@@ -140,6 +141,7 @@ def test_one_disk_of_three_is_enough(own_shop, tmp_path):
     shutil.move(survivor.data, tmp_path / "new")
     shutil.move(tmp_path / "old", survivor.data)
     survivor.start()
+    survivor.wait_for_url(f"{survivor.url}/livez")
     commit(shop, "four")
     assert call("GET", f"{survivor.url}/readyz").status == 503
 
