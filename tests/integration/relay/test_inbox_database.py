@@ -59,7 +59,7 @@ def test_missing_tables_are_told_to_whoever_takes_no_events(effects):
     effects.execute("DROP TABLE concordat_inbox, concordat_inbox_position; DROP FUNCTION concordat_inbox_maintain(interval); "
                     "DROP TABLE IF EXISTS concordat_schema_version")
     with effects.worker(topic, "--takes-no-events") as worker:
-        told = "inbox_trouble: worker-1: concordat_inbox is missing"
+        told = f"inbox_trouble: worker-{effects.number}: concordat_inbox is missing"
         wait_until(lambda: told in worker.log(), worker.log)
         assert "concordat schema apply makes the tables" in worker.log()
         subprocess.run([PROGRAMS / "concordat", "schema", "apply", "--database", effects.url], check=True, timeout=60)
