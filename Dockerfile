@@ -8,7 +8,8 @@ ARG BASE=debian:12-slim
 FROM ${BASE} AS build
 WORKDIR /source
 COPY scripts/setup scripts/setup
-RUN scripts/setup --programs
+COPY scripts/install scripts/install
+RUN scripts/setup programs packaging
 COPY . .
 RUN cmake --preset release -DCONCORDAT_BUILD_TESTS=OFF \
     && cmake --build build/release --target concordatd concordat concordat-relay \

@@ -20,8 +20,7 @@
 # concordat_dep::opentelemetry  OpenTelemetry's API, headers only          spans; only participant-sdk/src/opentelemetry
 # concordat_dep::otlp         OpenTelemetry's SDK and OTLP exporter      sending them; only participant-sdk/base/daemon
 # concordat_dep::gtest        GoogleTest with main, and gmock           tests (added by concordat_add_test)
-# concordat_dep::benchmark    Google Benchmark                          tests/bench
-# concordat_dep::rapidcheck   rapidcheck with its GoogleTest glue       property tests
+# concordat_dep::benchmark    Google Benchmark, optional                tests/bench
 
 include("${CMAKE_CURRENT_LIST_DIR}/ConcordatSdkDependencies.cmake")
 
@@ -58,11 +57,18 @@ if(CONCORDAT_PKG_pqxx_VERSION VERSION_GREATER_EQUAL 7)
 endif()
 
 if(CONCORDAT_BUILD_TESTS)
-    find_package(GTest 1.12 REQUIRED)
-    find_package(benchmark REQUIRED)
-    find_package(rapidcheck CONFIG REQUIRED)
+    find_package(GTest 1.12 QUIET)
+    if(NOT GTest_FOUND)
+        # The demo shares its build with the tests, and compiles none of them.
+        message(WARNING "GoogleTest 1.12 is missing, so the tests do not compile. `scripts/setup gtest` installs it.")
+        foreach(library gtest gmock gtest_main)
+            add_library(GTest::${library} INTERFACE IMPORTED)
+        endforeach()
+    endif()
     concordat_dependency(gtest GTest::gtest GTest::gmock)
     concordat_dependency(gtest_main GTest::gtest GTest::gmock GTest::gtest_main)
-    concordat_dependency(benchmark benchmark::benchmark)
-    concordat_dependency(rapidcheck rapidcheck)
+    find_package(benchmark QUIET)
+    if(benchmark_FOUND)
+        concordat_dependency(benchmark benchmark::benchmark)
+    endif()
 endif()

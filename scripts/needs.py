@@ -3,8 +3,8 @@
     def test_something():
         needs.namespaces()
 
-scripts/test says once what is missing, and counts these tests as neither passed nor failed. With CI=true they fail, as
-tests that are skipped for other reasons always do. What scripts/setup can install is no such need: without it a test fails.
+scripts/test says at its start what is missing, and counts these tests as neither passed nor failed. With CI=true it stops
+there. Tests that are skipped for other reasons always fail, and so does a test that lacks what scripts/setup can install.
 """
 
 from __future__ import annotations
@@ -12,12 +12,13 @@ from __future__ import annotations
 import os
 import subprocess
 import unittest
-from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parent.parent
 ROOT = () if os.geteuid() == 0 else ("sudo",)  # before a command that needs root's rights
+TOOLS = SOURCE / "build/tools/bin"  # links to the programs that scripts/setup does not take from Debian
+_FIRST_RELEASE = "aa1b374"
 _MARK = "missing on this machine: "
 
 _MOUNT = """
@@ -44,6 +45,10 @@ class Missing(unittest.SkipTest):
     """pytest takes it as a skip."""
 
 
+def is_ci() -> bool:
+    return os.environ.get("CI") == "true"
+
+
 def missing(reason: str) -> str | None:
     """What was missing, from the reason of a skipped test; None if it was skipped for anything else."""
     _, mark, what = reason.partition(_MARK)
@@ -53,7 +58,10 @@ def missing(reason: str) -> str | None:
 @cache
 def _complaint(command: tuple[str, ...]) -> str | None:
     """None if the command succeeds."""
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
+    try:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False)
+    except FileNotFoundError:
+        return f"there is no command {command[0]}"
     return None if done.returncode == 0 else (done.stderr.strip().splitlines() or [f"exit code {done.returncode}"])[0]
 
 
@@ -81,13 +89,13 @@ def systemd() -> None:
             *ROOT, "sh", "-ec", _MAKE_MACHINE)
 
 
-def commands(wanted: Mapping[str, str]) -> None:
-    """These are on the PATH; each leads to what has it."""
-    for name, what in wanted.items():
-        success(what, "sh", "-c", 'command -v "$0" || { echo "there is no command $0" >&2; exit 1; }', name)
+def mysql() -> None:
+    """Debian has no MySQL. scripts/setup installs it if the machine has micromamba."""
+    success("MySQL 8.4: put micromamba on the PATH, which installs it from conda-forge, or name a mysqld in CONCORDAT_MYSQL",
+            os.environ.get("CONCORDAT_MYSQL") or str(TOOLS / "mysqld"), "--no-defaults", "--version")
 
 
-def history(commit: str) -> None:
+def history(commit: str = _FIRST_RELEASE) -> None:
     """The clone has this commit, that of a released version."""
     success(f"the history of this repository back to {commit}: git fetch --unshallow",
             "git", "-C", str(SOURCE), "cat-file", "-e", f"{commit}^{{commit}}")

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-import needs
 import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
@@ -24,7 +23,6 @@ collect_ignore_glob = ["*/*"]  # each language runs its own tests
 @pytest.fixture(scope="session", params=LANGUAGES)
 def language(request: pytest.FixtureRequest) -> Language:
     language = Language(request.param)
-    needs.commands(language.told.get("needs", {}))
     language.install()
     return language
 

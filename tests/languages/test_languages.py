@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import needs
 import pytest
 from language import FOLDER, SOURCE, Language
 from postgres import UNSYNCED, PostgresCluster
@@ -56,6 +55,7 @@ def test_it_keeps_to_the_contract(language: Language, postgres: PostgresCluster,
         service.start()
 
     steps = subprocess.run([*command, "--steps"], capture_output=True, text=True, timeout=200, check=False)
+    service.watch.expect_exit()
     with ThreadPoolExecutor(1) as pool:
         killed = pool.submit(start_again)
         # The checker waits for 20 s behind this command, which is short for a JVM on a busy machine. The dying process may reset a connection.
@@ -183,7 +183,6 @@ def test_its_own_tests_pass(language: Language, postgres: PostgresCluster, new_d
 @pytest.mark.parametrize("script", sorted(FOLDER.glob("*/outside")), ids=lambda script: script.parent.name)
 def test_a_package_installs_outside_the_checkout(script: Path, tmp_path: Path) -> None:
     """As users install it."""
-    needs.commands(Language(script.parent.name).told.get("needs", {}))
     done = subprocess.run(["sh", script, SOURCE, sys.executable], cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

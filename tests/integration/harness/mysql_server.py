@@ -6,8 +6,7 @@
         server.execute("stock", "SELECT 1")  # list of tuples, as root
         server.kill(); server.start()
 
-MariaDB comes from Debian. Debian has no MySQL: CONCORDAT_MYSQL names a `mysqld`, or else micromamba installs MySQL 8.4
-from conda-forge into the user's cache. Commits are durable, and the binary log is on. Threads: start() from the main
+`scripts/setup mariadb mysql` installs both, or CONCORDAT_MYSQL names a `mysqld`. Commits are durable, and the binary log is on. Threads: start() from the main
 thread, because a server dies with the thread that started it.
 """
 
@@ -24,11 +23,10 @@ from pathlib import Path
 from typing import Self
 
 import pymysql
-from stack import Program, StackFailure, free_ports, wait_until
+from stack import SOURCE, Program, StackFailure, free_ports, wait_until
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat"
 MARIADB = Path("/usr/sbin/mariadbd")
-NO_MYSQL = "MySQL 8.4: put micromamba on the PATH, which fetches it from conda-forge, or name a mysqld in CONCORDAT_MYSQL"
 USER = "shop"
 PASSWORD = "for-tests"
 START_SECONDS = 300
@@ -59,18 +57,10 @@ def _run(*command: str | Path) -> str:
     return done.stdout
 
 
-@functools.cache
 def mysqld() -> Path | None:
-    """None: MySQL cannot be had on this machine."""
-    if named := os.environ.get("CONCORDAT_MYSQL"):
-        return Path(named)
-    try:
-        program = _made_once(CACHE / "mysql-8.4", lambda folder: _run(
-            "micromamba", "create", "--yes", "--quiet", "--prefix", folder, "--channel", "conda-forge", "mysql-server=8.4")) / "bin/mysqld"
-        _run(program, "--no-defaults", "--version")
-    except (OSError, StackFailure, subprocess.TimeoutExpired):
-        return None
-    return program
+    """None: this machine has no MySQL."""
+    program = Path(os.environ.get("CONCORDAT_MYSQL") or SOURCE / "build/tools/bin/mysqld")
+    return program.resolve() if program.exists() else None
 
 
 @functools.cache
@@ -95,7 +85,7 @@ class MysqlServer(Program):
     def __init__(self, kind: str, *options: str, primary: MysqlServer | None = None) -> None:
         program = MARIADB if kind == "mariadb" else mysqld()
         if program is None or not program.exists():
-            raise StackFailure(f"{MARIADB} is missing; run scripts/setup" if kind == "mariadb" else f"missing: {NO_MYSQL}")
+            raise StackFailure(f"the server is not installed; run scripts/setup {kind}")
         empty = _empty_data(kind, program)
         self.kind = kind
         self.directory = Path(tempfile.mkdtemp(prefix=f"concordat-{kind}-"))

@@ -1,11 +1,9 @@
 """Fixtures of the tests on MariaDB and MySQL: one server of each kind, with defaults that a careless client would suffer from.
 
-Tests that need MySQL itself have "on_mysql" in their parameter's name. Where MySQL cannot be had they are skipped and named as
-missing. With CI=true, where a skip fails, they are left out instead, and the last lines say so; `scripts/campaign mysql`
-insists on them.
+Tests that need MySQL itself have "on_mysql" in their parameter's name. Where MySQL cannot be had they are named as
+missing, and with CI=true they fail.
 """
 
-import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,32 +15,18 @@ for folder in ("harness", "postgres", "mysql"):
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / folder))
 
 from mysql_branches import Database
-from mysql_server import NO_MYSQL, MysqlServer, mysqld
+from mysql_server import MysqlServer
 
 HOSTILE = ("--sql-mode=ANSI_QUOTES,NO_BACKSLASH_ESCAPES", "--character-set-server=latin1", "--collation-server=latin1_swedish_ci",
            "--transaction-isolation=SERIALIZABLE", "--max-allowed-packet=128K")
 STYLES = {"xa_on_mysql": ("mysql", "xa"), "reservations_on_mariadb": ("mariadb", "reservation"),
           "reservations_on_mysql": ("mysql", "reservation")}
-LEFT_OUT = pytest.StashKey[int]()
-
-
-def pytest_collection_modifyitems(config, items):
-    wanting = [item for item in items if "on_mysql" in item.name]
-    if wanting and os.environ.get("CI") == "true" and mysqld() is None:
-        items[:] = [item for item in items if item not in wanting]
-        config.hook.pytest_deselected(items=wanting)
-        config.stash[LEFT_OUT] = len(wanting)
-
-
-def pytest_terminal_summary(terminalreporter, config):
-    if LEFT_OUT in config.stash:
-        terminalreporter.write_line(f"tests that did not run: {config.stash[LEFT_OUT]}, for this machine lacks {NO_MYSQL}")
 
 
 @pytest.fixture(autouse=True)
 def mysql_is_there(request):
     if "on_mysql" in request.node.name:
-        needs.success(NO_MYSQL, str(mysqld() or "false"), "--no-defaults", "--version")
+        needs.mysql()
 
 
 @pytest.fixture(scope="session")
