@@ -37,7 +37,7 @@ class Certificates:
         extensions += [f"subjectAltName={hosts}"] if hosts else []
         subprocess.run(
             ["openssl", "req", "-x509", "-config", settings, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-             "-nodes", "-days", "2", "-subj", f"/CN={name}", "-CA", self.authority, "-CAkey", self.folder / "ca.key",
+             "-nodes", "-days", "365", "-subj", f"/CN={name}", "-CA", self.authority, "-CAkey", self.folder / "ca.key",
              "-keyout", self.key, "-out", self.certificate, *(part for one in extensions for part in ("-addext", one))],
             check=True, capture_output=True)
         return self.trust(with_certificate=True)

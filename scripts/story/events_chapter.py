@@ -1,37 +1,24 @@
-"""The demo's chapter on events: an order that commits is shipped once, one that aborts is never heard of.
-
-Kafka needs Java; without it the chapter says so in one line and the story goes on.
-"""
+"""The demo's chapter on events: an order that commits is shipped once, one that aborts is never heard of."""
 
 from __future__ import annotations
 
-import shutil
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from demo_voice import chapter, done, expect, say
 from events import Events
-from kafka import KafkaBroker, KafkaFailure, jars_are_here
+from kafka import KafkaBroker, jars_are_here
 from shop import Order, Shop
 from stack import program, wait_until
+from voice import chapter, done, expect, say
 
 BURST_CUSTOMERS = ("dora", "emil", "fay", "gus", "hana")
 BURST_ORDERS = 8
 
 
-def reason_to_skip() -> str | None:
-    """A sentence when Kafka cannot be run here."""
-    if shutil.which("java") is None:
-        return "skipped: Kafka needs Java; apt-get install default-jre-headless maven, or run scripts/setup"
-    if not jars_are_here() and shutil.which("mvn") is None:
-        return "skipped: Kafka is fetched by Maven; apt-get install maven, or run scripts/setup"
-    return None
-
-
 class EventChapter:
-    """Owns Kafka, the relay and the shipping service. close() also after a play() that was skipped or failed."""
+    """Owns Kafka, the relay and the shipping service. close() also after a play() that failed."""
 
     def __init__(self, shop: Shop, folder: Path, keep: bool) -> None:
         self.shop = shop
@@ -44,11 +31,7 @@ class EventChapter:
     def play(self) -> set[str]:
         """Returns the ids of the orders that it placed and that committed."""
         chapter("Orders become events: an outbox, Kafka, and a service that ships every order once")
-        if why := reason_to_skip():
-            say(f"   {why}")
-            return set()
-        if not self._start():
-            return set()
+        self._start()
         self._commit_and_abort()
         self._kill_the_relay()
         self._compare()
@@ -56,14 +39,10 @@ class EventChapter:
 
     # --------------------------------------------------------------------------------------------- scenes
 
-    def _start(self) -> bool:
+    def _start(self) -> None:
         if not jars_are_here():
             say("   fetching Kafka by Maven; only this once")
-        try:
-            self.broker = KafkaBroker(properties={"group.min.session.timeout.ms": "500"})
-        except KafkaFailure as failure:
-            say(f"   skipped: {str(failure).splitlines()[0]}; the first time this needs the network")
-            return False
+        self.broker = KafkaBroker(properties={"group.min.session.timeout.ms": "500"})
         self.events = Events(self.shop, self.broker.bootstrap, self.folder, self.keep)
         self.shop.wait_until_settled()
         waiting = self.events.outstanding()
@@ -72,7 +51,6 @@ class EventChapter:
         self.events.wait_until_shipped(set(self.shop.orders_placed()))
         expect(waiting == len(self.events.shipped()),
                f"{waiting} events had waited in the outbox, one for each order so far; they are shipped")
-        return True
 
     def _commit_and_abort(self) -> None:
         began = time.monotonic()

@@ -12,10 +12,10 @@ import threading
 import time
 from pathlib import Path
 
-from demo_voice import chapter, done, expect
 from mysql_server import MysqlServer
 from shop import Order, Shop
 from stack import Program, StackFailure, call, free_ports, program, wait_until
+from voice import chapter, done, expect
 
 WAREHOUSE = "warehouse"  # service, participant and database
 PAPER = 50

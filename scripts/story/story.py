@@ -17,20 +17,21 @@ import threading
 import time
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parents[1]
+SOURCE = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(SOURCE / "tests" / "integration" / "harness"))
 sys.dont_write_bytecode = True
 
-from certificates import Certificates  # noqa: E402
-from demo_events import EventChapter  # noqa: E402
-from demo_termination import TerminationChapter  # noqa: E402
-from demo_trip import TripChapter  # noqa: E402
-from demo_voice import DemoFailure, chapter, done, expect, say  # noqa: E402
+from authority import DemoCertificates  # noqa: E402
+from events_chapter import EventChapter  # noqa: E402
+from termination_chapter import TerminationChapter  # noqa: E402
+from trip_chapter import TripChapter  # noqa: E402
 from kafka import KafkaFailure  # noqa: E402
 from language import LANGUAGES, Language  # noqa: E402
 from postgres import PostgresCluster, PostgresFailure  # noqa: E402
+from programs import FIRST, LATER, compile_programs, configure  # noqa: E402
 from shop import Order, Shop  # noqa: E402
 from stack import Cluster, StackFailure, call, trust, wait_until  # noqa: E402
+from voice import DemoFailure, chapter, done, expect, say  # noqa: E402
 
 KEPT = SOURCE / "build" / "demo-kept.json"
 STOCK = {"lamp": 100, "chair": 80, "desk": 3}
@@ -60,7 +61,7 @@ class Story:
         chapter("Starting: one PostgreSQL server, three coordinator nodes, two services")
         self.postgres = PostgresCluster()
         done(f"PostgreSQL on port {self.postgres.port}, databases 'orders' and 'inventory'")
-        certificates = Certificates(self.folder / "certificates")
+        certificates = DemoCertificates(self.folder / "certificates")
         trust(certificates.trust())
         self.cluster = Cluster(3, self.folder, certificates.settings(), keep=self.keep, scheme="https")
         self.cluster.start()
@@ -172,12 +173,15 @@ class Story:
         expect(self.postgres.prepared_transactions() == [], "no transaction is left in doubt")
 
     def play(self) -> None:
+        configure()
+        compile_programs((*FIRST, "concordat") if self.inventory else FIRST)  # it makes the tables of other languages
         self.start()
         self.commit()
         self.abort()
         self.participant_dies()
         self.leader_dies()
         self.coordinators_die()
+        compile_programs(LATER)
         self.trip_is_undone()
         self.orders_become_events()
         self.balance()
@@ -299,7 +303,7 @@ def main() -> int:
     parser.add_argument("--stop", action="store_true", help="stop what --keep left running")
     parser.add_argument("--inventory", choices=LANGUAGES, help="with the inventory in this language")
     options = parser.parse_args()
-    stopped = stop_kept()
+    stopped = (options.stop or options.keep) and stop_kept()
     if options.stop:
         say("stopped" if stopped else "nothing is running")
         return 0

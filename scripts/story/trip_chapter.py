@@ -8,10 +8,10 @@ from pathlib import Path
 
 import psycopg
 from agency import Agency  # type: ignore[import-not-found]
-from demo_cards import FUNCTIONS, CardProvider
-from demo_voice import chapter, done, expect
+from cards import FUNCTIONS, CardProvider
 from shop import Shop  # type: ignore[import-not-found]
 from stack import Answer, call, wait_until  # type: ignore[import-not-found]
+from voice import chapter, done, expect
 
 PLACES = {"the-grand": ("hotels", 5), "to-rome": ("flights", 9)}
 BALANCES = {"ivy": 2000, "jack": 100}
