@@ -10,11 +10,8 @@ file(
     "*/*/*/CMakeLists.txt")
 list(SORT layer_lists)
 
-# Programs that are as they ship are tested by others, and these are compiled in two thirds of the time.
+# Tests are optimised less than the programs that ship, because that compiles sooner.
 get_directory_property(options COMPILE_OPTIONS)
-if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-    list(APPEND options -O1)
-endif()
 
 # A folder that includes its own children says so by being listed; its children are then left to it.
 set(included_folders "")
@@ -31,9 +28,13 @@ foreach(layer_list IN LISTS layer_lists)
     if(covered OR folder MATCHES "^package(/|$)")
         continue()
     endif()
-    if(NOT folder MATCHES "^bench/") # where speed is the matter
-        set_directory_properties(PROPERTIES COMPILE_OPTIONS "${options}")
+    set(folder_options ${options})
+    if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND folder MATCHES "^(unit|golden)(/|$)")
+        list(APPEND folder_options -O0) # the quick jobs wait for these
+    elseif(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT folder MATCHES "^bench/") # there speed is the matter
+        list(APPEND folder_options -O1)
     endif()
+    set_directory_properties(PROPERTIES COMPILE_OPTIONS "${folder_options}")
     add_subdirectory("${folder}")
     list(APPEND included_folders "${folder}")
 endforeach()

@@ -1,6 +1,5 @@
-# Fuzz targets. As tests they run some thousand mutations from the seed CONCORDAT_SEED; scripts/test takes another one
-# each time, and runs them under AddressSanitizer. Configured with clang and -DCONCORDAT_LIBFUZZER=ON, every target is a
-# libFuzzer program instead.
+# Fuzz targets. As tests they run some thousand mutations from the seed CONCORDAT_SEED; scripts/test runs them under
+# AddressSanitizer. Configured with clang and -DCONCORDAT_LIBFUZZER=ON, every target is a libFuzzer program instead.
 
 option(CONCORDAT_LIBFUZZER "Build the fuzz targets for libFuzzer (needs clang)" OFF)
 

@@ -7,7 +7,7 @@ import sys
 
 import needs
 import pytest
-import results
+from runner import results
 
 TESTS = """
 import needs

@@ -6,7 +6,6 @@ what a machine may lack (needs.py) is counted by itself, except where CI=true pr
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -24,21 +23,27 @@ class Result:
     failed: int = 0
     problems: list[str] = field(default_factory=list)
     missing: Counter[str] = field(default_factory=Counter)  # what this machine lacks -> tests that need it
+    times: list[tuple[float, str]] = field(default_factory=list)  # seconds and name of each test
 
     def add(self, other: Result) -> None:
         self.passed += other.passed
         self.failed += other.failed
         self.problems += other.problems
         self.missing += other.missing
+        self.times += other.times
 
     def broken(self, problem: str) -> Result:
         self.failed += 1
         self.problems.append(problem)
         return self
 
+    def ended(self, succeeded: bool, command: str) -> Result:
+        """A command that fails is a failure even if all tests that it reported have passed."""
+        return self if succeeded or self.failed else self.broken(f"{command} failed")
+
     def skipped(self, name: str, reason: str) -> Result:
         what = needs.missing(reason)
-        if what is None or os.environ.get("CI") == "true":
+        if what is None or needs.is_ci():
             return self.broken(f"skipped: {name}: {reason}")
         self.missing[what] += 1
         return self
@@ -57,6 +62,7 @@ def of_junit(path: Path, what: str) -> Result:
         return result.broken(f"{what}: no readable result file ({error})")
     for case in cases:
         name = f"{case.get('classname', '')}.{case.get('name', '')}".lstrip(".")
+        result.times.append((float(case.get("time") or 0), name))
         said = {child.tag: child.get("message", "") for child in case}
         if said.keys() & {"failure", "error"}:
             result.broken(f"failed: {name}")

@@ -1,0 +1,105 @@
+"""The jobs that `scripts/test --changed` adds to the quick ones.
+
+Continuous integration runs all jobs. A job that is missing in a row therefore costs a later red run, never a missed
+fault.
+"""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path, PurePosixPath
+
+from .commands import Pytest
+from .jobs import JOBS, NAMES
+
+_SANITIZED = ("unit-sanitized", "golden-sanitized")
+
+# The first prefix that fits a path counts. A file in the folder of a job concerns that job and needs no row.
+# Any other path concerns all jobs.
+CONCERNS: dict[str, tuple[str, ...]] = {
+    "docs/sdk/": ("package", "languages", "postgres", "mysql"),  # their tests run the code of these pages
+    "docs/start.md": ("orders",),
+    "docs/operating/": ("package",),
+    **dict.fromkeys(("docs/", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
+    "openapi.yaml": ("clients",),
+    "coordinator/core/": (*_SANITIZED, "simulation", "models", "faults", "costs"),
+    "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "faults", "crash-points", "upgrades", "costs"),
+    "coordinator/console/": ("console",),
+    "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay"),
+    "coordinator/": (*_SANITIZED, "fuzz", "faults", "costs"),
+    **{f"participant-sdk/{name}/": ("languages",) for name in ("python", "java", "typescript", "go")},
+    **{
+        f"participant-sdk/{name}/": ("unit-sanitized", "relay")
+        for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
+    },
+    "participant-sdk/src/mysql/": ("unit-sanitized", "mysql"),
+    "participant-sdk/src/": ("unit-sanitized", "postgres", "simulation", "crash-points"),
+    "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),
+    "participant-sdk/examples/": ("orders", "demo"),
+    "migrations/participant-mysql/": ("mysql",),
+    "migrations/": ("postgres", "languages", "relay", "upgrades"),
+    "scripts/story/": ("demo",),
+    "scripts/demo": ("demo",),
+    "scripts/package": ("languages",),
+    **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
+    "tests/processor_time.py": ("costs", "models"),
+    "tests/unit/": ("unit-sanitized",),
+    "tests/golden/": ("golden-sanitized",),
+    "tests/fuzz/": ("fuzz",),
+    "tests/simulation/": ("simulation", "models"),
+    "tests/bench/hot_paths/": ("costs",),
+    **dict.fromkeys(("helm/", "tests/helm/", "tests/bench/", "tests/kubernetes/", "tests/linearizability/"), ()),
+}
+# These check files of a kind, wherever the files are.
+_BY_SUFFIX = {
+    "lint": (".cpp", ".hpp", ".py"),
+    "format": (".py", ".java", ".ts", ".mts", ".mjs", ".js", ".go"),
+}
+
+
+class NoBase(Exception):
+    """Git cannot say what has changed. The message says why."""
+
+
+def concerned(paths: Iterable[str]) -> set[str]:
+    """The jobs that these files concern. Paths are relative to the top of the repository."""
+    jobs: set[str] = set()
+    for path in paths:
+        row = next((row for prefix, row in CONCERNS.items() if path.startswith(prefix)), None)
+        jobs.update(row if row is not None else _owners(path) or NAMES)
+        jobs.update(job for job, suffixes in _BY_SUFFIX.items() if PurePosixPath(path).suffix in suffixes)
+    return jobs
+
+
+def _owners(path: str) -> list[str]:
+    below = path.removeprefix("tests/")
+    return [job.name for job in JOBS if below != path and isinstance(job.work, Pytest) and job.work.covers(below)]
+
+
+def changed_files(source: Path, since: str | None) -> list[str]:
+    """The files that differ from the last commit in common with `since`, committed or not.
+
+    Without `since` this takes the upstream branch, or else the main branch of `origin`.
+    """
+
+    def git(*arguments: str) -> str | None:
+        try:
+            done = subprocess.run(["git", *arguments], cwd=source, capture_output=True, check=False)
+        except FileNotFoundError:
+            raise NoBase("--changed needs git") from None
+        return done.stdout.decode(errors="replace") if done.returncode == 0 else None
+
+    candidates = (since,) if since else ("@{upstream}", "origin/HEAD", "origin/main")
+    base = next(filter(None, (git("merge-base", "--end-of-options", one, "HEAD") for one in candidates)), None)
+    if base is None:
+        raise NoBase(
+            f"'{since}' is no commit of this history"
+            if since
+            else "this branch has no upstream; name the commit to compare with: --since COMMIT"
+        )
+    listed = git("diff", "--name-only", "--no-renames", "-z", base.strip(), "--")
+    untracked = git("ls-files", "--others", "--exclude-standard", "-z")
+    if listed is None or untracked is None:
+        raise NoBase("git could not list the changed files")
+    return [name for name in (listed + untracked).split("\0") if name]

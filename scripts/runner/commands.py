@@ -1,0 +1,172 @@
+"""The kinds of work that jobs do: build targets, run ctest or pytest, run a script."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import threading
+from dataclasses import dataclass
+from pathlib import Path
+
+import needs
+from needs import SOURCE
+
+from . import results
+from .results import Result
+from .schedule import Console, Work
+
+BUILD = SOURCE / "build"
+RESULTS = BUILD / "results"
+PYTHON = BUILD / "venv/bin/python"
+HARNESS = SOURCE / "tests/integration/harness"
+RELEASE, SANITIZED = "release", "asan"  # presets of CMake
+
+# Programs inherit nothing that would change what a test does.
+_SCRUBBED = (
+    "GTEST_FILTER",
+    "GTEST_SHUFFLE",
+    "UPDATE_GOLDEN",
+    "UPDATE_COSTS",
+    "PYTEST_ADDOPTS",
+    "CTEST_OUTPUT_ON_FAILURE",
+)
+
+_configuring = threading.Lock()
+_configured: set[str] = set()
+
+
+def _processors() -> str:
+    return str(max(2, len(os.sched_getaffinity(0))))
+
+
+def _environment(console: Console, preset: str = RELEASE, **extra: str) -> dict[str, str]:
+    return {
+        # Node.js ignores the machine's certificate authorities, which a company's proxy may need.
+        "NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt",
+        **{name: value for name, value in os.environ.items() if name not in _SCRUBBED},
+        "PATH": f"{needs.TOOLS}:{os.environ['PATH']}",
+        "CONCORDAT_SOURCE_DIR": str(SOURCE),
+        "CONCORDAT_BUILD_DIR": str(BUILD / preset),
+        "CONCORDAT_SEED": str(console.seed),
+        "PYTHONHASHSEED": str(console.seed % 2**32),  # the order of a set is a choice too
+        "PYTHONDONTWRITEBYTECODE": "1",
+        **extra,
+    }
+
+
+def _fresh_reports(console: Console) -> Path:
+    """An empty folder for the job's JUnit files."""
+    folder = RESULTS / console.path.stem
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    return folder
+
+
+def build(preset: str, *targets: str) -> Work:
+    """Configures once in a run, which finds folders that were added."""
+
+    def work(console: Console) -> Result:
+        with _configuring:
+            if preset not in _configured and console.run(["cmake", "--preset", preset, "-DCONCORDAT_BUILD_TESTS=ON"]):
+                _configured.add(preset)
+        if preset in _configured and console.run(["ninja", "-C", BUILD / preset, "-j", _processors(), *targets]):
+            return Result()
+        return Result().broken(f"the build of {', '.join(targets)} ({preset}) failed")
+
+    return work
+
+
+def ctest(preset: str, label: str) -> Work:
+    """Runs the C++ programs that have this label. There must be at least one."""
+
+    def work(console: Console) -> Result:
+        details = _fresh_reports(console)
+        summary = details / "ctest.xml"
+        environment = _environment(
+            console,
+            preset,
+            GTEST_OUTPUT=f"xml:{details}/",
+            ASAN_OPTIONS="abort_on_error=0:detect_leaks=1:strict_string_checks=1",
+            UBSAN_OPTIONS="print_stacktrace=1:halt_on_error=1",
+            CONCORDAT_SANITIZED="1" if preset == SANITIZED else "",
+        )
+        options = ["-j", _processors(), "--output-on-failure", "--no-tests=error", "--output-junit", str(summary)]
+        succeeded = console.run(["ctest", "--test-dir", BUILD / preset, "-L", f"^{label}$", *options], environment)
+        return results.of_ctest(summary, details).ended(succeeded, f"ctest -L {label}")
+
+    return work
+
+
+@dataclass(frozen=True)
+class Pytest:
+    """Runs the tests in `paths` except those in `without`. Both are relative to tests/, and may name single tests."""
+
+    paths: tuple[str, ...]
+    without: tuple[str, ...] = ()
+    workers: int = 1  # each worker has servers of its own
+    options: tuple[str, ...] = ("--timeout=600",)
+
+    def covers(self, path: str) -> bool:
+        """Whether a file, relative to tests/, lies in what this runs."""
+
+        def is_in(places: tuple[str, ...]) -> bool:
+            return any(path == place or path.startswith(f"{place}/") for place in places)
+
+        return is_in(tuple(place.partition("::")[0] for place in self.paths)) and not is_in(self.without)
+
+    def __call__(self, console: Console) -> Result:
+        junit = _fresh_reports(console) / "pytest.xml"
+        arguments = [
+            *(f"tests/{path}" for path in self.paths),
+            *(f"--deselect=tests/{path}" if "::" in path else f"--ignore=tests/{path}" for path in self.without),
+            *(("--dist=worksteal", f"--numprocesses={self.workers}") if self.workers > 1 else ()),
+            *("-q", "--maxfail=10", "--durations=5", "-p", "no:cacheprovider", f"--junitxml={junit}"),
+            *("-o", "junit_family=xunit2", "-o", "xfail_strict=true"),
+            *self.options,
+        ]
+        succeeded = console.run([PYTHON, "-m", "pytest", *arguments], _environment(console))
+        return results.of_junit(junit, self.paths[0]).ended(succeeded, f"pytest {self.paths[0]}")
+
+
+def fetch_broker(console: Console) -> Result:
+    """Fetches Kafka's jars and makes the archive of its classes, so that the brokers of the tests start quickly."""
+    script = "import kafka; kafka.class_archive(kafka.broker_jars())"
+    succeeded = console.run([PYTHON, "-c", script], _environment(console, PYTHONPATH=str(HARNESS)))
+    return Result().ended(succeeded, "fetching Kafka")
+
+
+def build_released(console: Console) -> Result:
+    """Builds the programs of released versions into the user's cache."""
+    try:
+        needs.history()
+    except needs.Missing:
+        return Result()  # the tests report it
+    wanted = {
+        "825b72f": ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service"),
+        "f02bd46": ("concordatd",),
+    }
+    environment = _environment(console, PYTHONPATH=str(SOURCE / "scripts"))
+    succeeded = all(
+        console.run([PYTHON, HARNESS / "released.py", commit, *programs], environment)
+        for commit, programs in wanted.items()
+    )
+    return Result().ended(succeeded, "the build of released versions")
+
+
+def check(script: str, *arguments: str) -> Work:
+    """Runs a script of scripts/, which counts as one test."""
+
+    def work(console: Console) -> Result:
+        if console.run([PYTHON, SOURCE / "scripts" / script, *arguments], _environment(console)):
+            return Result(passed=1)
+        return Result().broken(f"failed: scripts/{script}")
+
+    return work
+
+
+def lint(console: Console) -> Result:
+    try:
+        needs.history()
+    except needs.Missing as reason:
+        return Result().skipped("lint", str(reason))
+    return check("lint.py")(console)

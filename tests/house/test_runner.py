@@ -1,0 +1,224 @@
+"""scripts/test: which jobs it chooses, what it installs and builds for them, and which seeds they get."""
+
+import os
+import re
+import subprocess
+
+import pytest
+from needs import SOURCE
+from runner import __main__ as command
+from runner import changes
+from runner.commands import Pytest
+from runner.jobs import GROUPS, JOBS, NAMES
+from runner.plan import plan
+from runner.results import Result
+from runner.schedule import Job, Schedule
+from runner.seeds import Seeds, seed_of
+
+# Only scripts/campaign runs these. The job `languages` runs the tests of the Python library by a pytest of their own.
+ELSEWHERE = ("helm/rendered/", "kubernetes/", "linearizability/", "languages/python/")
+
+
+def run(*command, **environment):
+    return subprocess.run(
+        command, cwd=SOURCE, env=os.environ | environment, capture_output=True, text=True, check=False
+    )
+
+
+def listed(*arguments):
+    done = run("scripts/test", "--list", *arguments)
+    assert done.returncode == 0, done.stderr
+    return [line.split()[0] for line in done.stdout.splitlines()]
+
+
+def packages(*needs):
+    table = {line.split()[0]: line.split()[1:] for line in run("scripts/setup", "--list").stdout.splitlines()}
+    return {package for need in needs for package in table[need]}
+
+
+def needs_of(*names):
+    return {need for job in plan(JOBS, names) for need in job.needs}
+
+
+def write(folder, name, text):
+    (folder / name).parent.mkdir(parents=True, exist_ok=True)
+    (folder / name).write_text(text, encoding="ascii")
+
+
+# ---------------------------------------------------------------------------------------------------- jobs
+
+
+def test_every_file_of_tests_belongs_to_a_job():
+    files = [file.relative_to(SOURCE / "tests").as_posix() for file in (SOURCE / "tests").rglob("test_*.py")]
+    selections = [job.work for job in JOBS if isinstance(job.work, Pytest)]
+    forgotten = [file for file in files if not any(selection.covers(file) for selection in selections)]
+    assert [file for file in forgotten if not file.startswith(ELSEWHERE)] == []
+
+
+def test_a_single_test_that_one_job_leaves_out_is_run_by_another():
+    selections = [job.work for job in JOBS if isinstance(job.work, Pytest)]
+    left_out = {test for selection in selections for test in selection.without if "::" in test}
+    assert left_out and left_out <= {test for selection in selections for test in selection.paths}
+
+
+def test_continuous_integration_runs_every_job():
+    assert set(NAMES) <= {line.split()[0] for line in run("bash", ".ci/run", "--list").stdout.splitlines()}
+
+
+def test_without_arguments_the_quick_jobs_run_after_one_build():
+    assert listed() == ["build-quick", *GROUPS["quick"]]
+
+
+def test_a_named_job_brings_only_its_own_steps():
+    assert listed("relay") == ["fetch-broker", "build-programs", "relay"]
+    assert listed("house") == ["house"]
+
+
+def test_an_unknown_job_or_seed_is_refused():
+    assert "there is no job 'realy'" in run("scripts/test", "realy").stderr
+    assert "CONCORDAT_SEED must be a whole number" in run("scripts/test", "--list", CONCORDAT_SEED="-1").stderr
+
+
+def test_every_name_of_a_job_exists():
+    named = {job for table in (GROUPS, changes.CONCERNS) for jobs in table.values() for job in jobs}
+    assert named <= set(NAMES)
+    everything = plan(JOBS, NAMES)
+    assert {name for job in everything for name in (*job.after, *job.behind)} <= {job.name for job in everything}
+
+
+def test_the_manual_describes_every_job():
+    first_cells = re.findall(r"^\| ([^|]+) \|", (SOURCE / "docs/testing.md").read_text(encoding="utf-8"), re.MULTILINE)
+    assert set(NAMES) <= set(re.findall(r"`([a-z-]+)`", " ".join(first_cells)))
+
+
+# --------------------------------------------------------------------------------------------------- needs
+
+
+def test_every_python_package_of_a_job_has_a_fixed_version():
+    fixed = re.findall(r"^([\w.-]+)==", (SOURCE / "tests/requirements.txt").read_text(encoding="ascii"), re.MULTILINE)
+    wanted = {name[4:].partition("[")[0] for name in packages(*needs_of(*NAMES)) if name.startswith("pip:")}
+    assert wanted and wanted <= set(fixed)
+
+
+def test_quick_jobs_and_demo_install_nothing_heavy():
+    heavy = {"clang-19", "chromium", "systemd", "krb5-kdc", "tool:go", "tool:node", "tool:mysql", "pip:clang-tidy"}
+    assert heavy <= packages(*needs_of(*NAMES))
+    assert not packages("demo") & heavy
+    assert not packages(*needs_of(*GROUPS["quick"])) & {*heavy, "maven"}
+
+
+def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, capsys):
+    monkeypatch.setenv("CI", "true")
+    monkeypatch.setenv("CONCORDAT_MYSQL", "/nowhere/mysqld")
+    ran = []
+    wants = next(job.wants for job in JOBS if job.name == "mysql")
+    job = Job("mysql", ran.append, needs=("python3",), wants=wants)
+    assert not command.run([job], Seeds(1, SOURCE / "build/no-seeds"))
+    said = capsys.readouterr().out
+    assert "some tests of mysql cannot run, because this machine lacks MySQL" in said
+    assert said.endswith("0 passed, 1 failed\n") and not ran
+
+
+# ------------------------------------------------------------------------------------------------- changes
+
+
+@pytest.mark.parametrize(
+    ("path", "jobs"),
+    [
+        ("README.md", set()),
+        ("participant-sdk/go/client.go", {"languages", "format"}),
+        ("participant-sdk/src/mysql/session.cpp", {"mysql", "unit-sanitized", "lint"}),
+        ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
+        ("tests/integration/relay/README.md", {"relay"}),
+        ("tests/integration/harness/stack.py", set(NAMES)),
+        ("something/new", set(NAMES)),
+    ],
+)
+def test_a_changed_file_concerns_its_jobs(path, jobs):
+    assert changes.concerned([path]) == jobs
+
+
+def test_every_row_of_concerns_names_a_path_and_is_not_hidden_by_an_earlier_one():
+    rows = list(changes.CONCERNS)
+    assert [row for row in rows if not (SOURCE / row).exists()] == []
+    assert [row for at, row in enumerate(rows) if row.startswith(tuple(rows[:at]))] == []
+
+
+def test_changed_files_are_those_of_this_branch_committed_or_not(tmp_path):
+    def git(folder, *arguments):
+        subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@b", *arguments], cwd=folder, check=True)
+
+    def commit(folder):
+        git(folder, "add", ".")
+        git(folder, "commit", "--quiet", "--no-gpg-sign", "--message=change")
+
+    upstream, clone = tmp_path / "upstream", tmp_path / "clone"
+    for name in ("moved", "edited", "same"):
+        write(upstream, name, name)
+    git(upstream, "init", "--quiet")
+    commit(upstream)
+    with pytest.raises(changes.NoBase, match="--since"):
+        changes.changed_files(upstream, None)
+    git(tmp_path, "clone", "--quiet", upstream, clone)
+    write(upstream, "theirs", "")
+    commit(upstream)
+    git(clone, "fetch", "--quiet")
+    git(clone, "switch", "--quiet", "--create", "work")
+    git(clone, "mv", "moved", "there")
+    commit(clone)
+    write(clone, "edited", "again")
+    write(clone, "not added ü", "")
+    assert sorted(changes.changed_files(clone, None)) == ["edited", "moved", "not added ü", "there"]
+    assert sorted(changes.changed_files(clone, "HEAD")) == ["edited", "not added ü"]
+
+
+# --------------------------------------------------------------------------------------------------- seeds
+
+
+def test_the_seed_changes_with_the_simulated_code_and_with_nothing_else(tmp_path):
+    for clone in ("a", "b"):
+        write(tmp_path / clone, "coordinator/core/x.cpp", "int x;")
+    for name in ("coordinator/http/y.cpp", "coordinator/core/README.md", "coordinator/core/x.cpp~"):
+        write(tmp_path / "b", name, "text")
+    assert seed_of(tmp_path / "a") == seed_of(tmp_path / "b")
+    write(tmp_path / "b", "coordinator/core/x.cpp", "int y;")
+    assert seed_of(tmp_path / "a") != seed_of(tmp_path / "b")
+
+
+@pytest.fixture
+def seeded(tmp_path):
+    """seeded(seed, failing): runs a job that fails with these seeds. Returns whether it passed, and its seeds."""
+
+    def run_job(seed, failing=(), is_given=False):
+        seen = []
+
+        def work(console):
+            seen.append(console.seed)
+            return Result().broken("no") if console.seed in failing else Result(passed=1)
+
+        seeds = Seeds(seed, tmp_path / "seeds", is_given)
+        [done] = Schedule([Job("search", work, seeded=True)], tmp_path, tmp_path / "logs", seeds).run()
+        return not done.result.failed, seen
+
+    return run_job
+
+
+def test_a_seed_that_failed_runs_first_until_it_passes(seeded):
+    assert seeded(7, failing=[7]) == (False, [7])
+    assert seeded(7, failing=[7]) == (False, [7])
+    assert seeded(8, failing=[7]) == (False, [7])
+    assert seeded(8) == (True, [7, 8])
+    assert seeded(8) == (True, [8])
+
+
+def test_a_given_seed_runs_alone_and_does_not_hide_a_failed_one(seeded):
+    assert seeded(7, failing=[7]) == (False, [7])
+    assert seeded(9, is_given=True) == (True, [9])
+    assert seeded(8, failing=[8]) == (False, [7, 8])
+
+
+def test_a_job_does_not_run_after_its_build_has_failed(tmp_path):
+    ran = []
+    jobs = [Job("build", lambda _: Result().broken("no"), is_step=True), Job("test", ran.append, after=("build",))]
+    done = Schedule(jobs, tmp_path, tmp_path / "logs", Seeds(1, tmp_path)).run()
+    assert [one.result.failed for one in done] == [1, 1] and not ran
