@@ -8,11 +8,9 @@ at the same time draw from slices of their own, for a port is free until its pro
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import itertools
 import random
 import socket
-import tempfile
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -27,13 +25,11 @@ def _own_slice() -> list[int]:
     """One that no other process has taken; all ports if each has an owner, 0 if there are none below the lent ones."""
     first_lent = int(_LENT.read_text(encoding="ascii").split()[0]) if _LENT.exists() else 0
     for first in range(LOWEST, first_lent - SLICE + 1, SLICE):
+        lock = socket.socket(socket.AF_UNIX)
         try:
-            lock = open(Path(tempfile.gettempdir()) / f"concordat-test-ports-{first}", "w", encoding="ascii")
-        except PermissionError:
-            continue  # another user's
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
+            # An abstract name belongs to the network, as the ports do. It is the same for every user and TMPDIR.
+            lock.bind(f"\0concordat-test-ports-{first}")
+        except OSError:
             lock.close()
             continue
         _locks.append(lock)
