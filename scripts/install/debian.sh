@@ -119,20 +119,42 @@ offer_backports() {
     [[ -n "$(offered_libraft)" ]] || fail "libraft-dev $libraft_minimum is not in $codename-backports"
 }
 
+# Debian enables and starts the server of a package when it installs it. The tests start servers of their own instead.
+enabled_servers() {
+    local server
+    for server in postgresql pgbouncer nginx haproxy krb5-kdc krb5-admin-server; do
+        [[ ! -L "/etc/systemd/system/multi-user.target.wants/$server.service" ]] || printf '%s\n' "$server"
+    done
+}
+
+disable_server() {
+    command -v systemctl >/dev/null || return 0
+    say "disabling the service $1, which its new package has enabled"
+    as_root systemctl --quiet disable "$1.service" 2>/dev/null
+    [[ ! -d /run/systemd/system ]] || as_root systemctl stop "$1.service"
+}
+
 install_debian_packages() { # package...
-    local missing
+    local missing enabled_before server
     mapfile -t missing < <(missing_packages "$@")
     ((${#missing[@]})) || return 0
     [[ "$(id -u)" == 0 ]] || command -v sudo >/dev/null || fail "run as root, or install sudo, to install ${missing[*]}"
     say "installing these packages of Debian, which may take some minutes: ${missing[*]}"
-    apt update || say "apt-get update failed; going on with the lists at hand"
+    if ! apt update; then
+        apt-cache show hello >/dev/null 2>&1 || fail "apt-get update failed, and apt has no lists of packages"
+        say "apt-get update failed; going on with the lists at hand"
+    fi
     # Both are in the main suite from Debian 13 on; 12 has them in backports.
     if [[ " ${missing[*]} " =~ \ (libraft-dev|opentelemetry-cpp-dev)\  ]]; then
         offer_backports
         # The version is named: what is in backports is no candidate otherwise.
         missing=("${missing[@]/#libraft-dev/libraft-dev=$(offered_libraft)}")
     fi
+    enabled_before=" $(enabled_servers | paste -s -d ' ') "
     apt install -y --no-install-recommends "${missing[@]}" || fail "packages could not be installed"
+    for server in $(enabled_servers); do
+        [[ "$enabled_before" == *" $server "* ]] || disable_server "$server"
+    done
     mapfile -t missing < <(missing_packages "$@")
     ((${#missing[@]} == 0)) || fail "still missing after the installation: ${missing[*]}"
 }

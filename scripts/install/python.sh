@@ -20,8 +20,8 @@ install_python_packages() { # package...
 # The file "installed" lists the packages whose installation has succeeded.
 complete_environment() { # folder package...
     local folder="$1" package missing=()
-    if [[ ! -e "$folder/installed" ]]; then
-        /usr/bin/python3 -m venv --clear "$folder"
+    if [[ ! -e "$folder/installed" || ! -x "$folder/bin/python" ]]; then
+        /usr/bin/python3 -I -m venv --clear "$folder"
         touch "$folder/installed"
     fi
     for package in "${@:2}"; do
@@ -33,6 +33,7 @@ complete_environment() { # folder package...
     printf '%s\n' "${missing[@]}" >>"$folder/installed"
 }
 
+# With -I pip does not count the packages on the user's PYTHONPATH as installed.
 pip_install() { # environment argument...
-    download pip "$1/bin/python" -m pip install --quiet --disable-pip-version-check --retries 5 "${@:2}"
+    download pip "$1/bin/python" -I -m pip install --quiet --disable-pip-version-check --retries 5 "${@:2}"
 }

@@ -20,6 +20,10 @@ install_go() {
     version="${version%% *}"
     if is_at_least "${version#go}" 1.25; then
         rm -f "$links"/{go,gofmt}
+        if ! command -v gofmt >/dev/null; then # go is a link, without its neighbour
+            mkdir -p "$links"
+            ln -s "$(go env GOROOT)/bin/gofmt" "$links/gofmt"
+        fi
     elif has_micromamba; then
         install_once go-1.26 from_conda_forge go-nocgo=1.26
         link go-1.26 go=bin/go gofmt=bin/gofmt
