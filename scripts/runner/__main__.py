@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import signal
 import subprocess
 import sys
 import textwrap
@@ -35,7 +36,7 @@ def _parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("names", nargs="*", metavar="JOB", help="a job, or a group of jobs")
     parser.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
-    parser.add_argument("--since", metavar="COMMIT", help="as --changed, but compare with this commit, not upstream")
+    parser.add_argument("--since", metavar="COMMIT", help="as --changed, but compare with this commit")
     parser.add_argument("--all", action="store_true", help="all jobs, as continuous integration runs them")
     parser.add_argument("--list", action="store_true", help="print the chosen jobs and their needs, and run nothing")
     return parser
@@ -48,8 +49,10 @@ def _chosen(options: argparse.Namespace) -> set[str]:
         raise ValueError(f"there is no job '{unknown[0]}'; --help lists the jobs")
     if options.all:
         return set(NAMES)
-    if options.changed or options.since:
-        return names | set(GROUPS["quick"]) | changes.concerned(changes.changed_files(SOURCE, options.since))
+    if options.changed or options.since is not None:
+        files = changes.changed_files(SOURCE, options.since)
+        print(f"changed files: {len(files)}", file=sys.stderr)
+        return names | set(GROUPS["quick"]) | changes.concerned(files)
     return names or set(GROUPS["quick"])
 
 
@@ -83,6 +86,9 @@ def run(jobs: Sequence[Job], seeds: Seeds) -> bool:
         print(f"with CI=true every test must run\n0 passed, {lacking} failed")
         return False
     print(f"CONCORDAT_SEED={seeds.current} repeats the choices of this run", flush=True)
+    for name, value in sorted(os.environ.items()):
+        if name.startswith("CONCORDAT_") and name != "CONCORDAT_SEED":
+            print(f"the tests inherit {name}" + (f"={value}" if value.isdigit() else ""))
     for job in jobs:
         for seed in seeds.of(job.name)[:-1]:
             print(f"{job.name} has failed with the seed {seed}, so it runs with that seed first", flush=True)
@@ -103,6 +109,8 @@ def main() -> int:
         for job in jobs:
             print(f"{job.name:<17} {' '.join(job.needs)}".rstrip())
         return 0
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it
+        signal.signal(signal.SIGHUP, signal.default_int_handler)  # a closed terminal ends the jobs as Ctrl-C does
     try:
         return 0 if run(jobs, seeds) else 1
     except KeyboardInterrupt:

@@ -18,9 +18,11 @@ _SANITIZED = ("unit-sanitized", "golden-sanitized")
 # The first prefix that fits a path counts. A file in the folder of a job concerns that job and needs no row.
 # Any other path concerns all jobs.
 CONCERNS: dict[str, tuple[str, ...]] = {
-    "docs/sdk/": ("package", "languages", "postgres", "mysql"),  # their tests run the code of these pages
+    # Tests read these pages, and run their code.
+    "docs/sdk/": ("package", "languages", "postgres", "mysql", "relay"),
+    "docs/protocols.md": ("models",),
     "docs/start.md": ("orders",),
-    "docs/operating/": ("package",),
+    "docs/operating/": ("package", "postgres", "relay"),
     **dict.fromkeys(("docs/", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),
     "coordinator/core/": (*_SANITIZED, "simulation", "models", "faults", "costs"),
@@ -34,6 +36,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
         for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
     },
     "participant-sdk/src/mysql/": ("unit-sanitized", "mysql"),
+    "participant-sdk/src/store/": ("unit-sanitized", "postgres", "mysql", "simulation", "crash-points"),
     "participant-sdk/src/": ("unit-sanitized", "postgres", "simulation", "crash-points"),
     "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),
     "participant-sdk/examples/": ("orders", "demo"),
@@ -44,6 +47,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "scripts/package": ("languages",),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
     "tests/processor_time.py": ("costs", "models"),
+    "tests/fault/conftest.py": ("faults", "crash-points"),
     "tests/unit/": ("unit-sanitized",),
     "tests/golden/": ("golden-sanitized",),
     "tests/fuzz/": ("fuzz",),
@@ -80,7 +84,8 @@ def _owners(path: str) -> list[str]:
 def changed_files(source: Path, since: str | None) -> list[str]:
     """The files that differ from the last commit in common with `since`, committed or not.
 
-    Without `since` this takes the upstream branch, or else the main branch of `origin`.
+    Without `since` this takes the main branch of `origin`, or else the upstream branch. The upstream of a branch
+    that was pushed is its own copy, which hides its commits.
     """
 
     def git(*arguments: str) -> str | None:
@@ -90,12 +95,12 @@ def changed_files(source: Path, since: str | None) -> list[str]:
             raise NoBase("--changed needs git") from None
         return done.stdout.decode(errors="replace") if done.returncode == 0 else None
 
-    candidates = (since,) if since else ("@{upstream}", "origin/HEAD", "origin/main")
+    candidates = ("origin/HEAD", "origin/main", "@{upstream}") if since is None else (since,)
     base = next(filter(None, (git("merge-base", "--end-of-options", one, "HEAD") for one in candidates)), None)
     if base is None:
         raise NoBase(
             f"'{since}' is no commit of this history"
-            if since
+            if since is not None
             else "this branch has no upstream; name the commit to compare with: --since COMMIT"
         )
     listed = git("diff", "--name-only", "--no-renames", "-z", base.strip(), "--")

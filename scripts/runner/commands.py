@@ -21,15 +21,8 @@ PYTHON = BUILD / "venv/bin/python"
 HARNESS = SOURCE / "tests/integration/harness"
 RELEASE, SANITIZED = "release", "asan"  # presets of CMake
 
-# Programs inherit nothing that would change what a test does.
-_SCRUBBED = (
-    "GTEST_FILTER",
-    "GTEST_SHUFFLE",
-    "UPDATE_GOLDEN",
-    "UPDATE_COSTS",
-    "PYTEST_ADDOPTS",
-    "CTEST_OUTPUT_ON_FAILURE",
-)
+# Programs inherit no variable that begins like these. Such a one could leave out tests, or switch their assertions off.
+_SCRUBBED = ("GTEST_", "CTEST_", "PYTEST_", "PYTHON", "UPDATE_GOLDEN", "UPDATE_COSTS")
 
 _configuring = threading.Lock()
 _configured: set[str] = set()
@@ -43,7 +36,7 @@ def _environment(console: Console, preset: str = RELEASE, **extra: str) -> dict[
     return {
         # Node.js ignores the machine's certificate authorities, which a company's proxy may need.
         "NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt",
-        **{name: value for name, value in os.environ.items() if name not in _SCRUBBED},
+        **{name: value for name, value in os.environ.items() if not name.startswith(_SCRUBBED)},
         "PATH": f"{needs.TOOLS}:{os.environ['PATH']}",
         "CONCORDAT_SOURCE_DIR": str(SOURCE),
         "CONCORDAT_BUILD_DIR": str(BUILD / preset),

@@ -175,8 +175,15 @@ JOBS = (
         behind=("build-simulator",),
     ),
     Job("lint", lint, ("lint",), wants=(needs.history,), background=True),
-    Job("format", check("formatting.py", "--check"), ("format",), background=True),
-    Job("formatters", Pytest(("formatting",)), ("pytest", "format"), behind=("format",), background=True),
+    Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,), background=True),
+    Job(
+        "formatters",
+        Pytest(("formatting",)),
+        ("pytest", "format"),
+        behind=("format",),
+        wants=(needs.history,),
+        background=True,
+    ),
 )
 
 # A name for several jobs.

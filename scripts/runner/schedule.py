@@ -74,9 +74,9 @@ class Console:
     def interrupt(self) -> None:
         """Passes Ctrl-C on to a command in the background, which the terminal does not reach. From any thread."""
         self.is_interrupted = True
-        if self._prefix and (session := self._running):
+        if self._prefix and (group := self._running):
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(session, signal.SIGINT)
+                os.killpg(group, signal.SIGINT)
 
 
 Work = Callable[[Console], Result]
@@ -175,7 +175,7 @@ class Schedule:
         try:
             result = self._with_each_seed(job, console)
         except Exception as error:  # noqa: BLE001 (whatever breaks here is this job's failure, not the others')
-            result = Result().broken(f"{job.name}: {error!r}")
+            result = Result().broken(f"{job.name}: {type(error).__name__}: {error}")
         return Done(job, result, time.monotonic() - started, console.processor_seconds)
 
     def _with_each_seed(self, job: Job, console: Console) -> Result:

@@ -2,17 +2,19 @@
 
 import os
 import re
+import select
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from needs import SOURCE
 from runner import __main__ as command
 from runner import changes
-from runner.commands import Pytest
+from runner.commands import Pytest, check
 from runner.jobs import GROUPS, JOBS, NAMES
 from runner.plan import plan
 from runner.results import Result
-from runner.schedule import Job, Schedule
+from runner.schedule import Console, Job, Schedule
 from runner.seeds import Seeds, seed_of
 
 # Only scripts/campaign runs these. The job `languages` runs the tests of the Python library by a pytest of their own.
@@ -72,6 +74,31 @@ def test_without_arguments_the_quick_jobs_run_after_one_build():
 def test_a_named_job_brings_only_its_own_steps():
     assert listed("relay") == ["fetch-broker", "build-programs", "relay"]
     assert listed("house") == ["house"]
+
+
+def test_tests_inherit_no_variable_that_would_weaken_them(monkeypatch, tmp_path):
+    for name in ("PYTHONOPTIMIZE", "PYTHONPATH", "GTEST_TOTAL_SHARDS", "PYTEST_ADDOPTS", "UPDATE_GOLDEN", "KEPT"):
+        monkeypatch.setenv(name, "inherited")
+    (tmp_path / "print.py").write_text(
+        "import os; print('names:', *(name for name, value in os.environ.items() if value == 'inherited'))"
+    )
+    console = Console(tmp_path / "log", tmp_path, background=False)
+    assert check(tmp_path / "print.py")(console).passed == 1
+    assert console.path.read_text().endswith("names: KEPT\n")
+
+
+def test_an_interrupt_ends_a_command_in_the_background_with_its_children(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    # A shell ignores SIGINT in what it starts with &, and all children inherit that.
+    command = ["env", "--default-signal=INT", "sh", "-c", "timeout --foreground 60 tail -f /dev/null > pipe; exit 0"]
+    console = Console(tmp_path / "log", tmp_path, background=True)
+    with ThreadPoolExecutor(1) as pool:
+        running = pool.submit(console.run, command)
+        with open(tmp_path / "pipe", "rb") as pipe:  # open while the child lives
+            while not select.select([pipe], [], [], 0.05)[0]:
+                console.interrupt()
+        assert not running.result()
+    assert not console.run(["true"])
 
 
 def test_an_unknown_job_or_seed_is_refused():
@@ -166,6 +193,7 @@ def test_changed_files_are_those_of_this_branch_committed_or_not(tmp_path):
     git(clone, "switch", "--quiet", "--create", "work")
     git(clone, "mv", "moved", "there")
     commit(clone)
+    git(clone, "push", "--quiet", "--set-upstream", "origin", "work")
     write(clone, "edited", "again")
     write(clone, "not added ü", "")
     assert sorted(changes.changed_files(clone, None)) == ["edited", "moved", "not added ü", "there"]
