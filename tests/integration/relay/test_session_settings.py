@@ -35,6 +35,10 @@ def set_for_all_sessions(outbox, settings):
     outbox.execute(f"ALTER DATABASE {outbox.database} RESET ALL")
     for name, value in settings.items():
         outbox.execute(f"ALTER DATABASE {outbox.database} SET {name} = '{value}'")
+    # A commit is visible before its answer is sent. A client that loses the answer counts the event as a duplicate.
+    answering = ("SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() "
+                 "AND backend_type = 'client backend' AND wait_event IS DISTINCT FROM 'ClientRead'")
+    wait_until(lambda: not outbox.execute(answering), "every session has sent its last answer")
     outbox.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
                    "WHERE datname = current_database() AND pid <> pg_backend_pid()")
 
