@@ -60,7 +60,7 @@ if(CONCORDAT_BUILD_TESTS)
     find_package(GTest 1.12 QUIET)
     if(NOT GTest_FOUND)
         # The demo shares its build with the tests, and compiles none of them.
-        message(WARNING "GoogleTest 1.12 is missing, so the tests do not compile. `scripts/setup gtest` installs it.")
+        message(STATUS "GoogleTest 1.12 is missing, so the tests do not compile. `scripts/setup gtest` installs it.")
         foreach(library gtest gmock gtest_main)
             add_library(GTest::${library} INTERFACE IMPORTED)
         endforeach()
