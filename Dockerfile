@@ -16,7 +16,7 @@ RUN cmake --preset release -DCONCORDAT_BUILD_TESTS=OFF \
     && scripts/image-files build/release /image
 
 FROM scratch
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0
 LABEL org.opencontainers.image.title="Concordat" \
     org.opencontainers.image.description="Distributed transaction coordinator with a replicated decision log" \
     org.opencontainers.image.version="${VERSION}"

@@ -3,7 +3,7 @@
 openapi: 3.1.0
 info:
   title: Concordat
-  version: 0.4.0
+  version: 0.5.0
   summary: Distributed transactions over HTTP.
   description: 'The coordinator''s API, and tagged participant the contract that participants serve. Every error is
     an RFC 9457 problem document that says what the request did. Any node takes any request: a follower forwards
@@ -2718,7 +2718,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.4.0
+                    version: 0.5.0
                     level: 1
                     nodes:
                     - id: 1
@@ -2866,7 +2866,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.4.0
+                    version: 0.5.0
                     level: 1
                     nodes:
                     - id: 1
@@ -2953,7 +2953,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.4.0
+                    version: 0.5.0
                     level: 1
                     nodes:
                     - id: 1
@@ -3043,7 +3043,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.4.0
+                    version: 0.5.0
                     level: 1
                     nodes:
                     - id: 1
@@ -3166,7 +3166,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: true
-                    version: 0.4.0
+                    version: 0.5.0
                     level: 1
                     nodes:
                     - id: 1

@@ -21,7 +21,7 @@ class PackageTest {
                 <dependency>
                   <groupId>concordat</groupId>
                   <artifactId>concordat-sdk</artifactId>
-                  <version>0.4.0</version>
+                  <version>0.5.0</version>
                 </dependency>
               </dependencies>
               <repositories>
@@ -64,7 +64,7 @@ class PackageTest {
         Files.writeString(folder.resolve("settings.xml"), SETTINGS.formatted(folder.resolve("cache"), System.getProperty("user.home")));
         Files.writeString(folder.resolve("Main.java"), PROGRAM);
         run(folder, "mvn", "-q", "-B", "-s", "settings.xml", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies", "-DoutputDirectory=lib");
-        assertThat(folder.resolve("lib").toFile().list()).hasSize(4).contains("concordat-sdk-0.4.0.jar");
+        assertThat(folder.resolve("lib").toFile().list()).hasSize(4).contains("concordat-sdk-0.5.0.jar");
         assertThat(run(folder, "java", "-cp", "lib/*", "Main.java")).isEqualTo("not begun\n");
     }
 
