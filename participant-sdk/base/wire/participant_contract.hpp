@@ -64,7 +64,7 @@ struct BranchRequest {
     bool is_step = false; ///< of a saga: the request has results_header; not in the body
 };
 
-/// Body of an answer: {status, vote?, outcome?, reason?, result?, retry_after_ms?}. `status`
+/// Body of an answer: {status, vote?, outcome?, reason?, kind?, result?, retry_after_ms?}. `status`
 /// repeats the HTTP status so that the answers of a batch carry it too.
 struct BranchAnswer {
     std::uint16_t status = 200;
@@ -76,6 +76,8 @@ struct BranchAnswer {
     std::string result{};
     /// Size of a result over max_result_bytes; `result` is empty then. Never sent.
     std::size_t refused_result_bytes = 0;
+    /// Of a refusal. Absent: see vocabulary::kind_of_reason().
+    std::optional<vocabulary::RefusalKind> kind{};
 };
 
 struct BallotRequest { ///< promise: value absent; accept: value present

@@ -241,9 +241,18 @@ std::uint16_t read_status(JsonReader& reader) {
     return static_cast<std::uint16_t>(reader.integer(100, 599).value_or(0));
 }
 
+/// Released participants may use this name for something else, so other values are no error.
+std::optional<vocabulary::RefusalKind> read_kind(JsonReader& reader) {
+    if (reader.next() != '"') {
+        reader.raw();
+        return std::nullopt;
+    }
+    return vocabulary::word_from<vocabulary::RefusalKind>(reader.string().value_or(""));
+}
+
 void read_answer(JsonReader& reader, BranchAnswer& answer) {
-    static constexpr std::array<std::string_view, 6> names{"status", "vote",   "outcome",
-                                                           "reason", "result", "retry_after_ms"};
+    static constexpr std::array<std::string_view, 7> names{
+        "status", "vote", "outcome", "reason", "result", "kind", "retry_after_ms"};
     const Members members = read_object(reader, names, [&](unsigned member) {
         switch (member) {
         case 0:
@@ -264,6 +273,9 @@ void read_answer(JsonReader& reader, BranchAnswer& answer) {
                 answer.refused_result_bytes = answer.result.size();
                 answer.result.clear();
             }
+            break;
+        case 5:
+            answer.kind = read_kind(reader);
             break;
         default:
             answer.retry_after = std::chrono::milliseconds(

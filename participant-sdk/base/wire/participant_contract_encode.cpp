@@ -89,6 +89,9 @@ void append_answer(std::string& out, const BranchAnswer& answer) {
         object.text("outcome", name_of(*answer.outcome));
     }
     append_reason(object, answer.reason);
+    if (answer.kind) {
+        object.text("kind", name_of(*answer.kind));
+    }
     if (!answer.result.empty()) {
         object.key("result");
         out += answer.result;

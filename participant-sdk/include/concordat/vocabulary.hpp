@@ -59,6 +59,14 @@ enum class DecisionReason : std::uint8_t {
     all_steps_done,          ///< sagas: up to the pivot, where there is one
 };
 
+/// Why a branch is aborted for good. The coordinators act on this, and never on the reason.
+enum class RefusalKind : std::uint8_t {
+    service,  ///< the service has refused, or nothing more is known
+    conflict, ///< a lock, a deadlock or the like: the same work may succeed later
+    settled,  ///< sagas: an operator has done the step by hand
+    undone,   ///< sagas: the step was done, and its undo is done too
+};
+
 /// What a caller of the coordinator may be.
 enum class Role : std::uint8_t { client, participant, operations, viewer };
 
@@ -85,6 +93,8 @@ template <>
 inline constexpr Spellings<8> spellings<DecisionReason>{
     "all_voted_yes",    "participant_refused",     "deadline_passed",         "client_aborted",
     "operator_aborted", "inquiry_before_decision", "participants_terminated", "all_steps_done"};
+template <>
+inline constexpr Spellings<4> spellings<RefusalKind>{"service", "conflict", "settled", "undone"};
 template <>
 inline constexpr Spellings<4> spellings<Role>{"client", "participant", "operator", "viewer"};
 
@@ -125,6 +135,43 @@ template <class Word>
         text += name_of(word);
     }
     return text;
+}
+
+// Outcome rows and the decision log store a refusal as one text, and participants before 0.5.0 send
+// only that text. These marks give the text its kind.
+inline constexpr std::string_view conflict_mark = "retryable: "; ///< the text begins with it
+inline constexpr std::string_view settled_mark = "settled";      ///< the whole text
+inline constexpr std::string_view undone_mark = "undone";        ///< the whole text
+/// The whole text. A participant without `seal` is told to abort a step that an operator settles.
+inline constexpr std::string_view aborted_mark = "the transaction was aborted";
+
+/// The kind of a stored reason, or of an answer without a `kind`.
+[[nodiscard]] constexpr RefusalKind kind_of_reason(std::string_view reason) noexcept {
+    if (reason == settled_mark || reason == aborted_mark) {
+        return RefusalKind::settled;
+    }
+    if (reason == undone_mark) {
+        return RefusalKind::undone;
+    }
+    return reason.starts_with(conflict_mark) ? RefusalKind::conflict : RefusalKind::service;
+}
+
+/// The text to store for a refusal: kind_of_reason() gives `kind` for it, whatever `reason` says.
+[[nodiscard]] inline std::string marked_reason(RefusalKind kind, std::string reason) {
+    if (kind_of_reason(reason) == kind) {
+        return reason;
+    }
+    switch (kind) {
+    case RefusalKind::conflict:
+        return std::string(conflict_mark) + reason;
+    case RefusalKind::settled:
+        return std::string(settled_mark);
+    case RefusalKind::undone:
+        return std::string(undone_mark);
+    case RefusalKind::service:
+        break;
+    }
+    return "refused: " + reason;
 }
 
 } // namespace vocabulary
