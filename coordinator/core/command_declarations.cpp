@@ -33,13 +33,14 @@ std::size_t of(const LockWish& lock) {
 }
 
 std::size_t of(const PlainFunction& function) {
-    const auto& [text, digest, remembers, lingers, can_be_asked, has_result] = function;
-    return sum(text, digest, remembers, lingers, can_be_asked, has_result);
+    const auto& [text, digest, remembers, lingers, can_be_asked, has_result, can_be_polled, seals] =
+        function;
+    return sum(text, digest, remembers, lingers, can_be_asked, has_result, can_be_polled, seals);
 }
 
 std::size_t of(const PlainService& service) {
-    const auto& [action, undo, hooks_url] = service;
-    return sum(action, undo, hooks_url);
+    const auto& [action, undo, hooks_url, level] = service;
+    return sum(action, undo, hooks_url, level);
 }
 
 std::size_t of(const ParticipantDefinition& definition) {

@@ -319,10 +319,12 @@ template <>
 struct Declaration<StepBegun> {
     static constexpr std::string_view name = "step_begun";
     static constexpr Subject subject = Subject::transactions;
-    static constexpr Level level(const StepBegun&) { return level_of_0_4; }
+    static Level level(const StepBegun& command) {
+        return command.poll_target ? level_of_0_5 : level_of_0_4;
+    }
     static std::size_t size(const StepBegun& command) {
-        const auto& [xid, step, undo, run, stage, at] = command;
-        return entry_size::sum(xid, step, undo, run, stage, at);
+        const auto& [xid, step, undo, run, stage, at, poll_target] = command;
+        return entry_size::sum(xid, step, undo, run, stage, at, poll_target);
     }
 };
 

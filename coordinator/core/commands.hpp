@@ -220,7 +220,8 @@ struct StepBegun {
     bool undo = false;
     std::uint16_t run = 0;
     CallStage stage = CallStage::announced;
-    WallTime at; ///< of the first call that may have had an effect
+    WallTime at;               ///< of the first call that may have had an effect
+    SharedBytes poll_target{}; ///< `accepted`: see CallResult::Done
 };
 
 /// Somebody who will ask for locks. All of them are his for as long as he renews the session.

@@ -28,7 +28,9 @@ inline constexpr Level lock_level = 3; ///< sessions and locks
 /// sessions, new metadata of a session, what is done once, plain services, delays of steps, and
 /// metadata in headers.
 inline constexpr Level level_of_0_4 = 4;
-inline constexpr Level newest_level = level_of_0_4;
+/// All that 0.5.0 adds: registrations of plain services with its new members, and where to poll.
+inline constexpr Level level_of_0_5 = 5;
+inline constexpr Level newest_level = level_of_0_5;
 
 /// Of a lock that is asked for, an owner, or the claim that another one is under. Nodes before
 /// 0.4.0 refuse requests with a slash in a name, also for locks that are held.
@@ -61,7 +63,10 @@ inline constexpr Level newest_level = level_of_0_4;
     return level;
 }
 [[nodiscard]] inline Level level_of_participant(const ParticipantDefinition& definition) noexcept {
-    return definition.plain || !definition.metadata_headers.empty() ? level_of_0_4 : first_level;
+    if (definition.plain) {
+        return std::max(level_of_0_4, definition.plain->level);
+    }
+    return definition.metadata_headers.empty() ? first_level : level_of_0_4;
 }
 
 /// Of this program.

@@ -17,6 +17,7 @@ namespace concordat::core {
 
 using concordat::Vote;
 using vocabulary::Operation;
+using vocabulary::RefusalKind;
 
 /// So begins the reason of a participant that refuses for a lock, a deadlock or the like.
 inline constexpr std::string_view conflict_mark = "retryable: ";
@@ -57,6 +58,10 @@ struct PlainInput {
     std::string secret;        ///< see Step::plain_secret
     std::uint32_t attempt = 0; ///< from 1, for the service's logs
     Instant not_after{};       ///< later than this, another leader may rely on its absence
+    /// An earlier call of this run may have had an effect, so an answer proves less.
+    bool follows_unanswered = false;
+    bool polls = false;        ///< `learn`: the service has accepted the call
+    SharedBytes poll_target{}; ///< `polls`: see CallResult::Done
 
     [[nodiscard]] const PlainFunction& function() const { return service->function(is_undo); }
 };
@@ -87,13 +92,18 @@ struct CallResult {
     struct Voted {
         Vote vote = Vote::no;
         std::string reason;
+        RefusalKind kind = RefusalKind::service; ///< of a no
     };
-    /// Of a plain service: it has accepted the call, and will answer by a hook.
-    struct Done {};
+    /// Of a plain service: it has accepted the call, and tells the outcome to a hook or a poll.
+    struct Done {
+        SharedBytes poll_target{}; ///< path and query, if the answer names them; else null
+        std::optional<Duration> retry_after{}; ///< before the next poll
+    };
     /// 409: for good. For prepare: a "no" (a tombstone); for commit: an alarm.
     struct Refused {
         std::string reason;
         std::optional<Outcome> outcome{}; ///< of the branch, where it was told
+        RefusalKind kind = RefusalKind::service;
     };
     /// 401, 425, 429, 503 with Retry-After, or nothing was sent: the participant did nothing.
     struct Later {
@@ -103,6 +113,7 @@ struct CallResult {
     /// Time-out, reset, nonsense, 5xx: the effect is unknown; ask again.
     struct Unknown {
         std::string detail;
+        std::optional<Duration> retry_after{}; ///< plain services only
     };
     /// One-phase commit, seal, learn, or pre_commit that met an outcome: participants already
     /// decided.
@@ -112,6 +123,7 @@ struct CallResult {
         /// Of a step of a saga: raw JSON text, or null. The error: the participant has sent one
         /// that breaks the contract. The step took effect, and what it has done is not known.
         std::expected<SharedBytes, std::string> result{};
+        RefusalKind kind = RefusalKind::service; ///< of an abort
     };
     /// Of seal and learn: the participant does not serve it.
     struct NotKnown {};

@@ -16,15 +16,20 @@ struct PlainFunction {
     std::string digest; ///< of its value: the same for every spelling
     /// For so long after the first call the same request has no second effect. Zero: never.
     Duration remembers{};
-    Duration lingers{};        ///< no request arrives later than this after it was given up
-    bool can_be_asked = false; ///< whether a call has happened
-    bool has_result = false;   ///< it says which part of an answer is the result
+    Duration lingers{};         ///< no request arrives later than this after it was given up
+    bool can_be_asked = false;  ///< whether a call has happened
+    bool has_result = false;    ///< it says which part of an answer is the result
+    bool can_be_polled = false; ///< the service tells how far a call is that it has accepted
+    /// Of an undo: it may come without its step, and the step has no effect after it.
+    bool seals = false;
 };
 
 struct PlainService {
     PlainFunction action;
     std::optional<PlainFunction> undo;
     std::string hooks_url; ///< at which the service reaches the coordinators; empty: it does not
+    /// What a node must understand to read its functions, if that is more than 0.4.0 does.
+    Level level = first_level;
 
     /// Of an undo only if there is one.
     [[nodiscard]] const PlainFunction& function(bool is_undo) const noexcept {

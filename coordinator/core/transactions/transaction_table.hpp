@@ -82,6 +82,7 @@ struct StepRecord {
     CallStage undo_call = CallStage::none;
     /// See StepBegun. In a saga with delays also when the step was done.
     WallTime at{};
+    SharedBytes poll_target{}; ///< of the call that is `accepted`
 };
 
 /// Instead of the index of its BEGIN: undecided in a saved state, from which this group goes on.

@@ -51,6 +51,9 @@ core::TransactionRecord get(const wire::TransactionRecord& record, Checked& chec
         known.call = check.word<core::CallStage>(step.call());
         known.undo_call = check.word<core::CallStage>(step.undo_call());
         known.at = wall_time(step.at_ms());
+        if (step.has_poll_target()) {
+            known.poll_target = std::make_shared<const std::string>(step.poll_target());
+        }
         if (step.has_result()) {
             known.result = std::make_shared<const std::string>(step.result());
         }
@@ -88,6 +91,9 @@ void put(const core::TransactionRecord& record, wire::TransactionRecord& out) {
         known.set_call(static_cast<std::uint32_t>(step.call));
         known.set_undo_call(static_cast<std::uint32_t>(step.undo_call));
         known.set_at_ms(to_milliseconds(step.at));
+        if (step.poll_target) {
+            known.set_poll_target(*step.poll_target);
+        }
         if (step.result) {
             known.set_result(*step.result);
         }

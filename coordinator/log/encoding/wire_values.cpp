@@ -90,6 +90,8 @@ void put(const core::PlainFunction& function, wire::PlainFunction& out) {
     out.set_lingers_ns(function.lingers.count());
     out.set_can_be_asked(function.can_be_asked);
     out.set_has_result(function.has_result);
+    out.set_can_be_polled(function.can_be_polled);
+    out.set_seals(function.seals);
 }
 
 core::PlainFunction get(const wire::PlainFunction& function) {
@@ -98,7 +100,9 @@ core::PlainFunction get(const wire::PlainFunction& function) {
             core::Duration{function.remembers_ns()},
             core::Duration{function.lingers_ns()},
             function.can_be_asked(),
-            function.has_result()};
+            function.has_result(),
+            function.can_be_polled(),
+            function.seals()};
 }
 
 } // namespace
@@ -145,6 +149,9 @@ void put(const core::StepBegun& begun, wire::StepBegun& out) {
     out.set_run(begun.run);
     out.set_stage(static_cast<std::uint32_t>(begun.stage));
     out.set_at_ms(to_milliseconds(begun.at));
+    if (begun.poll_target) {
+        out.set_poll_target(*begun.poll_target);
+    }
 }
 
 void put(const core::StepEnded& ended, wire::StepEnded& out) {
@@ -204,6 +211,9 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
             put(*plain->undo, *out.mutable_plain()->mutable_undo());
         }
         out.mutable_plain()->set_hooks_url(plain->hooks_url);
+        if (plain->level != core::first_level) {
+            out.mutable_plain()->set_level(plain->level);
+        }
     }
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
@@ -243,7 +253,9 @@ core::StepBegun get(const wire::StepBegun& begun, Checked& check) {
             begun.undo(),
             static_cast<std::uint16_t>(begun.run()),
             check.word<core::CallStage>(begun.stage()),
-            wall_time(begun.at_ms())};
+            wall_time(begun.at_ms()),
+            begun.has_poll_target() ? std::make_shared<const std::string>(begun.poll_target())
+                                    : nullptr};
 }
 
 core::StepEnded get(const wire::StepEnded& ended, Checked& check) {
@@ -303,7 +315,7 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
         const wire::PlainService& plain = definition.plain();
         result.plain = std::make_shared<const core::PlainService>(core::PlainService{
             get(plain.action()), plain.has_undo() ? std::optional{get(plain.undo())} : std::nullopt,
-            plain.hooks_url()});
+            plain.hooks_url(), plain.has_level() ? plain.level() : core::first_level});
     }
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();

@@ -225,7 +225,8 @@ void PlainSteps::fill(const VolatileBranch& branch, ParticipantCall& call) const
     call.plain = std::make_shared<const PlainInput>(PlainInput{
         plain.service, step.name, undoes(branch), step.secret_of(undoes(branch)), branch.tries,
         branch.operation == Operation::learn ? Instant::max()
-                                             : plain.announced_at + lease_of(*plain.function)});
+                                             : plain.announced_at + lease_of(*plain.function),
+        plain.is_unanswered});
 }
 
 void PlainSteps::log(VolatileBranch& branch, CallStage stage) {

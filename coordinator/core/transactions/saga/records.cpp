@@ -64,11 +64,13 @@ void note_begin_of_step(TransactionRecord& record, const StepBegun& begun) {
     (begun.undo ? step.undo_call : step.call) = begun.stage;
     (begun.undo ? step.undo_run : step.run) = begun.run;
     step.at = begun.at;
+    step.poll_target = begun.poll_target;
 }
 
 void note_end_of_step(TransactionRecord& record, StepEnded&& ended) {
     StepRecord& step = record.steps[ended.step];
     (ended.undo ? step.undo_call : step.call) = CallStage::none;
+    step.poll_target = nullptr;
     if (ended.how == StepEnd::refused && !ended.for_good) {
         std::uint16_t& run = ended.undo ? step.undo_run : step.run;
         run = std::max<std::uint16_t>(run, ended.run + 1);
