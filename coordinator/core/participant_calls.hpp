@@ -19,9 +19,6 @@ using concordat::Vote;
 using vocabulary::Operation;
 using vocabulary::RefusalKind;
 
-/// So begins the reason of a participant that refuses for a lock, a deadlock or the like.
-inline constexpr std::string_view conflict_mark = "retryable: ";
-
 /// Names one attempt; an answer to an attempt that is no longer current is dropped.
 struct CallKey {
     Xid xid;
@@ -136,6 +133,19 @@ struct CallResult {
     bool was_held_back =
         false; ///< by the circuit breaker: it says nothing new about the participant
 };
+
+/// `service` also for an answer that is no refusal.
+[[nodiscard]] inline RefusalKind kind_of_refusal(const CallResult::Answer& answer) {
+    return std::visit(
+        [](const auto& one) {
+            if constexpr (requires { one.kind; }) {
+                return one.kind;
+            } else {
+                return RefusalKind::service;
+            }
+        },
+        answer);
+}
 
 /// What the core cannot do by itself, because it reads no JSON. Pure functions.
 struct PlainReading {

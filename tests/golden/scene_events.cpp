@@ -56,6 +56,18 @@ std::string spaced(std::string text) {
     return text;
 }
 
+/// Without `spelled`, as for a participant that sends no kind.
+void give_kind(CallResult::Answer& answer, const std::string& spelled) {
+    std::visit(
+        [&spelled](auto& one) {
+            if constexpr (requires { one.kind; }) {
+                one.kind = vocabulary::word_from<RefusalKind>(spelled).value_or(
+                    vocabulary::kind_of_reason(one.reason));
+            }
+        },
+        answer);
+}
+
 } // namespace
 
 Scene::Scene() {
@@ -453,6 +465,7 @@ void Scene::on_answer(const Line& line) {
         } else if (what != "unknown") {
             throw std::runtime_error("unknown answer: " + what);
         }
+        give_kind(result.answer, line.option("kind"));
         const std::size_t node = calls_[i].node;
         calls_.erase(calls_.begin() + static_cast<std::ptrdiff_t>(i));
         nodes_[node].coordinator->call_result(std::move(result));

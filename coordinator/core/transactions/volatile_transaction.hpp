@@ -106,9 +106,10 @@ struct Waiter {
 struct VolatileBranch : QueuedCall {
     BranchSpec spec;
     Operation operation = Operation::prepare;
-    VoteState vote = VoteState::enlisted; ///< two-phase commit, also by a quorum
-    StepState step = StepState::waiting;  ///< sagas
-    std::uint16_t shown_as = 0;           ///< its place in what clients see
+    VoteState vote = VoteState::enlisted;       ///< two-phase commit, also by a quorum
+    StepState step = StepState::waiting;        ///< sagas
+    RefusalKind refusal = RefusalKind::service; ///< sagas: of the latest answer
+    std::uint16_t shown_as = 0;                 ///< its place in what clients see
     bool in_flight = false;         ///< the current attempt has been sent and not been answered
     bool may_be_prepared = false;   ///< some leader may have sent PREPARE
     bool heard_nothing = false;     ///< from the last call

@@ -72,11 +72,30 @@ std::expected<core::SharedBytes, std::string> result_of(const wire::BranchAnswer
     return answer.result.empty() ? nullptr : std::make_shared<const std::string>(answer.result);
 }
 
+/// The only place at which a reason is read. The core acts on the kind alone. The reason gets the
+/// mark of its kind, because the log stores only the text, and clients before 0.5.0 read it.
+template <class Refusal>
+Refusal with_reason(Refusal refusal, const wire::BranchAnswer& answer) {
+    refusal.kind = answer.kind.value_or(vocabulary::kind_of_reason(answer.reason));
+    refusal.reason = vocabulary::marked_reason(refusal.kind, answer.reason);
+    return refusal;
+}
+
+Result::Voted vote_in(const wire::BranchAnswer& answer, core::Vote vote) {
+    const Result::Voted voted{vote, answer.reason};
+    return vote == core::Vote::no ? with_reason(voted, answer) : voted;
+}
+
+Result::Decided outcome_in(const wire::BranchAnswer& answer, core::Outcome outcome) {
+    Result::Decided decided{outcome, answer.reason, result_of(answer)};
+    return outcome == core::Outcome::aborted ? with_reason(std::move(decided), answer) : decided;
+}
+
 CallAnswer from_done(core::Operation operation, const wire::BranchAnswer& answer) {
     switch (operation) {
     case core::Operation::prepare:
         if (answer.vote) {
-            return Result::Voted{*answer.vote, answer.reason};
+            return vote_in(answer, *answer.vote);
         }
         if (answer.outcome) {
             return Result::Decided{*answer.outcome, {}};
@@ -84,15 +103,15 @@ CallAnswer from_done(core::Operation operation, const wire::BranchAnswer& answer
         return unknown("200 to prepare without a vote");
     case core::Operation::commit_one_phase:
         if (answer.outcome) {
-            return Result::Decided{*answer.outcome, answer.reason, result_of(answer)};
+            return outcome_in(answer, *answer.outcome);
         }
         if (answer.vote && *answer.vote != core::Vote::yes) {
-            return Result::Voted{*answer.vote, answer.reason};
+            return vote_in(answer, *answer.vote);
         }
         return unknown("200 to commit-one-phase without an outcome");
     case core::Operation::seal:
         if (answer.outcome) {
-            return Result::Decided{*answer.outcome, answer.reason, result_of(answer)};
+            return outcome_in(answer, *answer.outcome);
         }
         return unknown("200 to seal without an outcome");
     case core::Operation::pre_commit:
@@ -151,9 +170,9 @@ CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answ
     }
     if (answer.status == 409) {
         if (answer.outcome && asks_for_outcomes(operation)) {
-            return Result::Decided{*answer.outcome, answer.reason, result_of(answer)};
+            return outcome_in(answer, *answer.outcome);
         }
-        return Result::Refused{answer.reason, answer.outcome};
+        return with_reason(Result::Refused{{}, answer.outcome}, answer);
     }
     if (is_later(answer.status, answer.retry_after.has_value())) {
         return later(answer.status, answer.retry_after, answer.reason);

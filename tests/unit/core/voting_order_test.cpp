@@ -39,7 +39,8 @@ protected:
         return answered({{}, CallResult::Voted{Vote::yes, {}}});
     }
     std::vector<std::string> votes_no(const std::string& reason) {
-        return answered({{}, CallResult::Voted{Vote::no, reason}});
+        return answered(
+            {{}, CallResult::Voted{Vote::no, reason, vocabulary::kind_of_reason(reason)}});
     }
     std::vector<std::string> acknowledges() { return answered({{}, CallResult::Done{}}); }
     void meet_a_lock() {

@@ -24,6 +24,40 @@ bool is(const CallAnswer& answer) {
     return std::holds_alternative<Wanted>(answer);
 }
 
+TEST(CallAnswers, takes_the_kind_of_a_refusal_from_the_member_or_from_a_whole_mark) {
+    using core::RefusalKind;
+    const std::vector<std::tuple<std::string, RefusalKind, std::string>> cases{
+        {R"("reason":"settled")", RefusalKind::settled, "settled"},
+        {R"("reason":"the transaction was aborted")", RefusalKind::settled,
+         "the transaction was aborted"},
+        {R"("reason":"undone")", RefusalKind::undone, "undone"},
+        {R"("reason":"retryable: a lock")", RefusalKind::conflict, "retryable: a lock"},
+        {R"("reason":"settled, so no refund")", RefusalKind::service, "settled, so no refund"},
+        {R"("reason":"not retryable: stolen")", RefusalKind::service, "not retryable: stolen"},
+        {R"("reason":"settled","kind":"service")", RefusalKind::service, "refused: settled"},
+        {R"("kind":"service","reason":"retryable: no")", RefusalKind::service,
+         "refused: retryable: no"},
+        {R"("reason":"a lock","kind":"conflict")", RefusalKind::conflict, "retryable: a lock"},
+        {R"("reason":"refunded","kind":"undone")", RefusalKind::undone, "undone"},
+        {R"("reason":"no","kind":"of a later version")", RefusalKind::service, "no"}};
+    for (const auto& [members, kind, reason] : cases) {
+        const auto answer = [&members](Operation operation, int status, const std::string& word) {
+            return answer_from(operation,
+                               response(status, R"({"status":)" + std::to_string(status) + "," +
+                                                    word + members + "}"));
+        };
+        const auto vote =
+            std::get<CallResult::Voted>(answer(Operation::prepare, 200, R"("vote":"no",)"));
+        const auto sealed =
+            std::get<CallResult::Decided>(answer(Operation::seal, 200, R"("outcome":"aborted",)"));
+        const auto refused =
+            std::get<CallResult::Refused>(answer(Operation::commit_one_phase, 409, ""));
+        EXPECT_EQ(std::tie(vote.kind, vote.reason), std::tie(kind, reason)) << members;
+        EXPECT_EQ(std::tie(sealed.kind, sealed.reason), std::tie(kind, reason)) << members;
+        EXPECT_EQ(std::tie(refused.kind, refused.reason), std::tie(kind, reason)) << members;
+    }
+}
+
 // A vote counts only when the answer says it in so many words.
 TEST(CallAnswers, reads_votes) {
     const auto yes =

@@ -11,10 +11,6 @@
 namespace concordat::core {
 namespace {
 
-/// The tombstone of what a person has seen to. Whoever meets it runs no further.
-constexpr std::string_view settled_mark = "settled";
-/// The same, of a participant that does not know how to seal and was told to abort.
-constexpr std::string_view old_settled_mark = "the transaction was aborted";
 /// Between runs of what is refused after the decision.
 constexpr Duration first_pause = std::chrono::seconds{1};
 constexpr Duration longest_pause = std::chrono::hours{1};
@@ -66,11 +62,12 @@ void SagaDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
     } else if (branch.operation == Operation::commit_one_phase) {
         add_payload(branch, call);
     } else if (branch.operation == Operation::seal) {
-        call.reason = is_being_settled(branch) ? "settled" : "";
+        call.reason = is_being_settled(branch) ? vocabulary::settled_mark : "";
     }
 }
 
 void SagaDriver::answered(VolatileBranch& branch, CallResult& result) {
+    branch.refusal = kind_of_refusal(result.answer);
     if (branch.plain) {
         found(branch, plain_.answered(branch, result));
     } else {
@@ -245,7 +242,7 @@ void SagaDriver::refused(VolatileBranch& branch, std::string reason) {
         return;
     }
     const bool may_run_again =
-        may_pass(reason, branch.run + 1) && branch.operation != Operation::prepare;
+        may_pass(branch.refusal, branch.run + 1) && branch.operation != Operation::prepare;
     live_.note(transaction, EventKind::step_refused, &branch, reason);
     if (may_run_again && transaction.decision_proposed) {
         return; // an earlier leader may have run it again: all runs are sealed after the decision
@@ -265,7 +262,14 @@ void SagaDriver::refused(VolatileBranch& branch, std::string reason) {
 /// There is no way back, so it is tried again for as long as it takes: what was refused has a
 /// tombstone, and the next run another name. A person is asked to help.
 void SagaDriver::refused_after_decision(VolatileBranch& branch, std::string reason) {
-    if (reason.starts_with(settled_mark) || reason == old_settled_mark) {
+    if (branch.refusal == RefusalKind::settled) { // an earlier leader has not logged it
+        if (step_of(branch) >= branch.transaction->saga->steps_taken_over) {
+            // There was none. A participant before 0.5.0 cannot tell its service's words from this.
+            ++figures_.heuristic_alarms;
+            live_.note(*branch.transaction, EventKind::alarm, &branch,
+                       "the participant says that an operator has settled the step, and this "
+                       "leader knows of none: compare the books");
+        }
         settled(branch);
         return;
     }
@@ -325,15 +329,15 @@ void SagaDriver::seal_answered(VolatileBranch& branch, CallResult& result) {
     if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
         if (decided->outcome == Outcome::committed) {
             committed(branch, result);
-        } else if (decided->reason == undone_mark && !undoes(branch)) {
+        } else if (decided->kind == RefusalKind::undone && !undoes(branch)) {
             branch.step = StepState::done; // what came after it may still be in effect
             succeeded(undo_of(*branch.transaction, step_of(branch)), nullptr);
         } else {
             // Without a reason it may have been a conflict, and then there may be a next run. What
             // a person settles is run again whatever the reason was.
             const bool may_run_again =
-                decided->reason.empty() || decided->reason.starts_with(conflict_mark) ||
-                (is_being_settled(branch) && !decided->reason.starts_with(settled_mark));
+                decided->reason.empty() || decided->kind == RefusalKind::conflict ||
+                (is_being_settled(branch) && decided->kind != RefusalKind::settled);
             closed(branch, decided->reason, !may_run_again);
         }
     } else if (std::holds_alternative<CallResult::Refused>(result.answer)) {

@@ -204,6 +204,7 @@ void SagaDriver::resume_decided(VolatileTransaction& transaction, const Transact
     if (const auto refused = refused_step(record)) {
         action_of(transaction, refused->step).step = StepState::refused;
         action_of(transaction, refused->step).last_error = refused->why;
+        action_of(transaction, refused->step).refusal = vocabulary::kind_of_reason(refused->why);
     }
     for_each(transaction.saga->plan.on_hold(), [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
@@ -221,7 +222,7 @@ bool SagaDriver::is_stuck(const VolatileBranch& branch) const {
     const VolatileTransaction& transaction = *branch.transaction;
     const bool is_refused = branch.step == StepState::undoing &&
                             (transaction.saga->needs_help & step_bit(step_of(branch))) != 0 &&
-                            !may_pass(branch.last_error, branch.run);
+                            !may_pass(branch.refusal, branch.run);
     const bool is_silent =
         (branch.step == StepState::undoing || branch.step == StepState::closing ||
          branch.step == StepState::reserving) &&

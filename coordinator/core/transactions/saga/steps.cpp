@@ -45,7 +45,8 @@ SagaProgress progress_of(const VolatileTransaction& transaction) {
             note_settled(transaction, step, now);
             break;
         case StepState::refused:
-            now.done |= branch.last_error == undone_mark ? step : 0;
+            // Others may have come after a step that is undone.
+            now.done |= branch.refusal == RefusalKind::undone ? step : 0;
             now.closed |= step;
             break;
         case StepState::closed:

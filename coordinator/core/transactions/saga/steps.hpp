@@ -32,12 +32,9 @@ namespace concordat::core {
 /// So many runs more are begun after a conflict with another transaction, before the decision.
 inline constexpr std::uint16_t conflict_runs = 3;
 /// The next run may get through.
-[[nodiscard]] inline bool may_pass(std::string_view refusal, int next_run) noexcept {
-    return refusal.starts_with(conflict_mark) && next_run <= conflict_runs;
+[[nodiscard]] inline bool may_pass(RefusalKind refusal, int next_run) noexcept {
+    return refusal == RefusalKind::conflict && next_run <= conflict_runs;
 }
-
-/// So a participant refuses a step that it has undone. Others may have come after it.
-inline constexpr std::string_view undone_mark = "undone";
 
 [[nodiscard]] SagaProgress progress_of(const VolatileTransaction& transaction);
 /// A saga that waits for nothing but delays and, before its deadline, hooks.

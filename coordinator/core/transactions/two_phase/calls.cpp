@@ -47,6 +47,9 @@ void TwoPhaseDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
 
 void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
     const bool is_settled = branch.transaction->decision_proposed;
+    if (kind_of_refusal(result.answer) == RefusalKind::conflict) {
+        branch.lane->contended_until = turn_.now() + contention_lasts;
+    }
     switch (branch.operation) {
     case Operation::prepare:
         prepare_answered(branch, result);
@@ -107,9 +110,6 @@ void TwoPhaseDriver::voted(VolatileBranch& branch, Vote vote, std::string reason
     case Vote::no:
         branch.vote = VoteState::no;
         live_.note(transaction, EventKind::voted_no, &branch, reason);
-        if (reason.starts_with(conflict_mark)) {
-            branch.lane->contended_until = turn_.now() + contention_lasts;
-        }
         branch.last_error = std::move(reason);
         break;
     }
