@@ -38,10 +38,11 @@ concordat_add_library(
         transactions/refusals.cpp
         transactions/requests.cpp
         transactions/saga/answer_requests.cpp
-        transactions/saga/calls.cpp
         transactions/saga/delays.cpp
         transactions/saga/driver.cpp
+        transactions/saga/findings.cpp
         transactions/saga/notes.cpp
+        transactions/saga/participant_steps.cpp
         transactions/saga/plain_calls.cpp
         transactions/saga/plain_steps.cpp
         transactions/saga/plan.cpp

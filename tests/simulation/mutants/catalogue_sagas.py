@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from mutant import Mutant, expression, statement
 
-ANSWERS = "coordinator/core/transactions/saga/calls.cpp"
+ANSWERS = "coordinator/core/transactions/saga/findings.cpp"
+PARTICIPANTS = "coordinator/core/transactions/saga/participant_steps.cpp"
 RUNNER = "coordinator/core/transactions/saga/driver.cpp"
 
 SAGAS: list[Mutant] = [
@@ -54,7 +55,7 @@ SAGAS: list[Mutant] = [
     Mutant(
         "next_run_not_sealed", "S3", "a step that was refused for a conflict counts as closed, and its next run is forgotten",
         "world", ("S",),
-        (expression(ANSWERS, "!for_good && branch.run < (is_settled ? last_run : conflict_runs)", "false"),)),
+        (expression(PARTICIPANTS, "!for_good && branch.run < (is_being_settled(branch) ? last_run : conflict_runs)", "false"),)),
     Mutant(
         "run_of_a_deposed_leader_not_sealed", "S3", "a conflict heard while the abort is proposed closes the step",
         "world", ("S",),

@@ -124,7 +124,7 @@ void SagaDriver::enlist(VolatileTransaction& transaction, BranchSpec step) {
     live_.note(transaction, EventKind::enlisted, &action_of(transaction, all.size() - 1));
     const bool is_plain = step.step->is_plain();
     turn_.propose(Enlist{transaction.xid, std::move(step), turn_.wall()});
-    if (is_of_lost_group(transaction)) { // its program may have come as far before
+    if (is_of_lost_group(transaction, state_)) { // its program may have come as far before
         resume_calls(
             transaction, all.size() - 1,
             {.how = {}, .result = {}, .call = CallStage::lost, .undo_call = CallStage::lost},
@@ -179,16 +179,16 @@ void SagaDriver::resume_step(VolatileTransaction& transaction, const Transaction
     action.run = known.run;
     undo.run = known.undo_run;
     if (known.how == StepEnd::refused) {
-        action.step = StepState::refused;
+        resume_at(action, StepState::refused);
         action.last_error = known.result ? *known.result : std::string();
         return;
     }
     transaction.saga->results[step] = known.result;
     if (known.how == StepEnd::settled) {
-        (record.state == TransactionState::aborting ? undo : action).step = StepState::settled;
+        resume_at(record.state == TransactionState::aborting ? undo : action, StepState::settled);
     } else if (known.how) {
-        action.step = StepState::done;
-        undo.step = known.how == StepEnd::undone ? StepState::undone : undo.step;
+        resume_at(action, StepState::done);
+        resume_at(undo, known.how == StepEnd::undone ? StepState::undone : StepState::waiting);
     }
     if (known.how) {
         note_time(action, known.at);
@@ -198,18 +198,18 @@ void SagaDriver::resume_step(VolatileTransaction& transaction, const Transaction
 void SagaDriver::resume_decided(VolatileTransaction& transaction, const TransactionRecord& record) {
     const bool commits = record.state == TransactionState::committing;
     for (const BranchNumber step : decision_of(record).without_effect) {
-        action_of(transaction, step.value()).step =
-            commits ? StepState::refused : StepState::closed;
+        resume_at(action_of(transaction, step.value()),
+                  commits ? StepState::refused : StepState::closed);
     }
     if (const auto refused = refused_step(record)) {
-        action_of(transaction, refused->step).step = StepState::refused;
+        resume_at(action_of(transaction, refused->step), StepState::refused);
         action_of(transaction, refused->step).last_error = refused->why;
         action_of(transaction, refused->step).refusal = vocabulary::kind_of_reason(refused->why);
     }
     for_each(transaction.saga->plan.on_hold(), [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
         if (branch.step == StepState::done) {
-            branch.step = StepState::held; // and perhaps confirmed already
+            resume_at(branch, StepState::held); // and perhaps confirmed already
         }
     });
     life_.decided(transaction, decision_of(record));
@@ -326,10 +326,10 @@ void SagaDriver::start(VolatileTransaction& transaction, StepSet steps) {
             return;
         }
         if (branch.spec.step->hold) {
-            branch.step = StepState::reserving;
+            move_to(branch, StepState::reserving);
             calls_.start(branch, Operation::prepare);
         } else {
-            branch.step = StepState::running;
+            move_to(branch, StepState::running);
             calls_.start(branch, Operation::commit_one_phase, true);
         }
     });
@@ -370,7 +370,7 @@ bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaPr
         }
         calls_.stop(branch);
         branch.in_flight = false;
-        branch.step = StepState::closed;
+        move_to(branch, StepState::closed);
         now.closed |= step_bit(step); // those that come after it are listed behind it
     });
     return plan.open(now) != open;
@@ -379,9 +379,10 @@ bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaPr
 void SagaDriver::seal(VolatileTransaction& transaction, StepSet steps) {
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
-        if (std::exchange(branch.step, StepState::closing) == StepState::closing) {
+        if (branch.step == StepState::closing) {
             return;
         }
+        move_to(branch, StepState::closing);
         if (branch.plain) {
             branch.since = turn_.now();
             plain_.go_on(branch); // the answer to a call in flight counts
@@ -396,7 +397,7 @@ void SagaDriver::undo(VolatileTransaction& transaction, StepSet steps) {
         VolatileBranch& branch = undo_of(transaction, step);
         if (branch.step == StepState::waiting &&
             (branch.plain || transaction.saga->answers_on_their_way == 0)) {
-            branch.step = StepState::undoing;
+            move_to(branch, StepState::undoing);
             calls_.start(branch, Operation::commit_one_phase);
         }
     });
@@ -406,7 +407,7 @@ void SagaDriver::confirm(VolatileTransaction& transaction, StepSet steps) {
     for_each(steps, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
         if (branch.step == StepState::held) {
-            branch.step = StepState::confirming;
+            move_to(branch, StepState::confirming);
             calls_.start(branch, Operation::commit);
         }
     });
@@ -420,7 +421,7 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
         transaction.saga->turned_back) {
         return;
     }
-    if (transaction.saga->plan.decides_first() && is_of_lost_group(transaction)) {
+    if (transaction.saga->plan.decides_first() && is_of_lost_group(transaction, state_)) {
         if (reason != DecisionReason::operator_aborted && transaction.begin.mode == Mode::submit) {
             return; // the lost group may have committed it
         }

@@ -7,11 +7,13 @@
 // an undo is sent for a step only that is known to be done: those that may or may not have happened
 // are sealed first, and then never will.
 //
-// Plain services keep nothing for ever. PlainSteps finds out what became of their calls.
+// ParticipantSteps talks to participants. Plain services keep nothing for ever, and PlainSteps
+// finds out what became of their calls. Both return a Finding, and the driver alone ends a step
+// (step_state.hpp).
 //
-// driver.cpp: what is called and decided; calls.cpp: what participants are asked, and what they
-// answer; plain_calls.cpp: the same of plain services; notes.cpp: what is logged of steps;
-// delays.cpp: when steps start; settling.cpp: what people say; requests.cpp: what clients ask.
+// driver.cpp: what is called and decided; findings.cpp: what follows from answers; plain_calls.cpp:
+// what plain services add to that; notes.cpp: what is logged of steps; delays.cpp: when steps
+// start; settling.cpp: what people say; requests.cpp: what clients ask.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
@@ -21,6 +23,7 @@
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lifecycle.hpp"
+#include "coordinator/core/transactions/saga/participant_steps.hpp"
 #include "coordinator/core/transactions/saga/plain_steps.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
@@ -39,6 +42,7 @@ public:
           clients_(clients),
           life_(life),
           registry_(registry),
+          participants_(context, calls),
           plain_(context, calls, registry, secrets) {}
 
     [[nodiscard]] std::optional<Rejected> check(const BeginRequest& request) const override;
@@ -114,31 +118,24 @@ private:
     void decide(VolatileTransaction& transaction, Outcome outcome);
     void end(VolatileTransaction& transaction);
 
-    void work_through(VolatileBranch& branch, CallResult& result);
-    void step_answered(VolatileBranch& branch, CallResult& result);
-    void hold_answered(VolatileBranch& branch, CallResult& result);
-    void confirmed_or_released(VolatileBranch& branch, CallResult& result);
-    void seal_answered(VolatileBranch& branch, CallResult& result);
-    void learn_answered(VolatileBranch& branch, CallResult& result);
-    void abort_answered(VolatileBranch& branch, CallResult& result);
+    void found(VolatileBranch& branch, Finding&& finding);
     void again_later(VolatileBranch& branch, CallResult& result);
-    void committed(VolatileBranch& branch, CallResult& result);
+    void lacks_result(VolatileBranch& branch, std::string why);
+    void acknowledged(VolatileBranch& branch);
     void succeeded(VolatileBranch& branch, SharedBytes result);
     void refused(VolatileBranch& branch, std::string reason);
     void refused_after_decision(VolatileBranch& branch, std::string reason);
-    void closed(VolatileBranch& branch, const std::string& reason, bool for_good);
+    void closed(VolatileBranch& branch, const std::string& reason);
     void settled(VolatileBranch& branch);
     void log_settled(const VolatileBranch& branch);
 
     void resume_calls(VolatileTransaction& transaction, std::size_t step, const StepRecord& known,
                       bool is_decided);
-    /// It was undecided in the state from which the group was restored.
-    [[nodiscard]] bool is_of_lost_group(const VolatileTransaction& transaction) const;
     [[nodiscard]] static bool waits_for_person(const VolatileTransaction& transaction);
     [[nodiscard]] StepSet too_early(const VolatileTransaction& transaction,
                                     const SagaProgress& now) const;
     void abort_restored(VolatileTransaction& transaction);
-    void found(VolatileBranch& branch, Finding&& finding);
+    void refused_by_plain_service(VolatileBranch& branch, std::string reason);
     void log_answer(VolatileTransaction& transaction, StepEnded&& ended);
     /// No participant is called before all is committed that was proposed so far.
     void wait_for_log(VolatileTransaction& transaction);
@@ -157,6 +154,7 @@ private:
     WaitingClients& clients_;
     Lifecycle& life_;
     Registry& registry_;
+    ParticipantSteps participants_;
     PlainSteps plain_;
     std::vector<VolatileTransaction*> late_notes_;
     Instant late_notes_since_{};

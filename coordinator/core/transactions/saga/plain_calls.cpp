@@ -40,23 +40,19 @@ bool SagaDriver::hook(VolatileBranch& branch, CallResult::Answer&& answer) {
     return true;
 }
 
-void SagaDriver::found(VolatileBranch& branch, Finding&& finding) {
+void SagaDriver::refused_by_plain_service(VolatileBranch& branch, std::string reason) {
     VolatileTransaction& transaction = *branch.transaction;
     const bool is_committed =
         transaction.decision_proposed && transaction.proposed_outcome == Outcome::committed;
-    if (finding.kind == Finding::Kind::done) {
-        succeeded(branch, std::move(finding.result));
-    } else if (finding.kind == Finding::Kind::nothing) {
-        go_on(transaction);
-    } else if (undoes(branch) || is_committed) {
-        refused_after_decision(branch, std::move(finding.reason));
+    if (undoes(branch) || is_committed) {
+        refused_after_decision(branch, std::move(reason));
     } else {
-        live_.note(transaction, EventKind::step_refused, &branch, finding.reason);
+        live_.note(transaction, EventKind::step_refused, &branch, reason);
         log_answer(transaction,
                    {transaction.xid, step_of(branch), StepEnd::refused, false, branch.run,
-                    std::make_shared<const std::string>(finding.reason), turn_.wall(), true});
-        branch.step = StepState::refused;
-        branch.last_error = std::move(finding.reason);
+                    std::make_shared<const std::string>(reason), turn_.wall(), true});
+        move_to(branch, StepState::refused);
+        branch.last_error = std::move(reason);
         go_on(transaction);
     }
 }
@@ -93,10 +89,6 @@ void SagaDriver::wake_when_stuck(VolatileTransaction& transaction) {
 
 // ----------------------------------------------------------------- earlier leaders, lost groups
 
-bool SagaDriver::is_of_lost_group(const VolatileTransaction& transaction) const {
-    return transaction.begun && state_.find(transaction.xid)->begun_index == in_lost_group;
-}
-
 void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step,
                               const StepRecord& known, bool is_decided) {
     VolatileBranch& action = action_of(transaction, step);
@@ -109,7 +101,7 @@ void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step
     }
     if (is_lost(action) && !is_decided) {
         action.plain->was_done = known.how == StepEnd::done;
-        action.step = StepState::running;
+        resume_at(action, StepState::running);
         plain_.doubt(action,
                      "the group was restored from an earlier state: compare the books, then "
                      "abort the saga or answer for its steps");
@@ -133,7 +125,7 @@ StepSet SagaDriver::too_early(const VolatileTransaction& transaction,
             !undoes(branch) && (branch.spec.step->uses & plan.plain() & ~now.done) != 0;
         if ((is_lost(branch) &&
              (plan.before(step_of(branch)) & ~now.done & ~plan.on_hold()) != 0) ||
-            (lacks_result && is_of_lost_group(transaction))) {
+            (lacks_result && is_of_lost_group(transaction, state_))) {
             steps |= step_bit(step_of(branch));
         }
     }
@@ -148,7 +140,7 @@ void SagaDriver::abort_restored(VolatileTransaction& transaction) {
         }
         plain_.end_doubt(branch);
         branch.last_error.clear();
-        branch.step = branch.plain->was_done ? StepState::done : StepState::waiting;
+        resume_at(branch, branch.plain->was_done ? StepState::done : StepState::waiting);
         if (branch.plain->was_done || branch.spec.step->pivot) {
             plain_.finish(branch);
         }

@@ -357,8 +357,9 @@ std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
     }
     log(branch, CallStage::none);
     branch.last_error.clear();
-    branch.step =
-        undoes(branch) || branch.step == StepState::closing ? branch.step : StepState::waiting;
+    if (branch.step == StepState::running) {
+        move_to(branch, StepState::waiting);
+    }
     if (is_wanted(branch)) {
         go_on(branch);
     }

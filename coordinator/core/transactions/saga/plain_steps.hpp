@@ -22,20 +22,13 @@
 #include "coordinator/core/transactions/branch_calls.hpp"
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
+#include "coordinator/core/transactions/saga/finding.hpp"
 
 #include <expected>
 #include <optional>
 #include <string>
 
 namespace concordat::core {
-
-/// What is known for good of a step or an undo, after an answer.
-struct Finding {
-    enum class Kind : std::uint8_t { nothing, done, refused };
-    Kind kind = Kind::nothing;
-    SharedBytes result{}; ///< done
-    std::string reason{}; ///< refused
-};
 
 /// The saga waits for what becomes of it.
 [[nodiscard]] inline bool is_wanted(const VolatileBranch& branch) noexcept {

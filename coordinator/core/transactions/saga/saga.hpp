@@ -4,6 +4,7 @@
 // it one that undoes it.
 
 #include "coordinator/core/transactions/saga/plan.hpp"
+#include "coordinator/core/transactions/saga/step_state.hpp"
 
 #include <cstddef>
 #include <cstdint>
@@ -14,23 +15,6 @@
 #include <vector>
 
 namespace concordat::core {
-
-/// How far a step has come, or its undo.
-enum class StepState : std::uint8_t {
-    waiting,
-    running,
-    reserving, ///< a step on hold
-    held,
-    done,
-    refused,
-    closing, ///< its participant is told that it must never happen
-    closed,
-    confirming, ///< what was held
-    confirmed,
-    undoing,
-    undone,
-    settled ///< by a person
-};
 
 /// Why a saga begins no further step.
 struct TurnedBack {

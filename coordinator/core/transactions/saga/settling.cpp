@@ -97,7 +97,7 @@ void SagaDriver::settled(VolatileBranch& branch) {
     VolatileTransaction& transaction = *branch.transaction;
     Saga& saga = *transaction.saga;
     helped(branch);
-    branch.step = StepState::settled;
+    move_to(branch, StepState::settled);
     branch.last_error.clear();
     const std::string& name = action_of(transaction, step_of(branch)).spec.step->name;
     std::string why;

@@ -2,6 +2,8 @@
 
 // A saga has two branches for each step: one that does it and, right behind, one that undoes it.
 
+#include "coordinator/core/assert.hpp"
+#include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/transactions/saga/plan.hpp"
 #include "coordinator/core/transactions/volatile_transaction.hpp"
 
@@ -18,6 +20,25 @@ namespace concordat::core {
 }
 [[nodiscard]] inline VolatileBranch& undo_of(VolatileTransaction& transaction, std::size_t step) {
     return transaction.branches[2 * step + 1];
+}
+
+/// Every change of a step's state that an answer, a person or the plan causes.
+inline void move_to(VolatileBranch& branch, StepState state) {
+    CONCORDAT_ASSERT(may_follow(branch.step, state));
+    branch.step = state;
+}
+/// The state in which the log, or a saved state, leaves the step to this leader.
+inline void resume_at(VolatileBranch& branch, StepState state) noexcept {
+    branch.step = state;
+}
+
+[[nodiscard]] inline bool is_being_settled(const VolatileBranch& branch) {
+    return branch.transaction->saga->settling.contains(branch.branch);
+}
+/// It was undecided in the state from which the group was restored.
+[[nodiscard]] inline bool is_of_lost_group(const VolatileTransaction& transaction,
+                                           const ReplicatedState& state) {
+    return transaction.begun && state.find(transaction.xid)->begun_index == in_lost_group;
 }
 
 [[nodiscard]] inline const ParticipantName& who_undoes(const BranchSpec& step) noexcept {

@@ -1,0 +1,210 @@
+#include "coordinator/core/transactions/saga/participant_steps.hpp"
+
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <utility>
+
+namespace concordat::core {
+namespace {
+
+Finding no_answer() {
+    return {.kind = Finding::Kind::no_answer};
+}
+
+Finding refusal_of(std::string&& reason) {
+    return {.kind = Finding::Kind::refused, .reason = std::move(reason)};
+}
+
+/// A step took effect, or an undo did.
+Finding effect_of(const VolatileBranch& branch, CallResult::Decided& decided) {
+    if (!decided.result && !undoes(branch)) {
+        return {.kind = Finding::Kind::unusable_result,
+                .reason = std::move(decided.result.error())};
+    }
+    return {.kind = Finding::Kind::done,
+            .result = decided.result ? std::move(*decided.result) : nullptr};
+}
+
+} // namespace
+
+void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) {
+    if (branch.operation == Operation::prepare) {
+        add_payload(branch, call);
+        call.capability = branch.transaction->begin.capability;
+        // Only the coordinators know its outcome: the others may be done, and the saga fails. A
+        // peer without an address leaves it to them, also in a group that was restored.
+        const StepRun nobody{step_of(branch), true, last_run};
+        call.peers.push_back({number_of(nobody), branch.spec.participant, {}});
+    } else if (branch.operation == Operation::commit_one_phase) {
+        add_payload(branch, call);
+    } else if (branch.operation == Operation::seal) {
+        call.reason = is_being_settled(branch) ? vocabulary::settled_mark : "";
+    }
+}
+
+Finding ParticipantSteps::answered(VolatileBranch& branch, CallResult& result) {
+    switch (branch.operation) {
+    case Operation::commit_one_phase:
+        return step_answered(branch, result);
+    case Operation::seal:
+        return seal_answered(branch, result);
+    case Operation::learn:
+        return learn_answered(branch, result);
+    case Operation::abort:
+        return branch.spec.step && branch.spec.step->hold ? confirmed_or_released(branch, result)
+                                                          : abort_answered(branch, result);
+    case Operation::prepare:
+        return hold_answered(branch, result);
+    case Operation::commit:
+        return confirmed_or_released(branch, result);
+    case Operation::pre_commit:
+        break; // no step is called so
+    }
+    return {};
+}
+
+Finding ParticipantSteps::step_answered(VolatileBranch& branch, CallResult& result) {
+    if (auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
+        return decided->outcome == Outcome::committed ? effect_of(branch, *decided)
+                                                      : refusal_of(std::move(decided->reason));
+    }
+    if (auto* vote = std::get_if<CallResult::Voted>(&result.answer)) {
+        return vote->vote == Vote::no ? refusal_of(std::move(vote->reason))
+                                      : Finding{.kind = Finding::Kind::done};
+    }
+    auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
+    if (refusal == nullptr) {
+        return no_answer();
+    }
+    if (refusal->outcome != Outcome::committed) {
+        return refusal_of(std::move(refusal->reason));
+    }
+    // Something else was done under this name. It stays so, whatever is answered here.
+    live_.note(*branch.transaction, EventKind::alarm, &branch, std::move(refusal->reason));
+    ++figures_.heuristic_alarms;
+    return {.kind = Finding::Kind::done};
+}
+
+// --------------------------------------------------------------------------------- steps on hold
+
+Finding ParticipantSteps::hold_answered(const VolatileBranch& branch, CallResult& result) const {
+    auto* vote = std::get_if<CallResult::Voted>(&result.answer);
+    auto* decided = std::get_if<CallResult::Decided>(&result.answer);
+    auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
+    const bool is_held = (vote != nullptr && vote->vote != Vote::no) ||
+                         (decided != nullptr && decided->outcome == Outcome::committed) ||
+                         // It uses a result that a person has spelled otherwise.
+                         (refusal != nullptr && refusal->outcome == Outcome::committed &&
+                          is_of_lost_group(*branch.transaction, state_));
+    if (is_held) { // one that is committed already was so by a group that is lost
+        return {.kind = Finding::Kind::held};
+    }
+    if (vote == nullptr && decided == nullptr && refusal == nullptr) {
+        return no_answer();
+    }
+    return refusal_of(std::move(vote != nullptr      ? vote->reason
+                                : decided != nullptr ? decided->reason
+                                                     : refusal->reason));
+}
+
+/// After the decision.
+Finding ParticipantSteps::confirmed_or_released(VolatileBranch& branch, CallResult& result) {
+    VolatileTransaction& transaction = *branch.transaction;
+    const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
+    const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
+    const bool has_other_outcome =
+        refusal != nullptr ||
+        (decided != nullptr && decided->outcome != transaction.proposed_outcome);
+    if (has_other_outcome && !std::exchange(branch.has_other_outcome, true)) {
+        ++figures_.heuristic_alarms;
+        live_.note(transaction, EventKind::alarm, &branch,
+                   refusal != nullptr ? refusal->reason : "the participant has another outcome");
+    }
+    const bool is_over = std::holds_alternative<CallResult::Done>(result.answer) ||
+                         (decided != nullptr && !has_other_outcome);
+    if (!is_over && (branch.operation == Operation::commit || !has_other_outcome)) {
+        calls_.again_later(branch, result); // the decision stands, and somebody must mend it
+        return {};
+    }
+    return {.kind = Finding::Kind::acknowledged};
+}
+
+// --------------------------------------------------------------------------------------- sealing
+
+Finding ParticipantSteps::seal_answered(VolatileBranch& branch, CallResult& result) {
+    if (std::holds_alternative<CallResult::Refused>(result.answer)) {
+        return run_closed(branch, "prepared for another transaction of this xid", true);
+    }
+    if (std::holds_alternative<CallResult::NotKnown>(result.answer)) {
+        calls_.start(branch, Operation::learn);
+        return {};
+    }
+    auto* decided = std::get_if<CallResult::Decided>(&result.answer);
+    if (decided == nullptr) {
+        return no_answer();
+    }
+    if (decided->outcome == Outcome::committed) {
+        return effect_of(branch, *decided);
+    }
+    if (decided->kind == RefusalKind::undone && !undoes(branch)) {
+        return {.kind = Finding::Kind::undone};
+    }
+    // Without a reason it may have been a conflict, and then there may be a next run. What a person
+    // settles is run again whatever the reason was.
+    const bool may_run_again = decided->reason.empty() || decided->kind == RefusalKind::conflict ||
+                               (is_being_settled(branch) && decided->kind != RefusalKind::settled);
+    return run_closed(branch, std::move(decided->reason), !may_run_again);
+}
+
+/// Not all participants serve `seal`. These tell the outcome here, but no result: the step itself,
+/// asked again, does.
+Finding ParticipantSteps::learn_answered(VolatileBranch& branch, const CallResult& result) {
+    if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
+        if (decided->outcome == Outcome::committed) {
+            return ask_for_result(branch);
+        }
+        if (!undoes(branch) && is_of_lost_group(*branch.transaction, state_)) {
+            branch.transaction->saga->may_be_undone |= step_bit(step_of(branch));
+        }
+        return run_closed(branch, {}, false);
+    }
+    if (std::holds_alternative<CallResult::Done>(result.answer) ||
+        std::holds_alternative<CallResult::NotKnown>(result.answer)) {
+        calls_.start(branch, Operation::abort);
+        return {};
+    }
+    return no_answer();
+}
+
+Finding ParticipantSteps::abort_answered(VolatileBranch& branch, const CallResult& result) {
+    if (std::holds_alternative<CallResult::Done>(result.answer)) {
+        return run_closed(branch, {}, true);
+    }
+    const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
+    return refusal != nullptr && refusal->outcome == Outcome::committed ? ask_for_result(branch)
+                                                                        : no_answer();
+}
+
+/// This run has no effect and never will. `for_good`: nor has any later one.
+Finding ParticipantSteps::run_closed(VolatileBranch& branch, std::string reason, bool for_good) {
+    if (!for_good && branch.run < (is_being_settled(branch) ? last_run : conflict_runs)) {
+        ++branch.run;
+        calls_.start(branch, Operation::seal);
+        return {};
+    }
+    return {.kind = Finding::Kind::closed, .reason = std::move(reason)};
+}
+
+/// A participant tells the result of a committed step when it gets the same call again. That needs
+/// the results which the step uses, and their participants may be silent.
+Finding ParticipantSteps::ask_for_result(VolatileBranch& branch) {
+    const SagaProgress now = progress_of(*branch.transaction);
+    if (!undoes(branch) && (branch.spec.step->uses & ~(now.done | now.closed | now.settled)) != 0) {
+        calls_.again_later(branch, "it is done, and waits for the result of a step that it uses");
+    } else {
+        calls_.start(branch, Operation::commit_one_phase);
+    }
+    return {};
+}
+
+} // namespace concordat::core

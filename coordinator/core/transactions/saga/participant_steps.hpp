@@ -1,0 +1,41 @@
+#pragma once
+
+// Steps and undos that participants carry out. A participant keeps for ever what became of each
+// run, so a leader that does not know asks again:
+//
+//   commit-one-phase ──▶ committed | aborted
+//   prepare ──▶ commit | abort                       a step on hold
+//   seal ──▶ committed | aborted                     it never happens, unless it has
+//     └─ not served ──▶ learn ──▶ abort              the same, of participants without `seal`
+//                         └─────────┴─ committed ──▶ commit-one-phase, for the result
+
+#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/leader_context.hpp"
+#include "coordinator/core/transactions/saga/finding.hpp"
+
+#include <string>
+
+namespace concordat::core {
+
+class ParticipantSteps : LeaderContext {
+public:
+    ParticipantSteps(const LeaderContext& context, BranchCalls& calls)
+        : LeaderContext(context), calls_(calls) {}
+
+    static void fill(VolatileBranch& branch, ParticipantCall& call);
+    [[nodiscard]] Finding answered(VolatileBranch& branch, CallResult& result);
+
+private:
+    [[nodiscard]] Finding step_answered(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] Finding hold_answered(const VolatileBranch& branch, CallResult& result) const;
+    [[nodiscard]] Finding confirmed_or_released(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] Finding seal_answered(VolatileBranch& branch, CallResult& result);
+    [[nodiscard]] Finding learn_answered(VolatileBranch& branch, const CallResult& result);
+    [[nodiscard]] Finding abort_answered(VolatileBranch& branch, const CallResult& result);
+    [[nodiscard]] Finding run_closed(VolatileBranch& branch, std::string reason, bool for_good);
+    [[nodiscard]] Finding ask_for_result(VolatileBranch& branch);
+
+    BranchCalls& calls_;
+};
+
+} // namespace concordat::core
