@@ -109,6 +109,17 @@ void WaitingClients::settle(VolatileTransaction& transaction) {
     });
 }
 
+void WaitingClients::reject_commits(VolatileTransaction& transaction, const std::string& why) {
+    std::erase_if(transaction.waiters, [&](Waiter& waiter) {
+        if (waiter.purpose != Waiter::Purpose::commit) {
+            return false;
+        }
+        let_go(waiter);
+        turn_.reject(waiter.token, RejectCode::steps_differ, why, transaction.xid);
+        return true;
+    });
+}
+
 void WaitingClients::wait_limit_passed(VolatileTransaction& transaction, RequestToken token) {
     const auto place = std::ranges::find(transaction.waiters, token, &Waiter::token);
     CONCORDAT_ASSERT(place != transaction.waiters.end());

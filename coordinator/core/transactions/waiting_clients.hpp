@@ -24,6 +24,8 @@ public:
     /// The same, once the whole entry is applied.
     void settle_later(VolatileTransaction& transaction);
     void entry_applied();
+    /// Interactive sagas: the steps are not those that the waiting commits have named.
+    void reject_commits(VolatileTransaction& transaction, const std::string& why);
     void wait_limit_passed(VolatileTransaction& transaction, RequestToken token);
     /// False when it does not wait here.
     bool forget(RequestToken token);

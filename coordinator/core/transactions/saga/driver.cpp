@@ -273,6 +273,7 @@ void SagaDriver::go_on(VolatileTransaction& transaction) {
             decide(transaction, Outcome::aborted); // nobody else can commit it
         } else {
             start(transaction, plan.to_start(now, false));
+            commit_when_answered(transaction);
         }
     } else if (plan.may_commit(now)) {
         decide(transaction, Outcome::committed);
@@ -461,33 +462,6 @@ void SagaDriver::deadline_passed(VolatileTransaction& transaction) {
     if (auto& why = transaction.saga->turned_back) {
         why->because_of = std::move(silent);
     }
-}
-
-std::optional<std::string> SagaDriver::commit(VolatileTransaction& transaction,
-                                              const DecideRequest& request) {
-    StepSet named = 0;
-    for (const std::string& name : request.steps.value_or(std::vector<std::string>{})) {
-        const auto step = find_step(transaction, name);
-        if (!step) {
-            return "there is no step \"" + name + "\"";
-        }
-        named |= step_bit(*step);
-    }
-    const SagaProgress now = progress_of(transaction);
-    for (std::size_t i = 0; i < transaction.saga->results.size(); ++i) {
-        const bool is_done = (now.done & step_bit(i)) != 0;
-        const bool is_open = !is_done && (now.closed & step_bit(i)) == 0;
-        const bool is_named = (named & step_bit(i)) != 0;
-        if (is_open || is_done != is_named) {
-            return "the step \"" + action_of(transaction, i).spec.step->name + "\" " +
-                   (is_open    ? "has not answered yet"
-                    : is_named ? "was refused"
-                               : "is done, and is not among those that are to stay");
-        }
-    }
-    live_.note(transaction, EventKind::commit_requested);
-    decide(transaction, Outcome::committed);
-    return std::nullopt;
 }
 
 void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {

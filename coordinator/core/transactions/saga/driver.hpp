@@ -115,6 +115,9 @@ private:
     void seal(VolatileTransaction& transaction, StepSet steps);
     void undo(VolatileTransaction& transaction, StepSet steps);
     void confirm(VolatileTransaction& transaction, StepSet steps);
+    [[nodiscard]] std::optional<std::string> commit_steps(VolatileTransaction& transaction,
+                                                          StepSet named);
+    void commit_when_answered(VolatileTransaction& transaction);
     void decide(VolatileTransaction& transaction, Outcome outcome);
     void end(VolatileTransaction& transaction);
 

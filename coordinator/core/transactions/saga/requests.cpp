@@ -1,5 +1,5 @@
-// What clients ask about the steps of a saga: whether it can begin with them, one more step, and
-// one that a person has seen to.
+// What clients ask about the steps of a saga: whether it can begin with them, one more step, the
+// commit of an interactive one, and a step that a person has seen to.
 
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
@@ -19,6 +19,17 @@ bool was_settled(const TransactionRecord& record, const std::string& step) {
     for (std::size_t i = 0; i < record.steps.size(); ++i) {
         if (record.begin.branches[i].step->name == step) {
             return record.steps[i].how == StepEnd::settled;
+        }
+    }
+    return false;
+}
+
+/// An earlier leader may have told the program what this one has not heard yet.
+bool is_asking_again(const VolatileTransaction& transaction) {
+    const SagaProgress now = progress_of(transaction);
+    for (std::size_t i = 0; i < transaction.saga->steps_taken_over; ++i) {
+        if (((now.done | now.closed) & step_bit(i)) == 0) {
+            return true;
         }
     }
     return false;
@@ -63,6 +74,58 @@ std::optional<Rejected> SagaDriver::check_step(const BranchSpec& step,
         }
     }
     return plain_.check(step, metadata);
+}
+
+std::optional<std::string> SagaDriver::commit(VolatileTransaction& transaction,
+                                              const DecideRequest& request) {
+    StepSet named = 0;
+    for (const std::string& name : request.steps.value_or(std::vector<std::string>{})) {
+        const auto step = find_step(transaction, name);
+        if (!step) {
+            return "there is no step \"" + name + "\"";
+        }
+        named |= step_bit(*step);
+    }
+    std::optional<StepSet>& waits = transaction.saga->commit_waits;
+    if (waits && *waits != named) {
+        return "another commit with other steps waits";
+    }
+    if (waits || (is_asking_again(transaction) && !waits_for_person(transaction))) {
+        waits = named;
+        return std::nullopt;
+    }
+    return commit_steps(transaction, named);
+}
+
+void SagaDriver::commit_when_answered(VolatileTransaction& transaction) {
+    std::optional<StepSet>& waits = transaction.saga->commit_waits;
+    if (!waits || is_asking_again(transaction)) {
+        return;
+    }
+    const StepSet named = *waits;
+    waits.reset();
+    if (const auto why_not = commit_steps(transaction, named)) {
+        clients_.reject_commits(transaction, *why_not);
+    }
+}
+
+std::optional<std::string> SagaDriver::commit_steps(VolatileTransaction& transaction,
+                                                    StepSet named) {
+    const SagaProgress now = progress_of(transaction);
+    for (std::size_t i = 0; i < transaction.saga->results.size(); ++i) {
+        const bool is_done = (now.done & step_bit(i)) != 0;
+        const bool is_open = !is_done && (now.closed & step_bit(i)) == 0;
+        const bool is_named = (named & step_bit(i)) != 0;
+        if (is_open || is_done != is_named) {
+            return "the step \"" + action_of(transaction, i).spec.step->name + "\" " +
+                   (is_open    ? "has not answered yet"
+                    : is_named ? "was refused"
+                               : "is done, and is not among those that are to stay");
+        }
+    }
+    live_.note(transaction, EventKind::commit_requested);
+    decide(transaction, Outcome::committed);
+    return std::nullopt;
 }
 
 void Transactions::serve(RequestToken token, StepRequest&& request, bool confirmed) {

@@ -48,6 +48,7 @@ struct Saga {
     std::size_t durable_steps = 0;         ///< interactive: no other one may be called
     std::size_t steps_taken_over = 0;      ///< earlier leaders may have called them
     std::optional<TurnedBack> turned_back; ///< no step is begun any more
+    std::optional<StepSet> commit_waits;   ///< interactive: its program has asked to commit these
     std::vector<SharedBytes> results;      ///< by step
     std::vector<StepEnded> not_logged;
     StepSet needs_help = 0; ///< refused after the decision, or done with a result of no use
