@@ -428,7 +428,10 @@ void Scene::on_answer(const Line& line) {
             std::to_string(call.key.attempt) != attempt) {
             continue;
         }
-        CallResult result{call.key, CallResult::Unknown{"reset"}};
+        const auto after = line.option("after").empty()
+                               ? std::nullopt
+                               : std::optional{duration_of(line.option("after"))};
+        CallResult result{call.key, CallResult::Unknown{"reset", after}};
         const std::string reason = spaced(line.option("reason", "said no"));
         if (what == "yes") {
             result.answer = CallResult::Voted{Vote::yes, {}};

@@ -17,8 +17,10 @@ constexpr std::uint32_t attempt_mask = (1U << generation_shift) - 1;
 constexpr Duration return_interval = std::chrono::milliseconds{100};
 /// A participant may ask for patience, but not for ever.
 constexpr Duration max_retry_after = std::chrono::minutes{1};
-/// A plain service holds no locks meanwhile.
 constexpr Duration max_plain_retry_after = std::chrono::hours{24};
+constexpr Duration longest_plain_pause = std::chrono::minutes{5};
+/// A call that fails after so long has kept the service busy.
+constexpr Duration slow_failure = std::chrono::seconds{1};
 /// Each call of a plain service is announced. Those after a pause of this length share their
 /// entries.
 constexpr Duration long_pause = std::chrono::seconds{10};
@@ -39,6 +41,7 @@ void BranchCalls::begin_leadership() {
 void BranchCalls::start(VolatileBranch& branch, Operation operation, bool begins) {
     stop(branch);
     branch.urgent = !begins;
+    branch.is_throttled = false;
     branch.in_flight = false;
     branch.operation = operation;
     branch.since = turn_.now();
@@ -84,7 +87,7 @@ void BranchCalls::depart(VolatileBranch& branch, bool is_logged,
     case Departure::now:
         if (!fill(branch, calls.emplace_back())) {
             calls.pop_back();
-            scheduler_.finished(*branch.lane);
+            scheduler_.finished(branch);
             branch.was_unsent = true;
             again_later(branch, "participant is not registered");
         }
@@ -94,7 +97,7 @@ void BranchCalls::depart(VolatileBranch& branch, bool is_logged,
         turn_.after_commit([this, &branch] { logged_.push_back(&branch); });
         return;
     case Departure::never:
-        scheduler_.finished(*branch.lane);
+        scheduler_.finished(branch);
         return;
     }
 }
@@ -144,7 +147,7 @@ VolatileBranch* BranchCalls::answered(const CallResult& result) {
     VolatileBranch& branch = *called;
     if (branch.outstanding > 0) {
         --branch.outstanding;
-        scheduler_.finished(*branch.lane);
+        scheduler_.finished(branch);
     }
     branch.was_unsent = !result.was_sent;
     branch.may_have_arrived |= result.was_sent && begins_work(result.key.operation);
@@ -183,7 +186,15 @@ void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
 /// back-off has grown meanwhile, and younger ones would get ahead of them until their deadlines.
 void BranchCalls::note_answer(VolatileBranch& branch, const CallResult& result) {
     CallLane& lane = *branch.lane;
-    branch.heard_nothing = std::holds_alternative<CallResult::Unknown>(result.answer);
+    const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
+    branch.heard_nothing = unknown != nullptr;
+    if (branch.plain && result.was_sent) {
+        branch.is_throttled =
+            unknown != nullptr &&
+            (!result.has_response || turn_.now() - branch.plain->announced_at >= slow_failure);
+        branch.plain->keeps_its_pause |=
+            unknown != nullptr && unknown->retry_after > Duration::zero();
+    }
     if (branch.heard_nothing) {
         lane.is_silent = true;
     } else if (lane.is_silent && !std::holds_alternative<CallResult::Later>(result.answer) &&
@@ -197,7 +208,8 @@ void BranchCalls::note_answer(VolatileBranch& branch, const CallResult& result) 
 void BranchCalls::call_those_who_wait(const CallLane& lane) {
     for (VolatileTransaction* each = live_.oldest(); each != nullptr; each = each->younger) {
         for (VolatileBranch& branch : each->branches) {
-            if (branch.lane == &lane && branch.retry != 0 && branch.heard_nothing) {
+            if (branch.lane == &lane && branch.retry != 0 && branch.heard_nothing &&
+                !(branch.plain && std::exchange(branch.plain->keeps_its_pause, true))) {
                 again_now(branch);
             }
         }
@@ -206,7 +218,7 @@ void BranchCalls::call_those_who_wait(const CallLane& lane) {
 
 void BranchCalls::again_later(VolatileBranch& branch, CallResult& result) {
     if (auto* unknown = std::get_if<CallResult::Unknown>(&result.answer)) {
-        again_later(branch, std::move(unknown->detail));
+        again_later(branch, std::move(unknown->detail), unknown->retry_after);
     } else if (auto* later = std::get_if<CallResult::Later>(&result.answer)) {
         again_later(branch,
                     later->detail.empty() ? "the participant asks to come back later"
@@ -227,16 +239,31 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
     const std::uint32_t earlier_tries = branch.tries == 0 ? 0 : branch.tries - 1;
     Duration delay =
         full_jitter(jitter_, options_.retry_initial, options_.retry_cap, earlier_tries);
-    if (retry_after) {
+    if (branch.plain) {
+        delay = plain_pause(branch, delay, retry_after.value_or(Duration::zero()));
+    } else if (retry_after > Duration::zero()) {
         // Not before the participant wants it, and not all callers at that same moment.
-        delay = std::clamp(*retry_after, Duration::zero(),
-                           branch.plain ? max_plain_retry_after : max_retry_after) +
-                jitter_.up_to(options_.retry_initial);
-    }
-    if (branch.plain && delay >= long_pause) {
-        delay = std::chrono::ceil<std::chrono::seconds>(turn_.now() + delay) - turn_.now();
+        delay = std::min(*retry_after, max_retry_after) + jitter_.up_to(options_.retry_initial);
     }
     again_after(branch, std::move(detail), delay);
+}
+
+/// A plain service holds no locks meanwhile, and may do the whole work again for each call. So the
+/// pause after a failure grows to half of the time for which the calls have been made.
+Duration BranchCalls::plain_pause(const VolatileBranch& branch, Duration back_off,
+                                  Duration retry_after) {
+    Duration pause = back_off;
+    const Duration grown = std::min((turn_.now() - branch.since) / 2, longest_plain_pause);
+    if (branch.heard_nothing && grown > options_.retry_cap) {
+        pause = grown / 2 + jitter_.up_to(grown / 2);
+    }
+    if (retry_after > pause) {
+        pause =
+            std::min(retry_after, max_plain_retry_after) + jitter_.up_to(options_.retry_initial);
+    }
+    return pause < long_pause
+               ? pause
+               : std::chrono::ceil<std::chrono::seconds>(turn_.now() + pause) - turn_.now();
 }
 
 void BranchCalls::again_after(VolatileBranch& branch, std::string detail, Duration delay) {

@@ -63,6 +63,8 @@ private:
     void depart(VolatileBranch& branch, bool is_logged, std::vector<ParticipantCall>& calls);
     [[nodiscard]] bool fill(VolatileBranch& branch, ParticipantCall& call);
 
+    [[nodiscard]] Duration plain_pause(const VolatileBranch& branch, Duration back_off,
+                                       Duration retry_after);
     void note_answer(VolatileBranch& branch, const CallResult& result);
     void note_health(CallLane& lane, const CallResult& result) const;
     void call_those_who_wait(const CallLane& lane);

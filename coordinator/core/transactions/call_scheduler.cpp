@@ -3,6 +3,7 @@
 #include "coordinator/core/assert.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -22,11 +23,21 @@ void unlink(CallQueue& queue, QueuedCall& call) noexcept {
 }
 
 CallQueue& queue_of(const QueuedCall& call) noexcept {
-    return call.urgent ? call.lane->urgent : call.lane->ordinary;
+    CallLane& lane = *call.lane;
+    return call.is_throttled ? lane.throttled : call.urgent ? lane.urgent : lane.ordinary;
 }
 
-bool has_queued(const CallLane& lane) noexcept {
-    return lane.urgent.first != nullptr || lane.ordinary.first != nullptr;
+/// Null when no call may leave.
+QueuedCall* next_of(const CallLane& lane) noexcept {
+    constexpr std::uint32_t throttled_share = 16;
+    if (lane.in_flight >= lane.max_concurrent_calls) {
+        return nullptr;
+    }
+    if (lane.urgent.first != nullptr) {
+        return lane.urgent.first;
+    }
+    const bool has_room = lane.throttled_in_flight * throttled_share < lane.max_concurrent_calls;
+    return lane.throttled.first != nullptr && has_room ? lane.throttled.first : lane.ordinary.first;
 }
 
 } // namespace
@@ -77,14 +88,17 @@ QueuedCall* CallScheduler::take() noexcept {
         lane.ready = false;
         lane.next_ready = nullptr;
         // A cancelled call or a lowered cap may have made the lane's place in the list stale.
-        if (!has_queued(lane) || lane.in_flight >= lane.max_concurrent_calls) {
+        QueuedCall* call = next_of(lane);
+        if (call == nullptr) {
             continue;
         }
-        QueuedCall& call = lane.urgent.first != nullptr ? *lane.urgent.first : *lane.ordinary.first;
-        cancel(call);
+        cancel(*call);
         ++lane.in_flight;
+        if (call->is_throttled && !std::exchange(call->left_throttled, true)) {
+            ++lane.throttled_in_flight;
+        }
         make_ready_if_possible(lane);
-        return &call;
+        return call;
     }
     return nullptr;
 }
@@ -99,9 +113,13 @@ std::size_t CallScheduler::ready() const noexcept {
     return count;
 }
 
-void CallScheduler::finished(CallLane& lane) noexcept {
+void CallScheduler::finished(QueuedCall& call) noexcept {
+    CallLane& lane = *call.lane;
     CONCORDAT_ASSERT(lane.in_flight > 0);
     --lane.in_flight;
+    if (std::exchange(call.left_throttled, false)) {
+        --lane.throttled_in_flight;
+    }
     make_ready_if_possible(lane);
 }
 
@@ -112,6 +130,8 @@ void CallScheduler::clear() noexcept {
         lane->health = {};
         lane->urgent = {};
         lane->ordinary = {};
+        lane->throttled = {};
+        lane->throttled_in_flight = 0;
         lane->ready = false;
         lane->next_ready = nullptr;
     }
@@ -131,7 +151,7 @@ ParticipantsHealth CallScheduler::health() const {
 }
 
 void CallScheduler::make_ready_if_possible(CallLane& lane) noexcept {
-    if (lane.ready || !has_queued(lane) || lane.in_flight >= lane.max_concurrent_calls) {
+    if (lane.ready || next_of(lane) == nullptr) {
         return;
     }
     lane.ready = true;

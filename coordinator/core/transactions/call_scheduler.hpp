@@ -1,8 +1,10 @@
 #pragma once
 
 // Which participant call may leave now. Every participant has a lane of its own with a cap on
-// concurrent calls and two queues, so a participant that hangs fills its own lane and delays nobody
-// else. Calls that end a branch (commit, abort) go before those that start one: they free locks.
+// concurrent calls and its own queues, so a participant that hangs fills its own lane and delays
+// nobody else. Calls that end a branch (commit, abort) go before those that start one: they free
+// locks. Throttled calls repeat one that timed out. They get a sixteenth of the cap, so that they
+// do not keep a slow service slow.
 //
 // Queued calls are linked through the branch itself: no allocation, removal in O(1).
 
@@ -26,6 +28,8 @@ struct QueuedCall {
     CallLane* lane = nullptr;
     bool queued = false;
     bool urgent = false;
+    bool is_throttled = false;   ///< must not change while it is queued
+    bool left_throttled = false; ///< and that call is in flight
     QueuedCall* previous = nullptr;
     QueuedCall* next = nullptr;
 };
@@ -42,7 +46,9 @@ struct CallLane {
     std::uint32_t in_flight = 0;
     CallQueue urgent;
     CallQueue ordinary;
-    std::size_t queued = 0; ///< in both
+    CallQueue throttled;
+    std::uint32_t throttled_in_flight = 0; ///< part of `in_flight`
+    std::size_t queued = 0;                ///< in all three
     ParticipantHealth health;
     /// Nothing came back from the last calls; when it was so before, and calls were made again.
     bool is_silent = false;
@@ -70,13 +76,13 @@ public:
     void cancel(QueuedCall& call) noexcept;
     /// The next call that may leave, counted as in flight from now on; lanes take turns.
     [[nodiscard]] QueuedCall* take() noexcept;
-    /// A call of this lane was answered.
-    void finished(CallLane& lane) noexcept;
+    /// A call that take() gave was answered, or does not leave.
+    void finished(QueuedCall& call) noexcept;
     /// Forgets all calls, queued and in flight. The queued branches must be gone or not be used.
     void clear() noexcept;
 
     [[nodiscard]] std::size_t queued() const noexcept { return queued_; }
-    /// How many calls take() gives now.
+    /// How many calls take() gives now, at most.
     [[nodiscard]] std::size_t ready() const noexcept;
     [[nodiscard]] ParticipantsHealth health() const;
 

@@ -16,6 +16,7 @@ concordat_add_test(
         locks_test.cpp
         newest_first_test.cpp
         one_state_per_index_test.cpp
+        plain_pauses_test.cpp
         plan_test.cpp
         quorum_test.cpp
         random_test.cpp

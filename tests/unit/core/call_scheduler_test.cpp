@@ -33,9 +33,24 @@ TEST_F(CallScheduling, obeys_the_cap_of_a_participant) {
     EXPECT_EQ(scheduler.take(), &calls[1]);
     EXPECT_EQ(scheduler.take(), nullptr);
     EXPECT_EQ(scheduler.queued(), 2U);
-    scheduler.finished(scheduler.lane(a));
+    scheduler.finished(calls[0]);
     EXPECT_EQ(scheduler.take(), &calls[2]);
     EXPECT_EQ(scheduler.take(), nullptr);
+}
+
+TEST_F(CallScheduling, gives_throttled_calls_a_sixteenth_of_the_cap) {
+    scheduler.set_limit(a, 16);
+    calls[0].is_throttled = true;
+    calls[1].is_throttled = true;
+    for (std::size_t i = 0; i < 3; ++i) {
+        scheduler.enqueue(calls[i], false);
+    }
+    EXPECT_EQ(scheduler.take(), &calls[0]);
+    EXPECT_EQ(scheduler.take(), &calls[2]);
+    scheduler.finished(calls[2]);
+    EXPECT_EQ(scheduler.take(), nullptr);
+    scheduler.finished(calls[0]);
+    EXPECT_EQ(scheduler.take(), &calls[1]);
 }
 
 // A full lane does not hold up another one, and ready lanes take turns.

@@ -38,9 +38,10 @@ struct PlainCalls {
     bool is_announcing = false;              ///< the next call waits for the log
     bool is_in_doubt = false;                ///< nobody is called until a person has answered
     bool was_done = false;                   ///< by the state from which the group was restored
-    WallTime first_at{};                     ///< of the first call that may have had an effect
-    Instant announced_at{};                  ///< the latest one
-    Instant quiet_at{};                      ///< from then on no unanswered call can arrive
+    bool keeps_its_pause = false; ///< also when the service answers others: once was enough
+    WallTime first_at{};          ///< of the first call that may have had an effect
+    Instant announced_at{};       ///< the latest one
+    Instant quiet_at{};           ///< from then on no unanswered call can arrive
 };
 
 struct Saga {
