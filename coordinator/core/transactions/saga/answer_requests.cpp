@@ -27,6 +27,12 @@ bool repeats_the_log(const StepRecord& step, const StepRun& run, bool is_done) {
     return is_done == (was_done && is_latest) || step.how == StepEnd::settled;
 }
 
+/// The saga was aborted without waiting for this step.
+bool was_given_up(const TransactionRecord& record, const BranchSpec& step) {
+    const bool is_aborted = record.decision && record.decision->outcome == Outcome::aborted;
+    return is_aborted && !step.step->pivot && !step.step->undo;
+}
+
 } // namespace
 
 void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confirmed) {
@@ -99,7 +105,8 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
                            [this, token] { turn_.reply(token, Acknowledged{}); });
     } else if (!confirmed) { // a copy of it may be on its way into the log
         confirm(token, std::move(request));
-    } else if (repeats_the_log(record->steps[run.step], run, is_done)) {
+    } else if (repeats_the_log(record->steps[run.step], run, is_done) ||
+               (!run.undo && was_given_up(*record, *step))) {
         turn_.reply(token, Acknowledged{});
     } else {
         if (branch != nullptr) {

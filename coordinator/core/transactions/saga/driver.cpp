@@ -261,7 +261,7 @@ void SagaDriver::go_on(VolatileTransaction& transaction) {
                                 ? transaction.proposed_outcome == Outcome::aborted
                                 : transaction.saga->turned_back ||
                                       (transaction.stage == Stage::stepping && plan.may_abort(now));
-    if (turns_back && close_what_never_began(transaction, now)) {
+    if (turns_back && close_without_asking(transaction, now)) {
         now = progress(transaction);
     }
     if (transaction.stage == Stage::delivering) {
@@ -351,14 +351,19 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
     return is_own(transaction, state_.epoch()) || (branch.was_unsent && !state_.is_restored());
 }
 
-/// Of a saga that turns back. What is left is sealed. False when there is none.
-bool SagaDriver::close_what_never_began(VolatileTransaction& transaction, SagaProgress now) {
+/// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.
+/// False when there is none.
+bool SagaDriver::close_without_asking(VolatileTransaction& transaction, SagaProgress now) {
     const SagaPlan& plan = transaction.saga->plan;
     const StepSet open = plan.open(now);
     for_each(open, [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
         if ((plan.in_vain(now) & step_bit(step)) == 0 && !was_never_called(branch)) {
-            return;
+            if (!branch.plain || is_of_lost_group(transaction, state_) ||
+                !needs_no_answer(transaction, step)) {
+                return; // a lost group may have begun the steps after it
+            }
+            branch.last_error = "given up: the call may have had its effect";
         }
         if (branch.step != StepState::waiting) {
             live_.note(transaction, EventKind::step_sealed, &branch, branch.last_error);

@@ -111,7 +111,7 @@ private:
     void go_on(VolatileTransaction& transaction);
     void start(VolatileTransaction& transaction, StepSet steps);
     [[nodiscard]] bool was_never_called(const VolatileBranch& branch) const;
-    bool close_what_never_began(VolatileTransaction& transaction, SagaProgress now);
+    bool close_without_asking(VolatileTransaction& transaction, SagaProgress now);
     void seal(VolatileTransaction& transaction, StepSet steps);
     void undo(VolatileTransaction& transaction, StepSet steps);
     void confirm(VolatileTransaction& transaction, StepSet steps);

@@ -27,6 +27,11 @@ std::optional<std::uint16_t> find_step(const VolatileTransaction& transaction,
     return std::nullopt;
 }
 
+bool needs_no_answer(VolatileTransaction& transaction, std::size_t step) {
+    const Step& spec = *action_of(transaction, step).spec.step;
+    return !spec.pivot && !spec.undo;
+}
+
 SagaProgress progress_of(const VolatileTransaction& transaction) {
     SagaProgress now;
     for (const VolatileBranch& branch : transaction.branches) {

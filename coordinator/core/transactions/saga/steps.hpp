@@ -57,6 +57,9 @@ inline constexpr std::uint16_t conflict_runs = 3;
     return refusal == RefusalKind::conflict && next_run <= conflict_runs;
 }
 
+/// An abort does the same whether the step, one of a plain service, has happened or not.
+[[nodiscard]] bool needs_no_answer(VolatileTransaction& transaction, std::size_t step);
+
 [[nodiscard]] SagaProgress progress_of(const VolatileTransaction& transaction);
 /// A saga that waits for nothing but delays and, before its deadline, hooks.
 [[nodiscard]] bool waits_as_planned(const VolatileTransaction& transaction, Instant now);
