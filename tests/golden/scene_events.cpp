@@ -358,6 +358,7 @@ void Scene::on_list(const Line& line) {
     list.after_xid = line.option("after");
     list.xid_prefix = line.option("prefix");
     list.in_doubt = line.has("in_doubt");
+    list.needs_help = line.has("needs_help");
     if (line.has("decided") || line.has("undecided")) {
         list.decided = line.has("decided");
     }

@@ -264,6 +264,7 @@ void SagaDriver::go_on(VolatileTransaction& transaction) {
     if (turns_back && close_without_asking(transaction, now)) {
         now = progress(transaction);
     }
+    watch_plain_calls(transaction);
     if (transaction.stage == Stage::delivering) {
         deliver(transaction, now);
     } else if (transaction.decision_proposed) {

@@ -142,6 +142,7 @@ private:
     void log_answer(VolatileTransaction& transaction, StepEnded&& ended);
     /// No participant is called before all is committed that was proposed so far.
     void wait_for_log(VolatileTransaction& transaction);
+    void watch_plain_calls(VolatileTransaction& transaction);
     void wake_when_stuck(VolatileTransaction& transaction);
 
     [[nodiscard]] bool is_due(VolatileBranch& branch);

@@ -75,6 +75,14 @@ void SagaDriver::wait_for_log(VolatileTransaction& transaction) {
     });
 }
 
+void SagaDriver::watch_plain_calls(VolatileTransaction& transaction) {
+    for (VolatileBranch& branch : transaction.branches) {
+        if (const auto overdue_at = branch.plain ? plain_.watch(branch) : std::nullopt) {
+            life_.wake_at(transaction, *overdue_at);
+        }
+    }
+}
+
 /// Nothing else may happen until others need not wait for a plain service any more.
 void SagaDriver::wake_when_stuck(VolatileTransaction& transaction) {
     for (const VolatileBranch& branch : transaction.branches) {

@@ -10,6 +10,9 @@
 namespace concordat::core {
 namespace {
 
+constexpr const char* no_outcome_yet =
+    "the service has accepted the call, and has not posted to its hook";
+
 bool is_under_way(const VolatileBranch& branch) {
     return branch.in_flight || branch.queued || branch.retry != 0 || branch.plain->is_announcing;
 }
@@ -113,6 +116,7 @@ void PlainSteps::resume(VolatileBranch& branch, CallStage stage, WallTime first_
     PlainCalls& plain = *branch.plain;
     plain.stage = stage;
     plain.first_at = first_at;
+    plain.open_since = turn_.now();
     plain.is_unanswered = stage == CallStage::announced || stage == CallStage::lost;
     if (plain.is_unanswered) {
         plain.quiet_at = turn_.now() + reach(branch);
@@ -142,7 +146,7 @@ Departure PlainSteps::departs(VolatileBranch& branch, bool is_logged) {
     }
     if (plain.stage == CallStage::accepted) {
         if (branch.step == StepState::closing) {
-            branch.last_error = "the service has accepted the call, and has not posted to its hook";
+            branch.last_error = no_outcome_yet;
         }
         return Departure::never;
     }
@@ -169,7 +173,8 @@ Departure PlainSteps::find_out(VolatileBranch& branch) {
                           "\" was lost with the old group");
         return Departure::never;
     }
-    if (may_repeat(branch)) {
+    // A question may help where repetitions have not, as when their answers prove nothing.
+    if (may_repeat(branch) && !(plain.is_overdue && plain.function->can_be_asked)) {
         return announce(branch);
     }
     const std::string cause =
@@ -192,6 +197,7 @@ Departure PlainSteps::announce(VolatileBranch& branch) {
     PlainCalls& plain = *branch.plain;
     if (!plain.is_unanswered) {
         plain.first_at = turn_.wall();
+        plain.open_since = turn_.now();
     }
     plain.announced_at = turn_.now();
     plain.is_announcing = true;
@@ -247,7 +253,7 @@ void PlainSteps::nothing_was_done(VolatileBranch& branch) {
 Finding PlainSteps::answered(VolatileBranch& branch, CallResult& result) {
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     if (std::holds_alternative<CallResult::Done>(result.answer)) {
-        end_doubt(branch);
+        set_doubt(branch, false, false);
         branch.plain->is_unanswered = false;
         branch.last_error.clear();
         log(branch, CallStage::accepted);
@@ -297,6 +303,7 @@ Finding PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason, bo
 Finding PlainSteps::question_answered(VolatileBranch& branch, CallResult& result) {
     if (std::holds_alternative<CallResult::Decided>(result.answer)) {
         branch.plain->is_unanswered = false;
+        set_doubt(branch, false, false);
         nothing_was_done(branch);
         calls_.again_later(branch, "the service says that the call did not happen");
     } else if (!std::holds_alternative<CallResult::Refused>(result.answer)) {
@@ -331,7 +338,7 @@ Finding PlainSteps::hooked(VolatileBranch& branch, CallResult::Answer&& answer) 
 std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
                                                          const AnswerRequest& person) {
     const PlainCalls& plain = *branch.plain;
-    if (!is_wanted(branch) || !(plain.is_unanswered || plain.stage == CallStage::accepted)) {
+    if (!is_wanted(branch) || !lacks_outcome(plain)) {
         return std::unexpected("no answer of the service is missing");
     }
     if (person.is_done) {
@@ -381,26 +388,73 @@ std::string PlainSteps::wait_for_quiet(VolatileBranch& branch) {
            std::to_string(std::max<std::int64_t>(seconds, 1)) + " s, and say it then";
 }
 
+/// A step on which the decision depends has until the deadline. Any other call has the saga's
+/// timeout from its own beginning. Calls that fail get less when the saga cannot turn back any
+/// more.
+Instant PlainSteps::overdue_at(const VolatileBranch& branch) const {
+    const VolatileTransaction& transaction = *branch.transaction;
+    const PlainCalls& plain = *branch.plain;
+    const bool is_decisive =
+        !undoes(branch) && (transaction.saga->plan.decisive() & step_bit(step_of(branch))) != 0;
+    Instant end = plain.open_since + transaction.begin.timeout;
+    if (is_decisive) { // a leader that takes over a decided saga sets no deadline
+        end = transaction.deadline != Instant{}
+                  ? transaction.deadline
+                  : turn_.now() +
+                        (transaction.begin.created_at + transaction.begin.timeout - turn_.wall());
+    }
+    if (plain.stage != CallStage::accepted && !(is_decisive && branch.step == StepState::running)) {
+        end = std::min(end, plain.open_since + options_.attention_after);
+    }
+    return std::max(end, plain.open_since + options_.silence_holds_up);
+}
+
+std::optional<Instant> PlainSteps::watch(VolatileBranch& branch) {
+    const PlainCalls& plain = *branch.plain;
+    if (!is_wanted(branch) || !lacks_outcome(plain) || plain.is_overdue || plain.is_in_doubt) {
+        return std::nullopt;
+    }
+    if (const Instant at = overdue_at(branch); turn_.now() < at) {
+        return at;
+    }
+    if (branch.last_error.empty()) {
+        branch.last_error = plain.stage == CallStage::accepted ? no_outcome_yet : "no answer";
+    }
+    set_doubt(branch, false, true);
+    live_.note(*branch.transaction, EventKind::step_in_doubt, &branch, branch.last_error);
+    return std::nullopt;
+}
+
 void PlainSteps::doubt(VolatileBranch& branch, std::string why) {
-    if (std::exchange(branch.plain->is_in_doubt, true)) {
+    if (branch.plain->is_in_doubt) {
         return;
     }
-    ++in_doubt_;
-    branch.transaction->saga->in_doubt |= step_bit(step_of(branch));
+    set_doubt(branch, true, branch.plain->is_overdue);
     calls_.stop(branch);
     live_.note(*branch.transaction, EventKind::step_in_doubt, &branch, why);
     branch.last_error = std::move(why);
 }
 
 void PlainSteps::end_doubt(VolatileBranch& branch) {
-    if (std::exchange(branch.plain->is_in_doubt, false)) {
-        --in_doubt_;
-        branch.transaction->saga->in_doubt &= ~step_bit(step_of(branch));
+    set_doubt(branch, false, branch.plain->is_overdue);
+}
+
+/// Operators see both as the phase `in_doubt`.
+void PlainSteps::set_doubt(VolatileBranch& branch, bool is_in_doubt, bool is_overdue) {
+    PlainCalls& plain = *branch.plain;
+    const bool was_shown = plain.is_in_doubt || plain.is_overdue;
+    plain.is_in_doubt = is_in_doubt;
+    plain.is_overdue = is_overdue;
+    if (was_shown != (is_in_doubt || is_overdue)) {
+        StepSet& steps = branch.transaction->saga->in_doubt;
+        const StepSet step = step_bit(step_of(branch));
+        steps = was_shown ? steps & ~step : steps | step;
+        in_doubt_ = was_shown ? in_doubt_ - 1 : in_doubt_ + 1;
     }
 }
 
 void PlainSteps::finish(VolatileBranch& branch) {
-    end_doubt(branch);
+    set_doubt(branch, false, false);
     calls_.stop(branch);
     branch.in_flight = false;
     branch.plain->stage = CallStage::none;

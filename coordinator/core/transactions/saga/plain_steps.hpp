@@ -16,6 +16,7 @@
 //   4. A no counts only when no call that was given up can arrive any more.
 //   5. A saga is not aborted while its pivot may have happened.
 //   6. In a restored group any call may have been made.
+//   7. An answer counts only as far as it proves something (coordinator/http/plain/answers.hpp).
 
 #include "coordinator/core/random.hpp"
 #include "coordinator/core/registry.hpp"
@@ -35,6 +36,10 @@ namespace concordat::core {
     return branch.transaction->is_live() &&
            (branch.step == StepState::running || branch.step == StepState::undoing ||
             branch.step == StepState::closing);
+}
+/// A call may have had an effect, or will have one, and its outcome is not known.
+[[nodiscard]] inline bool lacks_outcome(const PlainCalls& plain) noexcept {
+    return plain.is_unanswered || plain.stage == CallStage::accepted;
 }
 /// No call of it has had an effect, and none is on its way.
 [[nodiscard]] inline bool is_untouched(const VolatileBranch& branch) noexcept {
@@ -71,6 +76,9 @@ public:
     /// made.
     [[nodiscard]] std::string wait_for_quiet(VolatileBranch& branch);
 
+    /// Asks a person about a call whose outcome has been missing for too long. If that time is
+    /// still to come, it is returned.
+    [[nodiscard]] std::optional<Instant> watch(VolatileBranch& branch);
     void doubt(VolatileBranch& branch, std::string why);
     void end_doubt(VolatileBranch& branch);
     /// Whatever is on its way concerns nobody any more.
@@ -90,6 +98,8 @@ private:
     [[nodiscard]] Finding call_answered(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] Finding question_answered(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] Finding refusal_heard(VolatileBranch& branch, std::string reason, bool was_sent);
+    [[nodiscard]] Instant overdue_at(const VolatileBranch& branch) const;
+    void set_doubt(VolatileBranch& branch, bool is_in_doubt, bool is_overdue);
     void nothing_was_done(VolatileBranch& branch);
     void log(VolatileBranch& branch, CallStage stage);
 

@@ -37,9 +37,11 @@ struct PlainCalls {
     bool is_unanswered = false;              ///< a call of this run may have had an effect
     bool is_announcing = false;              ///< the next call waits for the log
     bool is_in_doubt = false;                ///< nobody is called until a person has answered
+    bool is_overdue = false;                 ///< a person is asked, and the calls go on
     bool was_done = false;                   ///< by the state from which the group was restored
     bool keeps_its_pause = false; ///< also when the service answers others: once was enough
     WallTime first_at{};          ///< of the first call that may have had an effect
+    Instant open_since{};         ///< this leader lacks the outcome of a call
     Instant announced_at{};       ///< the latest one
     Instant quiet_at{};           ///< from then on no unanswered call can arrive
 };
