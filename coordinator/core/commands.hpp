@@ -209,7 +209,7 @@ struct StepEnded {
 enum class CallStage : std::uint8_t {
     none,      ///< no call has had an effect, and none will
     announced, ///< a call may have been made
-    accepted,  ///< the service works on it, and will answer by a hook
+    accepted,  ///< the service works on it, and tells the outcome to a hook or a poll
     lost,      ///< a group that is lost may have called it; in a restored state only
 };
 

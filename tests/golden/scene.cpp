@@ -241,6 +241,7 @@ std::string text_of(const ParticipantCall& call) {
                payload != "{}") {
         text += " " + payload;
     }
+    text += call.plain && call.plain->poll_target ? " polls " + *call.plain->poll_target : "";
     text += call.reason.empty() ? "" : " because " + call.reason;
     return text;
 }

@@ -43,12 +43,15 @@ BranchSpec step_of(const std::string& text, const std::vector<BranchSpec>& earli
 }
 
 /// A plain service that remembers its keys for an hour.
-std::shared_ptr<const PlainService> plain_service() {
+std::shared_ptr<const PlainService> plain_service(const std::string& with) {
     const std::string promise = R"("repeats":"Key","remembers":"1h","lingers":"2s",)";
-    return http::decode_participant(R"({"base_url":"http://plain","plain":{"do":{)" + promise +
-                                    R"("path":"/do"},"undo":{)" + promise + R"("path":"/undo"}}})")
-        .value()
-        .plain;
+    PlainService service =
+        *http::decode_participant(R"({"base_url":"http://plain","plain":{"do":{)" + promise +
+                                  R"("path":"/do"},"undo":{)" + promise + R"("path":"/undo"}}})")
+             .value()
+             .plain;
+    service.action.can_be_polled = with == "polls";
+    return std::make_shared<const PlainService>(std::move(service));
 }
 
 std::string spaced(std::string text) {
@@ -258,7 +261,8 @@ void Scene::on_register(const Line& line) {
     for (std::size_t i = 1; i < line.words.size(); ++i) {
         ParticipantDefinition definition;
         definition.base_url = "http://" + line.words[i];
-        definition.plain = line.option("kind") == "plain" ? plain_service() : nullptr;
+        definition.plain =
+            line.option("kind") == "plain" ? plain_service(line.option("with")) : nullptr;
         definition.max_concurrent_calls =
             static_cast<std::uint32_t>(std::stoul(line.option("calls", "64")));
         request(line, PutParticipantRequest{ParticipantName{line.words[i]}, definition, "ops",
@@ -441,7 +445,9 @@ void Scene::on_answer(const Line& line) {
         } else if (what == "read_only") {
             result.answer = CallResult::Voted{Vote::read_only, {}};
         } else if (what == "done") {
-            result.answer = CallResult::Done{};
+            const std::string target = line.option("target");
+            result.answer = CallResult::Done{
+                target.empty() ? nullptr : std::make_shared<std::string>(target), after};
         } else if (what == "refused") {
             CallResult::Refused refused{reason, {}};
             if (line.option("outcome") == "committed") {

@@ -17,7 +17,6 @@ constexpr std::uint32_t attempt_mask = (1U << generation_shift) - 1;
 constexpr Duration return_interval = std::chrono::milliseconds{100};
 /// A participant may ask for patience, but not for ever.
 constexpr Duration max_retry_after = std::chrono::minutes{1};
-constexpr Duration max_plain_retry_after = std::chrono::hours{24};
 constexpr Duration longest_plain_pause = std::chrono::minutes{5};
 /// A call that fails after so long has kept the service busy.
 constexpr Duration slow_failure = std::chrono::seconds{1};
@@ -269,6 +268,10 @@ Duration BranchCalls::plain_pause(const VolatileBranch& branch, Duration back_of
 void BranchCalls::again_after(VolatileBranch& branch, std::string detail, Duration delay) {
     live_.note(*branch.transaction, EventKind::call_failed, &branch, detail);
     branch.last_error = std::move(detail);
+    pause(branch, delay);
+}
+
+void BranchCalls::pause(VolatileBranch& branch, Duration delay) {
     branch.retry = timers_.add(turn_.now() + delay, {.kind = TransactionTimer::Kind::retry,
                                                      .transaction = branch.transaction,
                                                      .branch = branch.branch});

@@ -13,6 +13,9 @@
 
 namespace concordat::core {
 
+/// The longest pause that a plain service can ask for.
+inline constexpr Duration max_plain_retry_after = std::chrono::hours{24};
+
 class BranchCalls : LeaderContext {
 public:
     explicit BranchCalls(const LeaderContext& context)
@@ -38,6 +41,8 @@ public:
     void again_later(VolatileBranch& branch, std::string detail,
                      std::optional<Duration> retry_after = std::nullopt);
     void again_after(VolatileBranch& branch, std::string detail, Duration delay);
+    /// The same, but nothing has failed.
+    void pause(VolatileBranch& branch, Duration delay);
 
     /// Those that may leave now.
     [[nodiscard]] std::vector<ParticipantCall> take();

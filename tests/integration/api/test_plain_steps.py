@@ -359,7 +359,7 @@ def test_a_step_is_not_settled_while_its_job_runs(api, make, xid):
     jobs.script("work", 400, 202)
     begin(api, xid, step(jobs, pivot=True), {"name": "job", "participant": jobs.name, "payload": {}})
     hook = hook_of(api, xid, jobs, 2)
-    assert "wait for its hook" in api.problem("POST", f"/v1/transactions/{xid}/settle", 409, "nothing-to-settle", {"step": "job", "reason": "by hand"})["detail"]
+    assert "wait for its outcome" in api.problem("POST", f"/v1/transactions/{xid}/settle", 409, "nothing-to-settle", {"step": "job", "reason": "by hand"})["detail"]
     api("POST", hook, {"done": True})
     assert phases(ended(api, xid)) == ["done", "done"]
 

@@ -104,7 +104,8 @@ void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step
         const CallStage stage = undoes(*branch) ? known.undo_call : known.call;
         if (branch->plain) {
             plain_.resume(*branch, stage,
-                          stage == CallStage::lost ? transaction.begin.created_at : known.at);
+                          stage == CallStage::lost ? transaction.begin.created_at : known.at,
+                          known.poll_target);
         }
     }
     if (is_lost(action) && !is_decided) {

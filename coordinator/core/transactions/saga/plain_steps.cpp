@@ -10,11 +10,20 @@
 namespace concordat::core {
 namespace {
 
+/// A poll comes after a quarter of the time for which the job has run, within these limits.
+constexpr Duration first_poll_pause = std::chrono::milliseconds{250};
+constexpr Duration longest_poll_pause = std::chrono::minutes{1};
+
 constexpr const char* no_outcome_yet =
-    "the service has accepted the call, and has not posted to its hook";
+    "the service has accepted the call, and has not told its outcome";
 
 bool is_under_way(const VolatileBranch& branch) {
     return branch.in_flight || branch.queued || branch.retry != 0 || branch.plain->is_announcing;
+}
+
+/// Of a call that is accepted. Registrations that 0.4.0 has stored have only their question.
+bool is_polled(const PlainFunction& function) {
+    return function.can_be_polled || function.can_be_asked;
 }
 
 /// A saga that turns back calls a step only to find out what became of it.
@@ -112,8 +121,10 @@ void PlainSteps::attach(VolatileBranch& branch) const {
     branch.plain->function = &service.function(undoes(branch));
 }
 
-void PlainSteps::resume(VolatileBranch& branch, CallStage stage, WallTime first_at) {
+void PlainSteps::resume(VolatileBranch& branch, CallStage stage, WallTime first_at,
+                        const SharedBytes& poll_target) {
     PlainCalls& plain = *branch.plain;
+    plain.poll_target = stage == CallStage::accepted ? poll_target : nullptr;
     plain.stage = stage;
     plain.first_at = first_at;
     plain.open_since = turn_.now();
@@ -145,6 +156,10 @@ Departure PlainSteps::departs(VolatileBranch& branch, bool is_logged) {
         return Departure::never;
     }
     if (plain.stage == CallStage::accepted) {
+        if (is_polled(*plain.function)) {
+            branch.operation = Operation::learn;
+            return Departure::now;
+        }
         if (branch.step == StepState::closing) {
             branch.last_error = no_outcome_yet;
         }
@@ -228,17 +243,24 @@ void PlainSteps::fill(const VolatileBranch& branch, ParticipantCall& call) const
     const PlainCalls& plain = *branch.plain;
     const Step& step = *action_of(*branch.transaction, step_of(branch)).spec.step;
     add_payload(branch, call);
-    call.plain = std::make_shared<const PlainInput>(PlainInput{
-        plain.service, step.name, undoes(branch), step.secret_of(undoes(branch)), branch.tries,
-        branch.operation == Operation::learn ? Instant::max()
-                                             : plain.announced_at + lease_of(*plain.function),
-        plain.is_unanswered});
+    const bool asks = branch.operation == Operation::learn;
+    PlainInput input{.service = plain.service,
+                     .step = step.name,
+                     .is_undo = undoes(branch),
+                     .secret = step.secret_of(undoes(branch)),
+                     .attempt = branch.tries,
+                     .not_after =
+                         asks ? Instant::max() : plain.announced_at + lease_of(*plain.function),
+                     .polls = plain.stage == CallStage::accepted,
+                     .poll_target = plain.poll_target};
+    input.follows_unanswered = plain.is_unanswered;
+    call.plain = std::make_shared<const PlainInput>(std::move(input));
 }
 
 void PlainSteps::log(VolatileBranch& branch, CallStage stage) {
     branch.plain->stage = stage;
     turn_.propose(StepBegun{branch.transaction->xid, step_of(branch), undoes(branch), branch.run,
-                            stage, branch.plain->first_at});
+                            stage, branch.plain->first_at, branch.plain->poll_target});
 }
 
 /// By the latest call.
@@ -252,13 +274,8 @@ void PlainSteps::nothing_was_done(VolatileBranch& branch) {
 
 Finding PlainSteps::answered(VolatileBranch& branch, CallResult& result) {
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
-    if (std::holds_alternative<CallResult::Done>(result.answer)) {
-        set_doubt(branch, false, false);
-        branch.plain->is_unanswered = false;
-        branch.last_error.clear();
-        log(branch, CallStage::accepted);
-        live_.note(*branch.transaction, EventKind::step_accepted, &branch);
-        go_on(branch);
+    if (auto* running = std::get_if<CallResult::Done>(&result.answer)) {
+        accepted(branch, std::move(*running));
         return {};
     }
     if (decided != nullptr && decided->outcome == Outcome::committed) {
@@ -266,6 +283,27 @@ Finding PlainSteps::answered(VolatileBranch& branch, CallResult& result) {
     }
     return branch.operation == Operation::learn ? question_answered(branch, result)
                                                 : call_answered(branch, result);
+}
+
+/// The service works on the call: it says so to the call itself, to a question or to a poll.
+void PlainSteps::accepted(VolatileBranch& branch, CallResult::Done&& running) {
+    PlainCalls& plain = *branch.plain;
+    if (plain.stage != CallStage::accepted) {
+        set_doubt(branch, false, false);
+        plain.is_unanswered = false;
+        plain.poll_target = std::move(running.poll_target);
+        log(branch, CallStage::accepted);
+        live_.note(*branch.transaction, EventKind::step_accepted, &branch);
+    }
+    branch.last_error = plain.is_overdue ? no_outcome_yet : "";
+    if (!is_polled(*plain.function)) {
+        go_on(branch);
+        return;
+    }
+    const Duration pause =
+        std::clamp((turn_.now() - plain.open_since) / 4, first_poll_pause, longest_poll_pause);
+    calls_.pause(branch,
+                 std::clamp(running.retry_after.value_or(pause), pause, max_plain_retry_after));
 }
 
 Finding PlainSteps::call_answered(VolatileBranch& branch, CallResult& result) {
@@ -299,9 +337,11 @@ Finding PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason, bo
     return {.kind = Finding::Kind::refused, .reason = std::move(reason)};
 }
 
-/// It was asked when no call could arrive any more.
+/// It was asked when no call could arrive any more, or it was polled. A call that the service has
+/// accepted has happened, whatever a poll finds.
 Finding PlainSteps::question_answered(VolatileBranch& branch, CallResult& result) {
-    if (std::holds_alternative<CallResult::Decided>(result.answer)) {
+    if (std::holds_alternative<CallResult::Decided>(result.answer) &&
+        branch.plain->stage != CallStage::accepted) {
         branch.plain->is_unanswered = false;
         set_doubt(branch, false, false);
         nothing_was_done(branch);
@@ -460,6 +500,7 @@ void PlainSteps::finish(VolatileBranch& branch) {
     branch.plain->stage = CallStage::none;
     branch.plain->is_unanswered = false;
     branch.plain->was_done = false;
+    branch.plain->poll_target = nullptr;
 }
 
 } // namespace concordat::core

@@ -4,7 +4,7 @@
 // and can be told that one must never happen. A plain service does neither, so the log does it:
 //
 //   its turn ──▶ StepBegun is committed ──▶ call ──▶ done, refused ──▶ StepEnded
-//      ▲                                      │ └──▶ accepted ──▶ its hook says which
+//      ▲                                      │ └──▶ accepted ──▶ its hook, or a poll, says which
 //      ├── taken back ◀── nothing was done ◀──┤
 //      │                                      ▼ no answer
 //      └── it did not happen ◀──── the same call again, a question, or a person
@@ -59,8 +59,9 @@ public:
     void mark(BranchSpec& step);
     /// The branch is one of a plain service.
     void attach(VolatileBranch& branch) const;
-    /// What an earlier leader has announced. `first_at`: see StepBegun.
-    void resume(VolatileBranch& branch, CallStage stage, WallTime first_at);
+    /// What an earlier leader has announced. See StepBegun.
+    void resume(VolatileBranch& branch, CallStage stage, WallTime first_at,
+                const SharedBytes& poll_target);
 
     /// Unless that is under way: it is called, or somebody is asked what became of it.
     void go_on(VolatileBranch& branch);
@@ -95,6 +96,7 @@ private:
     [[nodiscard]] Departure find_out(VolatileBranch& branch);
     [[nodiscard]] Departure announce(VolatileBranch& branch);
     [[nodiscard]] Departure send_announced(VolatileBranch& branch);
+    void accepted(VolatileBranch& branch, CallResult::Done&& running);
     [[nodiscard]] Finding call_answered(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] Finding question_answered(VolatileBranch& branch, CallResult& result);
     [[nodiscard]] Finding refusal_heard(VolatileBranch& branch, std::string reason, bool was_sent);

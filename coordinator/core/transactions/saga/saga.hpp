@@ -33,6 +33,7 @@ struct Settlement {
 struct PlainCalls {
     std::shared_ptr<const PlainService> service;
     const PlainFunction* function = nullptr; ///< of `service`
+    SharedBytes poll_target;                 ///< `accepted`: see CallResult::Done
     CallStage stage = CallStage::none;       ///< as the log has it, or soon will
     bool is_unanswered = false;              ///< a call of this run may have had an effect
     bool is_announcing = false;              ///< the next call waits for the log

@@ -49,7 +49,7 @@ std::optional<std::string> SagaDriver::settle(VolatileTransaction& transaction, 
     if (branch->plain && !request.force) {
         if (branch->plain->stage == CallStage::accepted) {
             return "the service works on the step \"" + request.step +
-                   "\"; wait for its hook, or answer for it";
+                   "\"; wait for its outcome, or answer for it";
         }
         if (std::string why = plain_.wait_for_quiet(*branch); !why.empty()) {
             return why;
