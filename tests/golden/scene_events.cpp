@@ -51,6 +51,7 @@ std::shared_ptr<const PlainService> plain_service(const std::string& with) {
              .value()
              .plain;
     service.action.can_be_polled = with == "polls";
+    service.undo.value().seals = with == "seals";
     return std::make_shared<const PlainService>(std::move(service));
 }
 

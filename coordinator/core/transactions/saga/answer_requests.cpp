@@ -28,9 +28,11 @@ bool repeats_the_log(const StepRecord& step, const StepRun& run, bool is_done) {
 }
 
 /// The saga was aborted without waiting for this step.
-bool was_given_up(const TransactionRecord& record, const BranchSpec& step) {
+bool was_given_up(const TransactionRecord& record, const BranchSpec& step,
+                  const PlainService& service) {
     const bool is_aborted = record.decision && record.decision->outcome == Outcome::aborted;
-    return is_aborted && !step.step->pivot && !step.step->undo;
+    const bool is_sealed = who_undoes(step) == step.participant && service.function(true).seals;
+    return is_aborted && !step.step->pivot && (!step.step->undo || is_sealed);
 }
 
 } // namespace
@@ -106,7 +108,7 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
     } else if (!confirmed) { // a copy of it may be on its way into the log
         confirm(token, std::move(request));
     } else if (repeats_the_log(record->steps[run.step], run, is_done) ||
-               (!run.undo && was_given_up(*record, *step))) {
+               (!run.undo && was_given_up(*record, *step, *definition->plain))) {
         turn_.reply(token, Acknowledged{});
     } else {
         if (branch != nullptr) {

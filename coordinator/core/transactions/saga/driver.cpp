@@ -181,6 +181,7 @@ void SagaDriver::resume_step(VolatileTransaction& transaction, const Transaction
     if (known.how == StepEnd::refused) {
         resume_at(action, StepState::refused);
         action.last_error = known.result ? *known.result : std::string();
+        leave_to_undo(transaction, step);
         return;
     }
     transaction.saga->results[step] = known.result;
@@ -206,6 +207,13 @@ void SagaDriver::resume_decided(VolatileTransaction& transaction, const Transact
         action_of(transaction, refused->step).last_error = refused->why;
         action_of(transaction, refused->step).refusal = vocabulary::kind_of_reason(refused->why);
     }
+    for_each(transaction.saga->plan.plain(), [&](std::size_t step) {
+        VolatileBranch& branch = action_of(transaction, step);
+        if (branch.step == StepState::closed && !is_untouched(branch)) { // it was given up
+            plain_.finish(branch);
+            leave_to_undo(transaction, step);
+        }
+    });
     for_each(transaction.saga->plan.on_hold(), [&](std::size_t step) {
         VolatileBranch& branch = action_of(transaction, step);
         if (branch.step == StepState::done) {
@@ -365,6 +373,7 @@ bool SagaDriver::close_without_asking(VolatileTransaction& transaction, SagaProg
                 return; // a lost group may have begun the steps after it
             }
             branch.last_error = "given up: the call may have had its effect";
+            leave_to_undo(transaction, step);
         }
         if (branch.step != StepState::waiting) {
             live_.note(transaction, EventKind::step_sealed, &branch, branch.last_error);

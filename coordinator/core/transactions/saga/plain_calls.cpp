@@ -52,9 +52,16 @@ void SagaDriver::refused_by_plain_service(VolatileBranch& branch, std::string re
                    {transaction.xid, step_of(branch), StepEnd::refused, false, branch.run,
                     std::make_shared<const std::string>(reason), turn_.wall(), true});
         move_to(branch, StepState::refused);
+        leave_to_undo(transaction, step_of(branch));
         branch.last_error = std::move(reason);
         go_on(transaction);
     }
+}
+
+/// The step was called, and is not known as done. An undo that seals cleans up whatever it has
+/// left.
+void SagaDriver::leave_to_undo(VolatileTransaction& transaction, std::size_t step) {
+    transaction.saga->sealed_by_undo |= has_sealing_undo(transaction, step) ? step_bit(step) : 0;
 }
 
 /// Asked again, the service may answer otherwise. So no participant and no client hears of it

@@ -328,7 +328,10 @@ Finding PlainSteps::refusal_heard(VolatileBranch& branch, std::string reason, bo
         doubt(branch, std::move(reason));
         return {};
     }
-    if (plain.is_unanswered && plain.announced_at < plain.quiet_at) {
+    // A submitted saga aborts now, and its undo shuts out a call that comes late.
+    const bool will_be_sealed = !undoes(branch) && branch.transaction->begin.mode == Mode::submit &&
+                                has_sealing_undo(*branch.transaction, step_of(branch));
+    if (plain.is_unanswered && plain.announced_at < plain.quiet_at && !will_be_sealed) {
         calls_.again_after(branch, reason + ", but an earlier call may still arrive",
                            std::max(plain.quiet_at - turn_.now(), Duration::zero()));
         return {};

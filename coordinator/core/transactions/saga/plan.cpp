@@ -77,7 +77,7 @@ StepSet SagaPlan::to_undo(const SagaProgress& now) const noexcept {
             needed |= after_[i];
         }
     }
-    return undoable_ & now.done & ~now.closed & ~needed;
+    return ((undoable_ & now.done & ~now.closed) | now.owes_undo) & ~needed;
 }
 
 bool SagaPlan::is_over(const SagaProgress& now, Outcome outcome) const noexcept {

@@ -35,6 +35,8 @@ struct SagaProgress {
     StepSet settled = 0;
     /// Its participant refuses to undo it, or has said nothing about it for long.
     StepSet stuck = 0;
+    /// Those of `closed` that an abort must undo all the same; see PlainFunction::seals.
+    StepSet owes_undo = 0;
 };
 
 class SagaPlan {
@@ -98,7 +100,7 @@ private:
     }
     /// After DECIDE(abort): what may have happened, or is still to be undone.
     [[nodiscard]] StepSet left(const SagaProgress& now) const noexcept {
-        return decisive_ & ~now.closed & (undoable_ | ~now.done);
+        return (decisive_ & ~now.closed & (undoable_ | ~now.done)) | now.owes_undo;
     }
 
     std::array<StepSet, max_steps> after_{}; ///< all that must be done before it

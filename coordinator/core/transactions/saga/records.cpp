@@ -76,6 +76,9 @@ void note_end_of_step(TransactionRecord& record, StepEnded&& ended) {
         run = std::max<std::uint16_t>(run, ended.run + 1);
         return;
     }
+    if (step.how == StepEnd::refused) { // its undo seals, and the reason is no result
+        step.result = nullptr;
+    }
     step.how = ended.how;
     if (ended.how == StepEnd::done || ended.for_good) {
         step.run = ended.run;

@@ -58,7 +58,8 @@ struct Saga {
     StepSet needs_help = 0; ///< refused after the decision, or done with a result of no use
     /// Closed without a reason in a restored group: the lost one may have done and undone them.
     StepSet may_be_undone = 0;
-    StepSet in_doubt = 0; ///< see PlainCalls
+    StepSet sealed_by_undo = 0; ///< called, not known as done, and their undos seal
+    StepSet in_doubt = 0;       ///< see PlainCalls
     /// Answers of plain services that the log has not committed: nothing may rest on them yet.
     std::size_t answers_on_their_way = 0;
     StepSet delayed = 0;           ///< their branches know `since` when they may start

@@ -27,9 +27,15 @@ std::optional<std::uint16_t> find_step(const VolatileTransaction& transaction,
     return std::nullopt;
 }
 
+bool has_sealing_undo(VolatileTransaction& transaction, std::size_t step) {
+    const VolatileBranch& undo = undo_of(transaction, step);
+    return undo.plain && undo.plain->function->seals &&
+           undo.spec.participant == action_of(transaction, step).spec.participant;
+}
+
 bool needs_no_answer(VolatileTransaction& transaction, std::size_t step) {
     const Step& spec = *action_of(transaction, step).spec.step;
-    return !spec.pivot && !spec.undo;
+    return !spec.pivot && (!spec.undo || has_sealing_undo(transaction, step));
 }
 
 SagaProgress progress_of(const VolatileTransaction& transaction) {
@@ -63,6 +69,10 @@ SagaProgress progress_of(const VolatileTransaction& transaction) {
             break;
         default:
             break;
+        }
+        if (undoes(branch) &&
+            (branch.step == StepState::waiting || branch.step == StepState::undoing)) {
+            now.owes_undo |= step & transaction.saga->sealed_by_undo;
         }
     }
     return now;

@@ -57,6 +57,8 @@ inline constexpr std::uint16_t conflict_runs = 3;
     return refusal == RefusalKind::conflict && next_run <= conflict_runs;
 }
 
+/// See PlainFunction::seals. Only the step's own service can promise that.
+[[nodiscard]] bool has_sealing_undo(VolatileTransaction& transaction, std::size_t step);
 /// An abort does the same whether the step, one of a plain service, has happened or not.
 [[nodiscard]] bool needs_no_answer(VolatileTransaction& transaction, std::size_t step);
 

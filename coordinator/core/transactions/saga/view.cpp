@@ -92,7 +92,10 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
         if (known != nullptr && known->saga) {
             const VolatileBranch& action = known->branches[2 * i];
             const VolatileBranch& undo = known->branches[2 * i + 1];
-            const VolatileBranch& shown = undo.step == StepState::waiting ? action : undo;
+            const bool shows_action =
+                undo.step == StepState::waiting ||
+                (undo.step == StepState::undone && action.step == StepState::refused);
+            const VolatileBranch& shown = shows_action ? action : undo;
             branch.phase = phase_of(shown.step);
             branch.attempts = shown.tries;
             branch.last_error = shown.last_error;
