@@ -5769,7 +5769,8 @@ components:
           type: string
           format: uri
           maxLength: 2048
-          description: The address at which the service reaches the coordinators. Required if a status means wait.
+          description: The address at which the service reaches the coordinators. Required if a function waits and
+            cannot be polled, or uses /hook.
       additionalProperties: false
     PlainFunction:
       type: object
@@ -5780,7 +5781,8 @@ components:
       properties:
         path:
           type: string
-          description: Below base_url. {/result/id} in it becomes one segment, or one value of the query.
+          description: Below base_url. {/result/id} in it becomes one segment, or one value of the query. A path that begins with
+            a value of the result takes that value as an address, which must lie below base_url.
         method:
           type: string
           enum:
@@ -5809,7 +5811,7 @@ components:
           description: No request takes effect later than this after it was given up; 1m when absent, from 100ms to 24h.
         ask:
           type: object
-          description: A GET that tells whether a call has happened. 404, or nothing at found, says that it has not.
+          description: A GET that tells whether a call has happened.
           required:
           - path
           properties:
@@ -5817,36 +5819,66 @@ components:
               type: string
             found:
               type: string
-              description: A JSON pointer into the answer. What it finds takes the place of the call's answer.
+              description: A JSON pointer into the answer. What it finds takes the place of the call's answer. An empty value, or a
+                missing element of an array, says that the call did not happen. "" is the whole body.
+            absent:
+              description: A status, or a list of statuses, that says that the call did not happen, such as 404.
           additionalProperties: false
         result:
-          description: A template with pointers into status and body of the answer; up to 16 KiB. Absent, it is the body.
+          description: A template with pointers into status, headers and body of the answer; up to 16 KiB. Absent, it is the body.
         reason:
           type: string
           description: A JSON pointer to the text of a refusal, such as /body/error/message.
         answers:
           type: object
-          description: What statuses mean where they differ from the usual, each done, refused, later, unknown or wait.
-          additionalProperties:
-            type: string
+          description: What answers mean, by their status or by 2xx or 4xx. Each value is done, refused, later, unknown or wait, or a
+            PlainVerdict.
         hook:
+          $ref: '#/components/schemas/PlainVerdict'
+          description: 'How the body that the service posts after wait is read. It needs done. Absent, the body has done: true or false.'
+        poll:
           type: object
-          description: 'How the body that the service posts after wait is read. Absent, it has done: true or false.'
-          required:
-          - done
+          description: A GET that tells the outcome after wait. Its other members are those of a PlainVerdict; absent, those of hook.
           properties:
+            path:
+              type: string
+              description: Made from xid, step, key, and the headers and body of the accepting answer, such as /jobs/{/body/id} or
+                {/headers/location}. Absent, the function's ask is polled.
             at:
               type: string
-              description: A JSON pointer into the body.
             done:
               type: array
               items: {}
-              description: Values there that say that the call is done.
             refused:
               type: array
               items: {}
-              description: Those that say that it is refused. All others change nothing.
+            wait:
+              type: array
+              items: {}
           additionalProperties: false
+        seals:
+          type: boolean
+          description: Only for an undo with repeats. It may arrive without or before its step, and the step has no effect after it.
+      additionalProperties: false
+    PlainVerdict:
+      type: object
+      description: The place in a body that tells the outcome of a call. A value that no list has decides nothing.
+      properties:
+        at:
+          type: string
+          description: A JSON pointer into the body.
+        done:
+          type: array
+          items: {}
+          description: Values that say that the call is done.
+        refused:
+          type: array
+          items: {}
+          description: Values that say that the call is refused.
+        wait:
+          type: array
+          items: {}
+          description: Values that say that the service still works on the call.
       additionalProperties: false
     Participant:
       type: object

@@ -45,10 +45,13 @@ concordat_add_library(
             locks/lock_requests.cpp
             locks/lock_routes.cpp
             plain/answers.cpp
+            plain/bodies.cpp
             plain/function.cpp
+            plain/paths.cpp
             plain/requests.cpp
             plain/secret_headers.cpp
             plain/templates.cpp
+            plain/verdicts.cpp
             registry/registry_replies.cpp
             registry/registry_requests.cpp
             registry/registry_routes.cpp

@@ -105,9 +105,8 @@ void PlainServices::deliver(const core::ParticipantCall& call,
             means_.timeline.after(
                 means_.timeline.between(1, 10),
                 [answer, key = call.key,
-                 heard = http::plain::answer_from(function, call.key.operation, response)] {
-                    answer({key, heard, true, true});
-                });
+                 heard = http::plain::answer_from(function, *call.plain, call.key.operation,
+                                                  response)] { answer({key, heard, true, true}); });
         }
     });
 }

@@ -333,7 +333,8 @@ void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCal
     Asked asked{.participant = call.participant.value(),
                 .keys = {call.key},
                 .spans = {},
-                .function = std::move(function)};
+                .function = std::move(function),
+                .plain = call.plain};
     asked.spans.push_back(begin_span(call));
     add_trace_headers(asked.spans.front().context(), request->headers);
     send_as_it_is(target, std::move(*request), std::move(asked));
@@ -423,7 +424,8 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
         }
     } else {
         const core::Operation operation = keys.front().operation;
-        CallAnswer answer = asked.function ? plain::answer_from(*asked.function, operation, *result)
+        CallAnswer answer = asked.function ? plain::answer_from(*asked.function, *asked.plain,
+                                                                operation, *result, target->url)
                                            : answer_from(operation, *result);
         results.push_back({std::move(keys.front()), std::move(answer)});
     }

@@ -122,6 +122,7 @@ private:
         std::vector<tracing::Span> spans; ///< of the operations
         bool batch = false;
         std::unique_ptr<const plain::Function> function{}; ///< of a plain service
+        std::shared_ptr<const core::PlainInput> plain{};
         CircuitBreaker::Clock::time_point called = CircuitBreaker::Clock::now();
     };
 

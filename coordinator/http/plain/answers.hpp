@@ -8,13 +8,15 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/http/plain/function.hpp"
 #include "participant-sdk/base/transport/message.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
 
 namespace concordat::http::plain {
 
-/// `operation`: see core::PlainInput.
-[[nodiscard]] core::CallResult::Answer answer_from(const Function& function,
-                                                   core::Operation operation,
-                                                   const transport::Response& response);
+/// `operation`: see core::PlainInput. `base`: where the request went; an address that the answer
+/// names for polls must lie below it.
+[[nodiscard]] core::CallResult::Answer
+answer_from(const Function& function, const core::PlainInput& input, core::Operation operation,
+            const transport::Response& response, const transport::BaseUrl& base = {});
 
 /// For the core's options.
 extern const core::PlainReading reading;

@@ -1,9 +1,10 @@
 #include "coordinator/http/plain/function.hpp"
 
+#include "coordinator/core/levels.hpp"
 #include "coordinator/http/body_reading.hpp"
 #include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/templates.hpp"
-#include "coordinator/http/query_reading.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 
@@ -27,7 +28,8 @@ constexpr std::array<std::string_view, 7> roots_of_do{"xid",      "step",    "ke
                                                       "metadata", "payload", "results"};
 constexpr std::array<std::string_view, 7> roots_of_undo{"xid",      "step",    "key",   "hook",
                                                         "metadata", "payload", "result"};
-constexpr std::array<std::string_view, 2> roots_of_answer{"status", "body"};
+constexpr std::array<std::string_view, 3> roots_of_answer{"status", "headers", "body"};
+constexpr std::array<std::string_view, 5> roots_of_poll{"xid", "step", "key", "headers", "body"};
 
 /// The end of a sentence; empty: it is right.
 std::string objection_to_pointer(const std::string& pointer, Roots roots) {
@@ -39,7 +41,10 @@ std::string objection_to_pointer(const std::string& pointer, Roots roots) {
     }
     if (is_pointer(pointer) && std::ranges::find(roots, root) != roots.end() &&
         (!is_single || pointer.size() == 1 + root.size())) {
-        return {};
+        const bool names_header = std::ranges::count(pointer, '/') == 2 && !pointer.ends_with('/');
+        return root != "headers" || names_header
+                   ? ""
+                   : R"(must name one header, such as "/headers/location")";
     }
     std::string choice;
     for (const std::string_view each : roots) {
@@ -48,29 +53,6 @@ std::string objection_to_pointer(const std::string& pointer, Roots roots) {
     return "has the pointer \"" + wire::plain_text(pointer, max_metadata_key_length) +
            "\", which finds nothing: write a JSON pointer into " + choice + ", such as \"/" +
            std::string(roots.back()) + "/id\"";
-}
-
-/// Of a path in which each pointer is filled in.
-std::string objection_to_path(std::string_view path) {
-    constexpr std::string_view allowed = "-._~!$&'()*+,;=:@/?%[]";
-    const auto is_allowed = [allowed](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               allowed.contains(c);
-    };
-    if (!path.starts_with('/') || path.starts_with("//")) {
-        return R"(must begin with one '/', such as "/v1/charges": the address stands in base_url)";
-    }
-    auto decoded = transport::percent_decode(path.substr(0, path.find('?')));
-    if (!std::ranges::all_of(path, is_allowed) || !decoded || !transport::percent_decode(path)) {
-        return "has a character that no path has: write it percent-encoded, and a value as "
-               "{/payload/id}";
-    }
-    std::ranges::replace(*decoded, '\\', '/');
-    *decoded += '/';
-    if (decoded->contains("/../") || decoded->contains("/./") || decoded->contains("/..;")) {
-        return R"(leaves base_url by "." or "..": write the path itself)";
-    }
-    return {};
 }
 
 class FunctionReader {
@@ -91,6 +73,12 @@ public:
             pointers_, [root](const std::string& pointer) { return root_of(pointer) == root; });
     }
 
+    /// Nodes of 0.4.0 would reject the function, or use it in another way.
+    [[nodiscard]] bool needs_0_5(const Function& function) const {
+        return needs_0_5_ || function.reads_headers || function.can_be_polled() ||
+               function.answers.has_verdict() || !function.answers.classes.empty();
+    }
+
 private:
     void read_member(std::string_view key) {
         if (!read_request(key) && !read_promise(key) && !read_answer(key)) {
@@ -100,7 +88,7 @@ private:
 
     bool read_request(std::string_view key) {
         if (key == "path") {
-            function_.path = read_path();
+            function_.path = read_path(roots_);
         } else if (key == "method") {
             constexpr std::array<std::string_view, 5> methods{"POST", "PUT", "PATCH", "DELETE",
                                                               "GET"};
@@ -140,6 +128,9 @@ private:
             }
         } else if (key == "ask") {
             read_question();
+        } else if (key == "seals") {
+            function_.seals = reader_.boolean().value_or(false);
+            needs_0_5_ = true;
         } else {
             return false;
         }
@@ -152,12 +143,13 @@ private:
         } else if (key == "reason") {
             function_.reason = reader_.string().value_or("/body");
             complain_if(objection_to_pointer(function_.reason, roots_of_answer));
+            function_.reads_headers |= root_of(function_.reason) == "headers";
         } else if (key == "answers") {
-            reader_.object([this](std::string_view status) {
-                read_meaning(parse_number<int>(status).value_or(0));
-            });
+            function_.answers = read_answers(reader_);
         } else if (key == "hook") {
             read_hook();
+        } else if (key == "poll") {
+            read_poll();
         } else {
             return false;
         }
@@ -174,6 +166,7 @@ private:
         for (const std::string& pointer : pointers) {
             complain_if(objection_to_pointer(pointer, roots));
             pointers_.push_back(pointer);
+            function_.reads_headers |= root_of(pointer) == "headers";
         }
     }
 
@@ -183,24 +176,27 @@ private:
         return text;
     }
 
-    std::string read_path() {
+    std::string read_path(Roots roots) {
         const std::string path = reader_.string().value_or("/");
         const std::vector<std::string> pointers = pointers_in_path(path);
-        take_pointers(pointers, roots_);
+        take_pointers(pointers, roots);
         std::string filled = path;
         for (const std::string& pointer : pointers) {
             filled.replace(filled.find('{' + pointer + '}'), pointer.size() + 2, "x");
         }
+        // Only the service names addresses. A client's payload never does.
+        if (begins_with_address(path) && !pointers.empty()) {
+            const std::string_view root = root_of(pointers.front());
+            if (root == "result" || root == "headers" || root == "body") {
+                if (filled.size() > 1 && filled[1] != '/' && filled[1] != '?') {
+                    reader_.complain("must go on with '/' or '?' after its address");
+                }
+                filled.insert(0, "/");
+                needs_0_5_ = true;
+            }
+        }
         complain_if(objection_to_path(filled));
         return path.empty() ? "/" : path;
-    }
-
-    std::string read_pointer() {
-        std::string pointer = reader_.string().value_or("");
-        if (!is_pointer(pointer)) {
-            reader_.complain(R"(must be a JSON pointer into the body, such as "/items/0")");
-        }
-        return pointer;
     }
 
     void read_header(const std::string& name) {
@@ -218,9 +214,15 @@ private:
         Question& question = function_.ask.emplace();
         const bool is_object = reader_.object([&](std::string_view key) {
             if (key == "path") {
-                question.path = read_path();
+                question.path = read_path(roots_);
             } else if (key == "found") {
-                question.found = read_pointer();
+                question.found = read_body_pointer(reader_);
+            } else if (key == "absent" && reader_.next() == '[') {
+                reader_.array([&](std::size_t) { question.absent.push_back(read_absent()); });
+                needs_0_5_ = true;
+            } else if (key == "absent") {
+                question.absent.push_back(read_absent());
+                needs_0_5_ = true;
             } else {
                 reader_.unknown_member();
             }
@@ -232,37 +234,82 @@ private:
         }
     }
 
-    void read_meaning(int status) {
-        constexpr std::array<std::string_view, 5> words{"done", "refused", "later", "unknown",
-                                                        "wait"};
-        const auto* const word = std::ranges::find(words, reader_.string().value_or("done"));
-        if (status < 200 || status > 599) {
-            reader_.complain(R"(is no status: write a number from "200" to "599")");
-        } else if (word == words.end()) {
-            reader_.complain("must be done, refused, later, unknown or wait");
-        } else {
-            function_.answers[status] = static_cast<Meaning>(word - words.begin());
+    int read_absent() {
+        const int status = static_cast<int>(reader_.integer(200, 599).value_or(404));
+        if (status != 204 && (status / 100 != 4 || is_about_delivery(status))) {
+            reader_.complain("cannot say that a call did not happen: write a status such as 404");
+        }
+        return status;
+    }
+
+    void require_done(const Verdict& verdict) {
+        if (verdict.done.empty()) {
+            reader_.complain_about(
+                "done",
+                R"(is missing: list the values at "at" that mean success, such as ["succeeded"])");
         }
     }
 
     void read_hook() {
-        has_hook_ = true;
-        Hook& hook = function_.hook = {.at = {}, .done = {}, .refused = {}};
+        Verdict& hook = function_.hook.emplace();
         const bool is_object = reader_.object([&](std::string_view key) {
-            if (key == "at") {
-                hook.at = read_pointer();
-            } else if (key == "done" || key == "refused") {
-                std::vector<std::string>& values = key == "done" ? hook.done : hook.refused;
-                reader_.array(
-                    [&](std::size_t) { values.emplace_back(reader_.raw().value_or("null")); });
+            needs_0_5_ |= key == "wait";
+            if (!read_verdict_member(reader_, key, hook)) {
+                reader_.unknown_member();
+            }
+        });
+        if (is_object) {
+            require_done(hook);
+        }
+        if (!hook.wait.empty()) { // 0.4.0 took a value that was both done and refused
+            check_lists_differ(reader_, hook);
+        }
+    }
+
+    void read_poll() {
+        has_poll_ = needs_0_5_ = true;
+        Verdict verdict;
+        bool has_verdict = false;
+        reader_.object([&](std::string_view key) {
+            if (key == "path") {
+                function_.poll.path = read_path(roots_of_poll);
+                if (pointers_in_path(function_.poll.path).empty()) {
+                    reader_.complain(R"(must name the job, such as "/jobs/{/body/id}" or )"
+                                     R"("{/headers/location}")");
+                }
+            } else if (read_verdict_member(reader_, key, verdict)) {
+                has_verdict = true;
             } else {
                 reader_.unknown_member();
             }
         });
-        if (is_object && hook.done.empty()) {
+        if (has_verdict) {
+            require_done(verdict);
+            check_lists_differ(reader_, verdict);
+            function_.poll.verdict = std::move(verdict);
+        }
+    }
+
+    void check_waiting() {
+        if (!function_.waits() && (function_.hook || has_poll_ || uses("hook"))) {
+            reader_.complain_about("answers", "must name the status after which a hook or a poll "
+                                              R"(tells the outcome: {"202": "wait"})");
+        } else if (has_poll_ && !function_.can_be_polled()) {
+            reader_.complain_about("poll", R"(needs a "path", or the function needs an "ask")");
+        } else if (has_poll_ && !function_.poll.verdict && !function_.hook) {
             reader_.complain_about(
-                "done",
-                R"(is missing: list the values at "at" that mean success, such as ["succeeded"])");
+                "poll", R"(must say how to read the answer: add "at", "done" and "refused")");
+        }
+    }
+
+    void check_sealing() {
+        if (roots_.data() == roots_of_do.data()) {
+            reader_.complain_about("seals", R"(is a promise of the undo: move it to "undo")");
+        } else if (!function_.repeats) {
+            reader_.complain_about("seals", R"(needs "repeats": the undo may be called again)");
+        } else if (uses("result")) {
+            reader_.complain_about("seals", "cannot go with /result, because the undo may come "
+                                            "without its step: name the step by /xid and /step");
         }
     }
 
@@ -278,9 +325,9 @@ private:
                 "remembers",
                 R"(must be more than twice "lingers": no call could be repeated in time)");
         }
-        if (!function_.waits() && (has_hook_ || uses("hook"))) {
-            reader_.complain_about(
-                "answers", R"(must name the status after which the hook answers: {"202": "wait"})");
+        check_waiting();
+        if (function_.seals) {
+            check_sealing();
         }
         if (roots_.data() == roots_of_undo.data() && function_.result) {
             reader_.complain_about("result",
@@ -297,7 +344,8 @@ private:
     Function function_;
     std::vector<std::string> pointers_;
     bool has_remembers_ = false;
-    bool has_hook_ = false;
+    bool has_poll_ = false;
+    bool needs_0_5_ = false;
 };
 
 core::PlainFunction for_the_core(const Function& function, std::string_view text) {
@@ -306,19 +354,16 @@ core::PlainFunction for_the_core(const Function& function, std::string_view text
             .remembers = function.repeats ? function.remembers : core::Duration::zero(),
             .lingers = function.lingers,
             .can_be_asked = function.ask.has_value(),
-            .has_result = function.result.has_value()};
+            .has_result = function.result.has_value(),
+            .can_be_polled = function.can_be_polled(),
+            .seals = function.seals};
 }
 
 } // namespace
 
-bool Function::waits() const {
-    return std::ranges::any_of(answers,
-                               [](const auto& answer) { return answer.second == Meaning::wait; });
-}
-
 std::shared_ptr<const core::PlainService> read_service(JsonReader& reader, std::string_view text) {
     core::PlainService service;
-    bool waits = false;
+    bool needs_hooks = false;
     bool needs_result = false;
     const bool is_object = reader.object([&](std::string_view key) {
         if (key == "do" || key == "undo") {
@@ -333,7 +378,9 @@ std::shared_ptr<const core::PlainService> read_service(JsonReader& reader, std::
             FunctionReader functions(reader, is_undo ? roots_of_undo : roots_of_do);
             const Function function = functions.read();
             (is_undo ? service.undo.emplace() : service.action) = for_the_core(function, own);
-            waits |= function.waits();
+            needs_hooks |=
+                functions.uses("hook") || (function.waits() && !function.can_be_polled());
+            service.level = functions.needs_0_5(function) ? core::level_of_0_5 : service.level;
             needs_result |= is_undo && functions.uses("result");
         } else if (key == "hooks_url") {
             read_text(reader, service.hooks_url, transport::max_url_bytes);
@@ -351,10 +398,11 @@ std::shared_ptr<const core::PlainService> read_service(JsonReader& reader, std::
             "do",
             R"(needs a "result", because "undo" uses it: pick what the undo needs, such as {"id": {"$": "/body/id"}})");
     }
-    if (waits && service.hooks_url.empty()) {
+    if (needs_hooks && service.hooks_url.empty()) {
         reader.complain_about(
             "hooks_url",
-            "is missing: write the address at which the service reaches the coordinators");
+            "is missing: write the address at which the service reaches the coordinators, "
+            R"(or give the function a "poll")");
     }
     return std::make_shared<const core::PlainService>(std::move(service));
 }

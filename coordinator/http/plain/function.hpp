@@ -6,10 +6,10 @@
 // Threading: pure functions. Errors: complaints with JSON pointers.
 
 #include "coordinator/core/plain_service.hpp"
+#include "coordinator/http/plain/verdicts.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 
 #include <chrono>
-#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
@@ -19,20 +19,17 @@
 
 namespace concordat::http::plain {
 
-/// What a status says.
-enum class Meaning : std::uint8_t { done, refused, later, unknown, wait };
-
 /// How a service is asked whether a call has happened.
 struct Question {
     std::string path;
-    std::string found; ///< pointer into the answer
+    std::optional<std::string> found; ///< pointer into the answer
+    std::vector<int> absent;          ///< statuses that say that the call did not happen
 };
 
-/// How the body that a service posts later says what became of a call.
-struct Hook {
-    std::string at = "/done"; ///< pointer into it
-    std::vector<std::string> done{"true"};
-    std::vector<std::string> refused{"false"};
+/// How a service is asked for the outcome of a call that it has accepted.
+struct Poll {
+    std::string path;               ///< filled from the accepting answer; empty: that of `ask`
+    std::optional<Verdict> verdict; ///< nothing: that of the hook
 };
 
 struct Function {
@@ -48,11 +45,15 @@ struct Function {
     std::optional<Question> ask;
     std::optional<std::string> result; ///< a template; nothing: the body
     std::string reason;                ///< pointer; empty: none
-    std::map<int, Meaning> answers;
-    Hook hook;
+    Answers answers;
+    std::optional<Verdict> hook; ///< nothing: the body has "done", true or false
+    Poll poll;
+    bool seals = false;         ///< see core::PlainFunction
+    bool reads_headers = false; ///< a pointer leads into the headers of an answer
 
-    /// Some status says that the answer comes by a hook.
-    [[nodiscard]] bool waits() const;
+    /// Some answer says that a hook or a poll tells the outcome.
+    [[nodiscard]] bool waits() const { return answers.waits(); }
+    [[nodiscard]] bool can_be_polled() const { return waits() && (ask || !poll.path.empty()); }
     /// Its request has a body.
     [[nodiscard]] bool sends_body() const {
         return body || (method != "GET" && method != "DELETE");

@@ -2,6 +2,7 @@
 
 #include "coordinator/http/body_reading.hpp"
 #include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/reply_text.hpp"
@@ -95,11 +96,34 @@ Filled body_of(const Function& function, const Values& values) {
     return json && function.is_form ? as_form(*json) : json;
 }
 
+Filled target_of(std::string_view path, const core::ParticipantCall& call, const Values& values) {
+    if (!begins_with_address(path)) {
+        return fill_path(path, values);
+    }
+    const Filled below = fill_address(
+        path, values,
+        transport::parse_base_url(call.target.base_url).value_or(transport::BaseUrl{}));
+    return below ? fill_path(*below, values) : below;
+}
+
+Filled target_of(const core::ParticipantCall& call, const Function& function,
+                 const Values& values) {
+    if (call.key.operation != core::Operation::learn) {
+        return target_of(function.path, call, values);
+    }
+    if (call.plain->polls && call.plain->poll_target) {
+        return fill_path(*call.plain->poll_target, values);
+    }
+    return function.ask ? target_of(function.ask->path, call, values)
+                        : std::unexpected("has no address to ask at");
+}
+
 /// The end of a sentence, or empty.
-std::string fill_request(transport::OutboundRequest& request, const Function& function, bool asks,
-                         const Values& values) {
+std::string fill_request(transport::OutboundRequest& request, const core::ParticipantCall& call,
+                         const Function& function, const Values& values) {
+    const bool asks = call.key.operation == core::Operation::learn;
     request.method = asks ? "GET" : function.method;
-    Filled target = fill_path(asks && function.ask ? function.ask->path : function.path, values);
+    Filled target = target_of(call, function, values);
     if (!target) {
         return target.error();
     }
@@ -151,9 +175,9 @@ std::expected<transport::OutboundRequest, std::string> request_of(const core::Pa
     request.headers.add("User-Agent", "concordat");
     add_metadata_headers(call, request.headers);
     const Values values = values_of(call, key);
-    std::string why_not = fill_request(request, function, asks, values);
+    std::string why_not = fill_request(request, call, function, values);
     if (why_not.empty() && function.ask) { // nothing is called of which nobody could ask
-        const Filled question = fill_path(function.ask->path, values);
+        const Filled question = target_of(function.ask->path, call, values);
         why_not = question ? std::string() : question.error();
     }
     if (!why_not.empty()) {
@@ -162,7 +186,7 @@ std::expected<transport::OutboundRequest, std::string> request_of(const core::Pa
     if (!asks && !function.key_header.empty()) {
         request.headers.set(function.key_header, key);
     }
-    if (!asks && function.waits()) {
+    if (!asks && function.waits() && !call.plain->service->hooks_url.empty()) {
         request.headers.add("Concordat-Hook", hook_of(call));
     }
     request.headers.add("Concordat-Step", call.key.xid.value() + ' ' + call.plain->step + ' ' +

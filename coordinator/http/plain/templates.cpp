@@ -124,8 +124,20 @@ std::optional<std::string_view> find_value(std::string_view json, std::string_vi
 
 std::optional<std::string_view> find_value(const Values& values, std::string_view pointer) {
     const auto root = values.find(root_of(pointer));
-    return root == values.end() ? std::nullopt
-                                : find_value(root->second, pointer.substr(1 + root->first.size()));
+    if (root == values.end()) {
+        return std::nullopt;
+    }
+    pointer.remove_prefix(1 + root->first.size());
+    return root->first == "headers" ? find_value(root->second, in_lower_case(pointer))
+                                    : find_value(root->second, pointer);
+}
+
+std::string in_lower_case(std::string_view text) {
+    std::string lower(text);
+    for (char& c : lower) {
+        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    }
+    return lower;
 }
 
 std::optional<std::string> text_of_value(std::string_view json) {
@@ -201,6 +213,11 @@ Filled fill_segment(std::string_view pointer, const Values& values) {
 }
 
 Filled fill_path(std::string_view path, const Values& values) {
+    return fill_known_segments(path, values, [](std::string_view) { return true; });
+}
+
+Filled fill_known_segments(std::string_view path, const Values& values,
+                           bool (*is_known)(std::string_view pointer)) {
     Filled out;
     const auto append = [&out](const Filled& piece) {
         if (out) {
@@ -209,7 +226,10 @@ Filled fill_path(std::string_view path, const Values& values) {
     };
     split_path(
         path, [&](std::string_view text) { append(std::string(text)); },
-        [&](std::string_view pointer) { append(fill_segment(pointer, values)); });
+        [&](std::string_view pointer) {
+            append(is_known(pointer) ? fill_segment(pointer, values)
+                                     : Filled{'{' + std::string(pointer) + '}'});
+        });
     return out;
 }
 

@@ -28,8 +28,11 @@ using Filled = std::expected<std::string, std::string>;
 
 [[nodiscard]] std::optional<std::string_view> find_value(std::string_view json,
                                                          std::string_view pointer);
+/// The names in "headers" are in lower case, and a pointer finds them in any case.
 [[nodiscard]] std::optional<std::string_view> find_value(const Values& values,
                                                          std::string_view pointer);
+/// Changes ASCII letters only.
+[[nodiscard]] std::string in_lower_case(std::string_view text);
 /// What a string says, or how a number, true or false is written. Nothing for all other values.
 [[nodiscard]] std::optional<std::string> text_of_value(std::string_view json);
 
@@ -40,6 +43,9 @@ using Filled = std::expected<std::string, std::string>;
 [[nodiscard]] Filled fill_json(std::string_view json, const Values& values);
 /// Each value becomes one segment or one value of the query.
 [[nodiscard]] Filled fill_path(std::string_view path, const Values& values);
+/// The same, but the pointers that are not known yet stay in the path.
+[[nodiscard]] Filled fill_known_segments(std::string_view path, const Values& values,
+                                         bool (*is_known)(std::string_view pointer));
 /// One value of a path.
 [[nodiscard]] Filled fill_segment(std::string_view pointer, const Values& values);
 /// An object as HTML forms send it: a=1&b[c]=2&d[0]=3. Null is left out.

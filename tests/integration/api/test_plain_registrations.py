@@ -36,7 +36,7 @@ def make(cluster):
     ({"do": {"path": "/a", "repeats": "Content-Length"}}, "/plain/do/repeats", "set themselves"),
     ({"do": {"path": "/a", "remembers": "1h"}}, "/plain/do/remembers", 'add "repeats"'),
     ({"do": {"path": "/a", "ask": {"path": "/all"}}}, "/plain/do/ask/path", "must name the call"),
-    ({"do": {"path": "/a", "answers": {"4xx": "refused"}}}, "/plain/do/answers/4xx", "is no status"),
+    ({"do": {"path": "/a", "answers": {"5xx": "later"}}}, "/plain/do/answers/5xx", "is no status"),
     ({"do": {"path": "/a", "answers": {"202": "wait"}}}, "/plain/hooks_url", "reaches the coordinators"),
     ({"do": {"path": "/a", "body": {"$": "/hook"}}}, "/plain/do/answers", '{"202": "wait"}'),
     ({"do": {"path": "/a", "body": "x" * 9000}}, "/plain/do", "8 KiB"),

@@ -11,6 +11,7 @@ concordat_add_test(
             overload_test.cpp
             participant_caller_test.cpp
             plain_answers_test.cpp
+            plain_functions_test.cpp
             problem_test.cpp
             registry_requests_test.cpp
             reply_text_test.cpp
