@@ -48,6 +48,10 @@ Heard::Decided done_with(const Function& function, const Values& answer) {
     const bool fits = result && result->size() <= wire::max_result_bytes;
     if (fits) {
         done.result = *result == "null" ? nullptr : std::make_shared<const std::string>(*result);
+    } else if (!result && !answer.contains("body") && result.error().contains("at /body") &&
+               function.result) {
+        done.result = std::unexpected("the call was done, but its answer has no JSON body for "
+                                      "\"result\"; answer for the step with the result");
     } else if (function.result) {
         done.result = std::unexpected(
             "the call was done, but its \"result\" " +
@@ -125,7 +129,7 @@ public:
           input_(input),
           response_(response),
           status_(response.status),
-          json_(json_in(response.body)),
+          json_(json_in(response.body, content_type_of(response))),
           retry_after_(transport::retry_after(response.headers)) {}
 
     [[nodiscard]] Heard::Answer answer_to_call(const transport::BaseUrl& base) const {
@@ -236,7 +240,12 @@ private:
     }
 
     [[nodiscard]] Heard::Refused refused(const std::string& how = {}) const {
-        return refusal_with(function_, status_text() + how, values_with(json_));
+        Values answer = values_with(json_);
+        if (!json_ && !response_.body.empty() && !is_html_page(response_)) {
+            wire::append_json_string(answer["body"],
+                                     text_in(response_.body, content_type_of(response_)));
+        }
+        return refusal_with(function_, status_text() + how, answer);
     }
 
     /// Gateways answer so when a route is missing or closed, even after passing the call on.

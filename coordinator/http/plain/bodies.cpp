@@ -1,27 +1,99 @@
 #include "coordinator/http/plain/bodies.hpp"
 
 #include "coordinator/http/plain/templates.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
+#include "participant-sdk/base/wire/json_text.hpp"
 
 #include <algorithm>
+#include <charconv>
+#include <cstdint>
 
 namespace concordat::http::plain {
+namespace {
 
-std::optional<std::string> json_in(std::string_view body) {
-    wire::JsonReader reader(body);
+constexpr std::string_view white_space = " \t\r\n";
+constexpr std::uint32_t replacement_character = 0xFFFD;
+
+std::optional<std::string> valid_json(std::string_view text) {
+    wire::JsonReader reader(text);
     const auto json = reader.raw();
     return json && reader.finish() ? std::optional{std::string(*json)} : std::nullopt;
+}
+
+/// UTF-8 stays as it is, because servers often label it as Latin-1.
+std::string as_utf8(std::string_view text, std::string_view content_type) {
+    const std::string type = in_lower_case(content_type);
+    const bool is_latin1 = (type.contains("iso-8859-1") && !type.contains("iso-8859-15")) ||
+                           type.contains("latin1") || type.contains("windows-1252");
+    std::string out;
+    for (std::size_t at = 0; at < text.size();) {
+        const std::size_t length = wire::utf8_length(text, at);
+        const auto byte = static_cast<unsigned char>(text[at]);
+        if (length == 0) {
+            wire::append_utf8(out, is_latin1 && byte >= 0xA0 ? byte : replacement_character);
+        }
+        out += text.substr(at, length);
+        at += std::max<std::size_t>(length, 1);
+    }
+    return out;
+}
+
+enum class Half : std::uint8_t { none, high, low };
+
+/// Which half of a surrogate pair the escape at the start of `text` is.
+Half half_at(std::string_view text) {
+    std::uint32_t code = 0;
+    if (text.starts_with("\\u") && text.size() >= 6) {
+        std::from_chars(text.data() + 2, text.data() + 6, code, 16);
+    }
+    if (code < 0xD800 || code > 0xDFFF) {
+        return Half::none;
+    }
+    return code < 0xDC00 ? Half::high : Half::low;
+}
+
+/// A service that cuts a text inside an emoji leaves half of a pair.
+std::string without_half_pairs(std::string json) {
+    for (std::size_t at = json.find('\\'); at != std::string::npos; at = json.find('\\', at + 2)) {
+        const std::string_view rest = std::string_view(json).substr(at);
+        const Half half = half_at(rest);
+        if (half == Half::high && half_at(rest.substr(6)) == Half::low) {
+            at += 6;
+        } else if (half != Half::none) {
+            json.replace(at + 2, 4, "fffd");
+        }
+    }
+    return json;
+}
+
+} // namespace
+
+std::optional<std::string> json_in(std::string_view body, std::string_view content_type) {
+    auto json = valid_json(body);
+    if (!json) {
+        json = valid_json(without_half_pairs(as_utf8(body, content_type)));
+    }
+    return json;
+}
+
+std::string text_in(std::string_view body, std::string_view content_type) {
+    body.remove_prefix(std::min(body.find_first_not_of(white_space), body.size()));
+    return as_utf8(body.substr(0, body.find_last_not_of(white_space) + 1), content_type);
+}
+
+std::string_view content_type_of(const transport::Response& response) {
+    return response.headers.find("Content-Type").value_or(response.content_type);
 }
 
 bool is_html_page(const transport::Response& response) {
     const std::string_view body = response.body;
     const std::string start =
-        in_lower_case(body.substr(std::min(body.find_first_not_of(" \t\r\n"), body.size()), 16));
+        in_lower_case(body.substr(std::min(body.find_first_not_of(white_space), body.size()), 16));
     if (start.starts_with("<html") || start.starts_with("<!doctype html")) {
         return true;
     }
-    const std::string type =
-        in_lower_case(response.headers.find("Content-Type").value_or(response.content_type));
+    const std::string type = in_lower_case(content_type_of(response));
     return type.contains("html") && body.contains('<') && !json_in(body);
 }
 

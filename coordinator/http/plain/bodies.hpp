@@ -12,8 +12,16 @@
 
 namespace concordat::http::plain {
 
-/// Nothing if the body is not JSON.
-[[nodiscard]] std::optional<std::string> json_in(std::string_view body);
+/// The body as valid JSON in UTF-8; nothing if it is not JSON. One bad character must not hide the
+/// outcome of a call: Latin-1 is converted if `content_type` names it, and other broken characters
+/// become U+FFFD.
+[[nodiscard]] std::optional<std::string> json_in(std::string_view body,
+                                                 std::string_view content_type = {});
+
+/// A body that is text, in UTF-8 and without white space around it.
+[[nodiscard]] std::string text_in(std::string_view body, std::string_view content_type);
+
+[[nodiscard]] std::string_view content_type_of(const transport::Response& response);
 
 /// The body is an HTML page. The media type alone does not tell: PHP and Express call every text
 /// text/html.

@@ -202,6 +202,33 @@ TEST(PlainAnswers, a_result_that_was_asked_for_must_be_there) {
     }
 }
 
+TEST(PlainAnswers, a_bad_character_does_not_hide_the_outcome) {
+    const transport::Header latin1{"Content-Type", "application/json; charset=ISO-8859-1"};
+    const auto paid_by = [](const std::string& name) {
+        return R"({"ok":1,"name":")" + name + "\"}";
+    };
+    expect_rows(
+        R"(,"answers":{"200":{"at":"/ok","done":[1]}},"result":{"$":"/body/name"})",
+        {{Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\u00EB\"", {latin1}},
+         {Sent::first, 200, paid_by("Zo\u00EB"), "done \"Zo\u00EB\"", {latin1}},
+         {Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\uFFFD\""},
+         {Sent::first, 200, paid_by("\xF0\x9F"), "done \"\uFFFD\uFFFD\""},
+         {Sent::first, 200, paid_by(R"(\ud83d\ude00\uD83D)"), R"(done "\ud83d\ude00\ufffd")"},
+         {Sent::first, 200, paid_by(R"(\ude00\\ud83d)"), R"(done "\ufffd\\ud83d")"},
+         {Sent::first, 200, R"({"ok":1,"name":"\ud83d)", "unknown|not JSON"},
+         {Sent::first, 201, "Created", "done without result|no JSON body"}});
+}
+
+TEST(PlainAnswers, a_reason_may_be_plain_text_or_a_header) {
+    const transport::Header latin1{"Content-Type", "text/plain; charset=iso-8859-1"};
+    expect_rows(R"(,"reason":"/body")",
+                {{Sent::first, 402, "\nZo\xEB owes\n", "refused|402: Zo\u00EB owes", {latin1}},
+                 {Sent::first, 402, "<html>hush</html>", "refused"}});
+    expect_rows(R"(,"reason":"/body/message")", {{Sent::first, 402, "hush", "refused"}});
+    expect_rows(R"(,"reason":"/headers/X-Error")",
+                {{Sent::first, 402, "hush", "refused|402: expired", {{"x-error", "expired"}}}});
+}
+
 TEST(PlainAnswers, only_a_clear_answer_says_that_a_call_did_not_happen) {
     const std::string ask = R"(,"ask":{"path":"/{/xid}",)";
     expect_rows(ask + R"("found":"/items"})",
