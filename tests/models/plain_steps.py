@@ -3,6 +3,7 @@
 The step and its undo are functions of a service that honours a key, can be asked, or neither. In any state the leader may die or be
 replaced, the deadline may pass, a request may be lost, carried out, or carried out with its answer lost, and one that was given up may
 still arrive. Once, the group may be restored from its first state. A pivot may follow, at a plain service or at a participant.
+A gateway may say no in the service's place, and a service may act and then say "later". The undo may be one that seals.
 """
 
 from __future__ import annotations
@@ -19,6 +20,9 @@ RULES = frozenset({
     "pivot",  # a saga is aborted only when its pivot is closed
     "restored",  # in a restored group any call may have been made
     "known",  # an undo is called for what is known to be done
+    "gateway",  # a no that may be a gateway's is no answer
+    "later",  # "later" from a service that takes keys is no answer
+    "sealed",  # an undo that seals is called for every step that was called, and is not known as done
 })
 CRASHES, MOST_OLD = 2, 2
 
@@ -52,6 +56,7 @@ class Model(NamedTuple):
     undo: str
     pivot: str = ""  # a kind, "contract", or none
     rules: frozenset[str] = RULES
+    seals: bool = False
 
 
 def carried_out(f: Function, kind: str, may_refuse: bool) -> Iterator[tuple[Function, str]]:
@@ -82,7 +87,7 @@ def leader_acts(f: Function, kind: str, rules: frozenset[str], may_begin: bool, 
         yield f._replace(heard="", begun=0, known=f.heard)
 
 
-def requests_travel(f: Function, kind: str, may_refuse: bool) -> Iterator[Function]:
+def requests_travel(f: Function, kind: str, may_refuse: bool, rules: frozenset[str] = RULES) -> Iterator[Function]:
     if f.mine:
         yield f._replace(mine=0, heard="unsent")  # the connection was refused
         if f.old < MOST_OLD:
@@ -91,6 +96,10 @@ def requests_travel(f: Function, kind: str, may_refuse: bool) -> Iterator[Functi
             if answer == "done" or f.mine == 2:
                 yield after._replace(mine=0, heard=answer)
             yield after._replace(mine=0, begun=2)  # the answer is lost, or does not count
+            if "later" not in rules and kind == "key":
+                yield after._replace(mine=0, heard="unsent")
+        if "gateway" not in rules and may_refuse and f.mine == 2:
+            yield f._replace(mine=0, heard="no")  # the service has not seen this request
     if f.old:
         yield f._replace(old=f.old - 1)
         yield from (after._replace(old=f.old - 1) for after, _ in carried_out(f, kind, may_refuse))
@@ -136,9 +145,13 @@ def calls(s: State, model: Model) -> Iterator[State]:
         pivots = participant_acts(s.pivot, turn) if model.pivot == "contract" else itertools.chain(
             leader_acts(s.pivot, model.pivot, rules, turn, waits or bool(s.decided)), requests_travel(s.pivot, model.pivot, True))
         yield from (s._replace(pivot=pivot) for pivot in pivots)
-    for do in itertools.chain(leader_acts(s.do, model.do, rules, not s.decided, waits), requests_travel(s.do, model.do, True)):
-        yield s._replace(do=do)
-    may_undo = s.decided == "abort" and (s.do.known == "done" or "known" not in rules)
+    for do in itertools.chain(leader_acts(s.do, model.do, rules, not s.decided, waits), requests_travel(s.do, model.do, True, rules)):
+        if not (model.seals and s.undo.times and do.times > s.do.times):  # after its undo the step has no effect
+            yield s._replace(do=do)
+    if model.seals and s.decided == "abort" and s.do.begun and not s.do.known:
+        given_up = s.do._replace(begun=0, hand=0, mine=0, heard="", old=min(MOST_OLD, s.do.old + (s.do.mine > 0)))
+        yield s._replace(do=given_up._replace(known="given up" if "sealed" in rules else "no"))
+    may_undo = s.decided == "abort" and (s.do.known in ("done", "given up") or "known" not in rules)
     if may_undo or s.undo.old:
         for undo in itertools.chain(leader_acts(s.undo, model.undo, rules, may_undo, False), requests_travel(s.undo, model.undo, False)):
             yield s._replace(undo=undo)
@@ -168,7 +181,9 @@ def is_over(s: State) -> bool:
     return s.decided == "commit" or (s.decided == "abort" and (s.do.known == "no" or s.undo.known == "done"))
 
 
-def wrong(s: State) -> str:
+def wrong(s: State, model: Model) -> str:
+    if model.seals and "abort" in (s.decided, s.lost) and not s.do.times:
+        s = s._replace(undo=s.undo._replace(times=0))  # it has found nothing to undo
     if max(s.do.times, s.undo.times) > 1:
         return "it takes effect twice"
     if s.undo.times > s.do.times:
@@ -185,7 +200,7 @@ def explore(model: Model) -> tuple[int, str]:
     states = [State(Function(), Function(), Function() if model.pivot else None)]
     before: dict[State, list[State]] = {states[0]: []}
     for state in states:
-        if problem := wrong(state):
+        if problem := wrong(state, model):
             return len(states), f"{problem}: {state}"
         for following in dict.fromkeys([*calls(state, model), *faults(state, model), *(state._replace(decided=one) for one in decisions(state, model))]):
             if following not in before:

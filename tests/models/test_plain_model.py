@@ -22,6 +22,13 @@ def test_the_books_agree(model):
 @pytest.mark.parametrize(("rule", "kind", "harm"), [
     ("announced", "neither", "it takes effect twice"), ("unsent", "key", "over, and the books differ"), ("patience", "key", "over, and the books differ"),
     ("patience", "ask", "over, and the books differ"), ("pivot", "key", "the decision is not that of the pivot"),
-    ("restored", "neither", "over, and the books differ"), ("known", "key", "undone, but not done")])
+    ("restored", "neither", "over, and the books differ"), ("known", "key", "undone, but not done"),
+    ("gateway", "key", "over, and the books differ"), ("later", "key", "over, and the books differ")])
 def test_each_rule_is_needed(rule, kind, harm):
     assert explore(Model(kind, kind, "contract" if rule == "pivot" else "", RULES - {rule}))[1].startswith(harm)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_an_undo_that_seals_needs_no_answer_of_its_step(kind):
+    assert explore(Model(kind, "key", seals=True))[1] == ""
+    assert explore(Model(kind, "key", "", RULES - {"sealed"}, seals=True))[1].startswith("over, and the books differ")

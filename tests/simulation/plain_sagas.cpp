@@ -87,7 +87,7 @@ void World::look_after(const core::TransactionView& saga) {
             is_in_doubt ? saga.branches[i].is_undo : step.undo_call == core::CallStage::accepted;
         const PlainServices::Work work{saga.xid.value(), i, undo};
         const bool is_accepted = (undo ? step.undo_call : step.call) == core::CallStage::accepted;
-        if (is_in_doubt && !has_had_faults_) {
+        if (is_in_doubt && !is_accepted && !has_had_faults_) { // a job may outlast the deadline
             throw Violation("E5: nothing has gone wrong, and a person is asked about " +
                             saga.xid.value());
         }

@@ -4,6 +4,7 @@
 #include "coordinator/http/plain/requests.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
 
+#include <array>
 #include <memory>
 #include <utility>
 
@@ -20,6 +21,10 @@ PlainServices::Work work_of(const core::CallKey& call) {
 std::string words_for(const core::ParticipantCall& call) {
     return call.key.xid.value() + (call.plain->is_undo ? ", undo of " : ", ") + call.plain->step +
            " at " + call.participant.value();
+}
+
+bool runs_jobs(const std::string& service) {
+    return service == "jobs" || service == "polls";
 }
 
 transport::Response response_of(int status, std::string body = "{}") {
@@ -39,14 +44,25 @@ core::ParticipantDefinition plain_definition(const std::string& name) {
         {"asks", ask},
         {"mute", ""},
         {"both", repeats + ask},
-        {"jobs", repeats + R"("answers":{"202":"wait"},)"}};
-    const std::string common = promises.at(name) + R"("lingers":"2s",)";
+        {"jobs", repeats},
+        {"polls",
+         repeats +
+             R"("poll":{"path":"/jobs/{/body/job}","at":"/state","done":["done"],"refused":["failed"],"wait":["running"]},)"},
+        {sealing_service, repeats}};
+    // "both" does not list its refusal, so after a lost answer only a question ends the step.
+    const std::string listed = name == "both" ? R"("400":"refused")" : R"("402":"refused")";
+    const std::string answers =
+        R"("answers":{)" + listed + (runs_jobs(name) ? R"(,"202":"wait")" : "");
+    const std::string common = promises.at(name) + R"("lingers":"2s",)" + answers;
+    const std::string of_undo = name == "keys"            ? R"(,"404":"done"},)"
+                                : name == sealing_service ? R"(},"seals":true,)"
+                                                          : "},";
     return http::decode_participant(
                R"({"base_url":"http://)" + name +
                R"(","call_timeout":"1s","max_concurrent_calls":4,)" +
-               R"("plain":{"hooks_url":"http://nodes","do":{)" + common +
+               R"("plain":{"hooks_url":"http://nodes","do":{)" + common + "}," +
                R"("path":"/do","body":{"amount":{"$":"/payload"},"results":{"$":"/results"}},"result":{"$":"/body/id"}},)" +
-               R"("undo":{)" + common + R"("path":"/undo/{/xid}"}}})")
+               R"("undo":{)" + common + of_undo + R"("path":"/undo/{/xid}"}}})")
         .value();
 }
 
@@ -82,7 +98,18 @@ void PlainServices::call(const core::ParticipantCall& call, const Answer& answer
     timeline.after(breaks ? timeline.between(1, 50) : 1'000, [first, key = call.key] {
         first({key, core::CallResult::Unknown{"no answer"}});
     });
-    if (!misbehaves(50)) {
+    if (misbehaves(50)) {
+        return; // the request is lost
+    }
+    if (misbehaves(60)) {
+        respond(call, page_of_gateway(), first);
+    } else if (misbehaves(40) && (!keeps_answers_ || call.plain->follows_unanswered)) {
+        // A gateway that speaks JSON is taken for the service, unless an earlier call is open.
+        if (call.key.operation != core::Operation::learn && !call.plain->follows_unanswered) {
+            means_.sagas.ended(call.key.xid.value(), call.key.branch, core::Outcome::aborted);
+        }
+        respond(call, response_of(403, R"({"message":"Forbidden"})"), first);
+    } else {
         deliver(call, *request, first);
     }
 }
@@ -101,14 +128,29 @@ void PlainServices::deliver(const core::ParticipantCall& call,
         means_.timeline.tell(call.key.xid.value(), call.participant.value(), request.target,
                              call.plain->step + " " + std::to_string(response.status));
         if (!misbehaves(120)) {
-            const auto function = http::plain::function_of(call.plain->function());
-            means_.timeline.after(
-                means_.timeline.between(1, 10),
-                [answer, key = call.key,
-                 heard = http::plain::answer_from(function, *call.plain, call.key.operation,
-                                                  response)] { answer({key, heard, true, true}); });
+            respond(call, misbehaves(60) ? page_of_gateway() : response, answer);
         }
     });
+}
+
+void PlainServices::respond(const core::ParticipantCall& call, const transport::Response& response,
+                            const Answer& answer) {
+    const auto heard = http::plain::answer_from(
+        http::plain::function_of(call.plain->function()), *call.plain, call.key.operation, response,
+        transport::parse_base_url(call.target.base_url).value());
+    means_.timeline.after(means_.timeline.between(1, 10),
+                          [answer, key = call.key, heard] { answer({key, heard, true, true}); });
+}
+
+transport::Response PlainServices::page_of_gateway() {
+    constexpr std::array statuses{403, 404, 502, 503};
+    transport::Response page =
+        response_of(statuses[means_.timeline.pick(statuses.size())], "<h1>Sorry</h1>");
+    page.headers.add("Content-Type", "text/html");
+    if (page.status == 503) {
+        page.headers.add("Retry-After", "1");
+    }
+    return page;
 }
 
 // ---------------------------------------------------------------- the services
@@ -121,27 +163,44 @@ transport::Response PlainServices::serve(const core::ParticipantCall& call,
         return busy;
     }
     if (call.key.operation == core::Operation::learn) {
-        return tell(work_of(call.key));
+        return call.plain->poll_target ? tell_of_job(work_of(call.key)) : tell(work_of(call.key));
     }
     const auto name = request.headers.find("Key");
     Key* key = name ? &keys_[std::string(*name)] : nullptr;
     if (key != nullptr && key->answer &&
         !(forgets_keys_ && means_.timeline.now() > key->since + plain_remembers)) {
-        const auto& result = books_[work_of(call.key)].result;
-        // Asked again, it uses other words.
-        return key->answer->status == 201 && result && !keeps_answers_
-                   ? response_of(201, R"({"id":)" + std::to_string(++words_) + "}")
-                   : *key->answer;
+        return in_other_words(call, *key->answer);
     }
     const transport::Response response = work_on(call, key);
     if (key != nullptr && (response.status < 300 || (response.status == 402 && keeps_answers_))) {
         key->answer = response;
         key->since = means_.timeline.now();
     }
+    if (response.status == 201 && key != nullptr && misbehaves(80)) {
+        return response_of(425); // it has booked, and says "not finished"
+    }
     return response.status == 201 && misbehaves(80) ? response_of(500) : response;
 }
 
+/// The answer to a key that the service knows.
+transport::Response PlainServices::in_other_words(const core::ParticipantCall& call,
+                                                  const transport::Response& first) {
+    if (first.status != 201 || !books_[work_of(call.key)].result || keeps_answers_) {
+        return first;
+    }
+    if (call.plain->is_undo && call.participant.value() == "keys") {
+        return response_of(404); // as a second DELETE
+    }
+    return response_of(201, R"({"id":)" + std::to_string(++words_) + "}");
+}
+
 transport::Response PlainServices::work_on(const core::ParticipantCall& call, Key* key) {
+    const std::string& xid = call.key.xid.value();
+    const std::uint16_t step = core::step_run_of(call.key.branch).step;
+    Book& of_step = books_[{xid, step, false}];
+    if (!call.plain->is_undo && of_step.is_sealed) {
+        return response_of(402);
+    }
     // The manual asks a person to look at what a lost group has run again under another key.
     const bool may_refuse = !keeps_answers_ || key != nullptr;
     if (may_refuse && misbehaves(call.plain->is_undo ? 80 : 200)) {
@@ -151,7 +210,23 @@ transport::Response PlainServices::work_on(const core::ParticipantCall& call, Ke
     if (misbehaves(40)) {
         return response_of(500);
     }
-    if (call.participant.value() != "jobs") {
+    if (means_.sagas.has_sealing_undo(xid, step)) {
+        of_step.is_sealed |= call.plain->is_undo;
+        if (call.plain->is_undo && (!of_step.result || books_[work_of(call.key)].result)) {
+            means_.sagas.sealed(xid, step);
+            books_[work_of(call.key)].result = "0";
+            return response_of(201);
+        }
+        if (!call.plain->is_undo &&
+            of_step.result) { // its barrier knows the step, whatever the key
+            return response_of(201, R"({"id":)" + *of_step.result + "}");
+        }
+        if (!call.plain->is_undo && !keeps_answers_ && misbehaves(100)) { // it fails half-way
+            (void)take_effect(call);
+            return response_of(402);
+        }
+    }
+    if (!runs_jobs(call.participant.value())) {
         return response_of(201, R"({"id":)" + take_effect(call) + "}");
     }
     if (std::exchange(books_[work_of(call.key)].is_running, true)) {
@@ -160,12 +235,20 @@ transport::Response PlainServices::work_on(const core::ParticipantCall& call, Ke
     ++under_way_;
     means_.timeline.after(means_.timeline.pick(means_.timeline.chance(300) ? 5 : 3'000),
                           [this, call] { finish_job(call); });
-    return response_of(202);
+    return response_of(202, R"({"job":1})");
 }
 
 transport::Response PlainServices::tell(const Work& work) const {
     const auto result = look_up(work);
     return response_of(200, result ? R"([{"id":)" + *result + "}]" : "[]");
+}
+
+transport::Response PlainServices::tell_of_job(const Work& work) {
+    const Book& book = books_[work];
+    if (book.result) {
+        return response_of(200, R"({"state":"done","id":)" + *book.result + "}");
+    }
+    return response_of(200, book.is_running ? R"({"state":"running"})" : R"({"state":"failed"})");
 }
 
 std::string PlainServices::take_effect(const core::ParticipantCall& call) {
@@ -186,7 +269,9 @@ void PlainServices::finish_job(const core::ParticipantCall& call) {
     }
     const std::string body =
         fails ? R"({"done":false})" : R"({"done":true,"id":)" + take_effect(call) + "}";
-    post({call.key.xid, call.key.branch, call.plain->secret, body}, 30);
+    if (call.participant.value() == "jobs") {
+        post({call.key.xid, call.key.branch, call.plain->secret, body}, 30);
+    }
 }
 
 /// As senders of web hooks do: again until it is taken, and not for ever.
@@ -234,6 +319,7 @@ void PlainServices::applied(const core::Command& command) {
     if (const auto* begun = std::get_if<core::StepBegun>(&command)) {
         books_[{begun->xid.value(), begun->step, begun->undo}].announcements +=
             begun->stage == core::CallStage::announced ? 1 : 0;
+        means_.sagas.announced(*begun);
     }
 }
 

@@ -1,7 +1,8 @@
 #pragma once
 
 // HTTP services that know nothing of sagas, and their books. They get the bytes that a node makes,
-// and they lose, delay, forget and change their words as far as their registrations allow. The
+// and they lose, delay, forget and change their words as far as their registrations allow. A
+// gateway in front of them answers in their place, before and after it has passed a request on. The
 // books throw a Violation as soon as one of the invariants E1 to E4 is broken
 // (docs/internals/simulator.md).
 
@@ -21,7 +22,8 @@
 
 namespace concordat::simulation {
 
-inline constexpr const char* plain_names[] = {"keys", "asks", "mute", "both", "jobs"};
+inline constexpr const char* plain_names[] = {"keys", "asks",  "mute",         "both",
+                                              "jobs", "polls", sealing_service};
 /// No request takes longer to arrive.
 inline constexpr Milliseconds plain_lingers = 2'000;
 
@@ -68,6 +70,7 @@ private:
     struct Book {
         std::optional<std::string> result; ///< it is done
         bool is_running = false;
+        bool is_sealed = false;     ///< its undo has come, and it takes no effect any more
         unsigned announcements = 0; ///< that no call has used
         unsigned copies_under_way = 0;
     };
@@ -80,10 +83,16 @@ private:
     void check(const core::ParticipantCall& call, const transport::OutboundRequest& request);
     void deliver(const core::ParticipantCall& call, const transport::OutboundRequest& request,
                  const Answer& answer);
+    void respond(const core::ParticipantCall& call, const transport::Response& response,
+                 const Answer& answer);
+    [[nodiscard]] transport::Response page_of_gateway();
+    [[nodiscard]] transport::Response in_other_words(const core::ParticipantCall& call,
+                                                     const transport::Response& first);
     [[nodiscard]] transport::Response serve(const core::ParticipantCall& call,
                                             const transport::OutboundRequest& request);
     [[nodiscard]] transport::Response work_on(const core::ParticipantCall& call, Key* key);
     [[nodiscard]] transport::Response tell(const Work& work) const;
+    [[nodiscard]] transport::Response tell_of_job(const Work& work);
     [[nodiscard]] std::string take_effect(const core::ParticipantCall& call);
     void finish_job(const core::ParticipantCall& call);
     void post(const core::HookRequest& hook, unsigned tries_left);

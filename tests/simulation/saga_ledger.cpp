@@ -80,6 +80,20 @@ void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
     note_undoing(xid, saga);
 }
 
+void SagaLedger::announced(const core::StepBegun& begun) const {
+    const auto found = sagas_.find(begun.xid.value());
+    if (found == sagas_.end() || begun.undo || begun.stage != core::CallStage::announced) {
+        return;
+    }
+    const Saga& saga = found->second;
+    const Step& step = saga.steps.at(begun.step);
+    if (saga.decision == core::Outcome::aborted && !saga.was_restored &&
+        (step.may_be_given_up() || step.has_sealing_undo())) {
+        throw Violation("E6: it is called after the abort, which needs no answer: " +
+                        begun.xid.value() + ", " + step.spec.step->name);
+    }
+}
+
 void SagaLedger::step_ended(const core::StepEnded& ended) {
     const std::string& xid = ended.xid.value();
     const auto found = sagas_.find(xid);
@@ -96,7 +110,7 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
         step.is_logged_as_done = true;
         return;
     case core::StepEnd::undone:
-        if (!step.is_undone) {
+        if (!step.is_undone && !step.is_sealed) {
             throw Violation("S3: the log says that it is undone, and it is not: " + what);
         }
         return;
@@ -200,7 +214,7 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    if (first != sent) {
+    if (first != sent && !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
     if (saga.uses > 1) {
@@ -246,10 +260,11 @@ void SagaLedger::check_undo(const Saga& saga, std::size_t step, const std::strin
     if (saga.decision != core::Outcome::aborted) {
         throw Violation("S4: before the log says that it is aborted: " + what);
     }
-    if (!saga.steps[step].is_done) {
+    const bool seals = saga.steps[step].has_sealing_undo();
+    if (!saga.steps[step].is_done && !seals) {
         throw Violation("S4: it was never done: " + what);
     }
-    if (saga.steps[step].spec.step->is_plain() && !saga.steps[step].is_logged_as_done) {
+    if (saga.steps[step].spec.step->is_plain() && !saga.steps[step].is_logged_as_done && !seals) {
         throw Violation("E3: the log does not know that it is done: " + what);
     }
     for (std::size_t i = step + 1; i < saga.steps.size(); ++i) {
@@ -266,7 +281,11 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
     const core::Step& spec = *saga.steps[step].spec.step;
     const bool may_be_silent = (spec.is_plain() || spec.has_plain_undo()) && saga.decision &&
                                timeline_.now() >= saga.decided_at + silence_holds_up;
-    bool held_up = saga.steps[step].is_stuck || may_be_silent;
+    // A timer for a plain service may make the leader look again, also between two failures.
+    const std::optional<Milliseconds>& fails_since = saga.steps[step].fails_since;
+    const bool has_failed_for_long =
+        fails_since && timeline_.now() - *fails_since >= silence_holds_up * 3 / 4;
+    bool held_up = saga.steps[step].is_stuck || may_be_silent || has_failed_for_long;
     for (std::size_t later = step + 1; later < saga.steps.size(); ++later) {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
@@ -290,6 +309,7 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     if (!std::holds_alternative<core::CallResult::Unknown>(result.answer) &&
         !std::holds_alternative<core::CallResult::Later>(result.answer)) {
         silence_.erase(about);
+        found->second.steps.at(run.step).fails_since.reset();
         hear_of_hold(found->second, found->second.steps.at(run.step), result);
         note_undoing(xid, found->second);
         return;
@@ -297,6 +317,11 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     // The first call may have waited for its turn.
     const Milliseconds since = silence_.try_emplace(about, now).first->second;
     found->second.steps.at(run.step).is_stuck |= now - since >= silence_holds_up / 2;
+    if (std::ranges::any_of(found->second.steps, [](const Step& step) {
+            return step.spec.step->is_plain() || step.spec.step->has_plain_undo();
+        })) {
+        found->second.steps.at(run.step).fails_since = since;
+    }
 }
 
 /// A forgotten saga is submitted again, and a participant is silent until the deadline. A step that
@@ -354,6 +379,12 @@ void SagaLedger::looked(const std::string& xid, core::BranchNumber branch) {
     sagas_.at(xid).steps.at(core::step_run_of(branch).step).has_looked = true;
 }
 
+void SagaLedger::sealed(const std::string& xid, std::size_t step) {
+    Step& one = sagas_.at(xid).steps.at(step);
+    one.is_sealed = true;
+    needing_help_.erase({xid, one.spec.step->name});
+}
+
 void SagaLedger::ended(const std::string& xid, core::BranchNumber branch, core::Outcome outcome) {
     Saga& saga = sagas_.at(xid);
     const core::StepRun run = core::step_run_of(branch);
@@ -382,7 +413,10 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
     if (step.is_settled) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
-    if (saga.has_ended) {
+    const bool is_given_up =
+        step.may_be_given_up() && !saga.was_committed &&
+        (saga.decision || saga.has_ended); // a restored group may have lost the decision
+    if (saga.has_ended && !is_given_up) {
         throw Violation("S3: it takes effect after the end: " + what);
     }
     if (step.spec.step->pivot && saga.decision == core::Outcome::aborted) {
@@ -392,7 +426,8 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
         throw Violation("S2: it is confirmed, and the saga was never committed: " + what);
     }
     for_each(step.before, [&](std::size_t earlier) {
-        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) && !saga.was_restored) {
+        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) && !saga.was_restored &&
+            !is_given_up) {
             throw Violation("S4: it takes effect after " + saga.steps[earlier].spec.step->name +
                             " was undone: " + what);
         }

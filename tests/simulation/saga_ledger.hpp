@@ -8,6 +8,7 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/transactions/saga/plan.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
 #include "tests/simulation/timeline.hpp"
 
 #include <cstdint>
@@ -24,6 +25,9 @@ namespace concordat::simulation {
 /// Here leaders have less patience, so that it ends sometimes.
 inline constexpr Milliseconds silence_holds_up = 2'000;
 
+/// The plain service whose undo seals.
+inline constexpr const char* sealing_service = "bars";
+
 class SagaLedger {
 public:
     explicit SagaLedger(const Timeline& timeline) : timeline_(timeline) {}
@@ -32,6 +36,7 @@ public:
 
     void begun(const core::Begin& begin);
     void decided(const std::string& xid, core::Outcome outcome);
+    void announced(const core::StepBegun& begun) const;
     void step_ended(const core::StepEnded& ended);
     void ending(const std::string& xid);
     /// The group goes on from this state. It may have lost sagas, or how far they had come.
@@ -59,10 +64,15 @@ public:
     void reserved(const std::string& xid, core::BranchNumber branch);
     void released(const std::string& xid) const;
     void looked(const std::string& xid, core::BranchNumber branch);
+    /// An undo that seals has found nothing to undo.
+    void sealed(const std::string& xid, std::size_t step);
     /// A branch of a saga has an outcome at its participant.
     void ended(const std::string& xid, core::BranchNumber branch, core::Outcome outcome);
 
     [[nodiscard]] bool knows(const std::string& xid) const { return sagas_.contains(xid); }
+    [[nodiscard]] bool has_sealing_undo(const std::string& xid, std::size_t step) const {
+        return sagas_.at(xid).steps.at(step).has_sealing_undo();
+    }
     [[nodiscard]] std::string name_of_step(const std::string& xid, std::size_t step) const;
     /// Steps have taken effect, and the restored group knows nothing of it.
     [[nodiscard]] bool is_lost(const std::string& xid) const;
@@ -97,11 +107,14 @@ private:
         bool has_looked = false;
         bool is_done = false;
         bool is_undone = false;
+        bool is_sealed = false;
         bool is_logged_as_done = false;
         bool is_settled = false;
         bool may_be_settled = false;
         /// Its undo was refused, or nobody said anything about it for long.
         bool is_stuck = false;
+        /// In sagas with plain services: the first call of those that have all failed.
+        std::optional<Milliseconds> fails_since;
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
@@ -112,6 +125,14 @@ private:
         [[nodiscard]] bool is_left() const {
             return is_done && (spec.step->undo || spec.step->hold) && !is_undone && !is_settled &&
                    !stays;
+        }
+        [[nodiscard]] bool has_sealing_undo() const {
+            return spec.step->undo && spec.participant.value() == sealing_service &&
+                   spec.participant == core::who_undoes(spec);
+        }
+        /// An abort does not wait for it: it has nothing to undo.
+        [[nodiscard]] bool may_be_given_up() const {
+            return spec.step->is_plain() && !spec.step->undo && !spec.step->pivot;
         }
         /// What comes after it may begin.
         [[nodiscard]] bool has_happened() const { return is_done || was_reserved || has_looked; }

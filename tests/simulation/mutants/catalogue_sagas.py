@@ -109,6 +109,25 @@ SAGAS += [
         "plain", ("E4",),
         (expression(PLAIN, "std::chrono::abs(turn_.wall() - plain.first_at)", "Duration::zero()"),)),
     Mutant(
+        "gateway_believed_after_a_lost_answer", "E4", "an unlisted 4xx refuses a step whose earlier call has no answer",
+        "plain", ("E", "S"),
+        (statement(PLAIN, "input.follows_unanswered = plain.is_unanswered;", "input.follows_unanswered = false;"),)),
+    Mutant(
+        "later_taken_for_nothing_done", "E4", "a failure with Retry-After counts as a call without an effect",
+        "plain", ("E", "S"),
+        (expression(PLAIN, "std::holds_alternative<CallResult::Later>(result.answer)", """
+            std::holds_alternative<CallResult::Later>(result.answer) ||
+            (std::holds_alternative<CallResult::Unknown>(result.answer) &&
+             std::get<CallResult::Unknown>(result.answer).retry_after.has_value())"""),)),
+    Mutant(
+        "sealing_undo_left_out", "S3", "a step that is given up does not get the undo that seals it",
+        "plain", ("S3", "S4"),
+        (expression(PLAIN_CALLS, "has_sealing_undo(transaction, step)", "false"),)),
+    Mutant(
+        "called_after_the_abort", "E6", "a step with nothing to undo is repeated after the abort",
+        "plain", ("E6",),
+        (expression(RUNNER, "!needs_no_answer(transaction, step)", "true"),)),
+    Mutant(
         "aborted_past_a_plain_pivot", "S6", "a saga with plain steps is aborted while its pivot may have happened",
         "plain", ("S",),
         (expression(RUNNER, "plan.may_give_up(now)",
