@@ -4545,7 +4545,7 @@ components:
     Results:
       name: Concordat-Results
       in: header
-      description: '1: the answer may have a result.'
+      description: '1: the answer may have a result and a kind.'
       schema:
         type: string
         enum:
@@ -6909,10 +6909,25 @@ components:
           $ref: '#/components/schemas/Outcome'
         reason:
           type: string
-          description: 'For people, among them all clients of the transaction; what is longer is cut. Begins with "retryable: " when a lock, a deadlock or the like was
-            the cause of a no: clients may then submit the same again, and branches here are prepared one after another
-            for an hour. After a refused pre-commit: ballot, when a higher ballot was promised.'
+          description: 'For people, among them all clients of the transaction; what is longer is cut. In a refusal without a kind,
+            the text gives the kind: conflict if it begins with "retryable: ", settled if it is "settled" or "the transaction
+            was aborted", undone if it is "undone", and service otherwise. After a refused pre-commit: ballot, when a higher
+            ballot was promised.'
           maxLength: 1024
+        kind:
+          type: string
+          description: 'Why the branch is aborted, in the answers to prepare, commit-one-phase and seal. It takes precedence over
+            the text of the reason. Today service, conflict, settled or undone; coordinators ignore other values.
+            Versions 0.3.0 and 0.4.0 ignore the member, and earlier ones reject it: the SDKs send it only in sagas.
+            service: the service has refused. conflict: a lock, a deadlock or the like was the
+            cause; clients may submit the same work again, and branches here are prepared one after another for an hour.
+            settled: a seal with the reason settled, or an abort, has closed the branch. undone: the step was done, and its
+            undo is done too.'
+          x-known-values:
+          - service
+          - conflict
+          - settled
+          - undone
         result:
           description: Of a committed step of a saga, any JSON value of at most 16 KiB. After a longer one the step counts
             as not answered; it is called again, and a person is told. Only after a request with the header Concordat-Results.

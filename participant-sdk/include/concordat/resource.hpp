@@ -67,10 +67,16 @@ struct NotDone {
 
 struct VoteCast {
     Vote vote = Vote::no;
-    std::string reason{}; ///< of a no
+    std::string reason{}; ///< of a no; see escaped_reason()
     /// For a step of a saga, JSON text of at most 16 KiB: what its undo and later steps get.
     std::string result{};
 };
+
+/// What a Resource stores and returns when the service's work refuses with `reason`. A stored
+/// reason may be a mark on which coordinators act, such as "settled" or "undone". A text that could
+/// be taken for one gets the prefix "refused: ". One that begins with "retryable: " stays a
+/// conflict. Do not pass AcceptorState::reason: store that as it is.
+[[nodiscard]] std::string escaped_reason(std::string reason);
 
 /// Result of commit_one_phase: the branch is finished either way.
 struct OnePhaseResult {

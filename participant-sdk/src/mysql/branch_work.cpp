@@ -177,7 +177,7 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
         store::tell(errors, order.key, failure->message);
         vote = vote.vote == Vote::no ? vote : vote_no(reason_of(*failure));
     }
-    vote.reason = wire::plain_text(vote.reason, wire::max_reason_characters);
+    vote.reason = wire::plain_text(escaped_reason(vote.reason), wire::max_reason_characters);
     vote.result.clear();
     return {Worked::End::rolled_back, std::move(vote)};
 }

@@ -13,6 +13,7 @@ concordat_add_library(
         outbound.cpp
         participant.cpp
         participant_server.cpp
+        reasons.cpp
         recovery.cpp
         repetitions.cpp
         terminator.cpp

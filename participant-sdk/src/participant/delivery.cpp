@@ -3,6 +3,7 @@
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 #include "participant-sdk/src/participant/acceptor.hpp"
+#include "participant-sdk/src/participant/reasons.hpp"
 
 #include <fmt/format.h>
 
@@ -66,6 +67,14 @@ wire::BranchAnswer Delivery::answer_of(const NotDone& failure) {
         ++counters_.unknown;
         answer.status = 500;
         break;
+    }
+    return answer;
+}
+
+wire::BranchAnswer Delivery::answer_to_work(const NotDone& failure) {
+    wire::BranchAnswer answer = answer_of(failure);
+    if (failure.kind == NotDone::Kind::refused) { // coordinators take it for a no
+        set_refusal(answer, failure.reason);
     }
     return answer;
 }
@@ -158,17 +167,17 @@ wire::BranchAnswer Delivery::answer_of(Outcome outcome, const std::expected<void
 wire::BranchAnswer Delivery::prepare(const PrepareOrder& order) {
     const auto cast = resource_.prepare(order);
     if (!cast) {
-        return answer_of(cast.error());
+        return answer_to_work(cast.error());
     }
     wire::BranchAnswer answer;
     answer.vote = cast->vote;
-    answer.reason = cast->reason;
     switch (cast->vote) {
     case Vote::yes:
         ++counters_.votes_yes;
         break;
     case Vote::no:
         ++counters_.votes_no;
+        set_refusal(answer, cast->reason);
         break;
     case Vote::read_only:
         ++counters_.votes_read_only;
@@ -180,12 +189,14 @@ wire::BranchAnswer Delivery::prepare(const PrepareOrder& order) {
 wire::BranchAnswer Delivery::commit_one_phase(const PrepareOrder& order) {
     const auto done = resource_.commit_one_phase(order);
     if (!done) {
-        return answer_of(done.error());
+        return answer_to_work(done.error());
     }
     ++(done->outcome == Outcome::committed ? counters_.committed : counters_.aborted);
     wire::BranchAnswer answer;
     answer.outcome = done->outcome;
-    answer.reason = done->reason;
+    if (done->outcome == Outcome::aborted) {
+        set_refusal(answer, done->reason);
+    }
     answer.result = done->result;
     return answer;
 }
@@ -249,7 +260,9 @@ wire::BranchAnswer Delivery::seal(const BranchKey& key, const std::string& reaso
     if (!answer.outcome) {
         return refusal("the branch is prepared, for another transaction of this xid");
     }
-    answer.reason = state->reason;
+    if (answer.outcome == Outcome::aborted) {
+        set_refusal(answer, state->reason);
+    }
     answer.result = state->result;
     return answer;
 }

@@ -51,6 +51,8 @@ private:
     [[nodiscard]] wire::BranchAnswer learn(const BranchKey& key);
     [[nodiscard]] wire::BranchAnswer seal(const BranchKey& key, const std::string& reason);
     [[nodiscard]] wire::BranchAnswer answer_of(const NotDone& failure);
+    /// The same for prepare and commit-one-phase.
+    [[nodiscard]] wire::BranchAnswer answer_to_work(const NotDone& failure);
     void alarm(Alarm::Kind kind, std::string detail);
 
     Resource& resource_;

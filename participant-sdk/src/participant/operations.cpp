@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
+#include "participant-sdk/src/participant/reasons.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -151,7 +152,9 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
                 .trace = std::move(traces[index]),
                 .tell =
                     [batch, index, is_step](wire::BranchAnswer done) {
-                        done.result.resize(is_step ? done.result.size() : 0);
+                        if (!is_step) {
+                            drop_members_of_steps(done);
+                        }
                         batch->set(index, std::move(done));
                     },
                 .index = index};

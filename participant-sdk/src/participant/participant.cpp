@@ -10,6 +10,7 @@
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/operations.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
+#include "participant-sdk/src/participant/reasons.hpp"
 #include "participant-sdk/src/participant/recovery.hpp"
 
 #include <concordat/participant.hpp>
@@ -261,7 +262,9 @@ private:
         }
         order->is_step = is_about_steps(request);
         const auto tell = [answer, is_step = order->is_step](wire::BranchAnswer done) {
-            done.result.resize(is_step ? done.result.size() : 0);
+            if (!is_step) {
+                participant::drop_members_of_steps(done);
+            }
             answer(response_of(done));
         };
         operations_.run(std::move(*order), tracing::read_headers(request.headers),

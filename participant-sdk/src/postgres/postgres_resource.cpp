@@ -398,6 +398,7 @@ private:
         if (connection.has_stale_statements()) {
             return std::unexpected(stale()); // a no that rests on them is none
         }
+        reason = escaped_reason(std::move(reason));
         CONCORDAT_FAILPOINT("branch.refusal_tombstone.before");
         const auto facts = store_.write_tombstone(connection, key, reason, tombstone_wait);
         CONCORDAT_FAILPOINT("branch.refusal_tombstone.after");

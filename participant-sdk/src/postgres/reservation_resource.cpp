@@ -298,6 +298,7 @@ private:
     static std::expected<VoteCast, NotDone> refuse(Connection& connection, const BranchKey& key,
                                                    const LockedBranch& branch, VoteCast vote,
                                                    Failure failure) {
+        vote.reason = escaped_reason(std::move(vote.reason));
         const auto done =
             connection.finish(postgres::sql_undo_work + postgres::sql_after_work() +
                               sql_outcome(key, Outcome::aborted, vote.reason) +

@@ -73,7 +73,9 @@ constexpr const char* sql_recognise =
     "AND proconfig IS NOT NULL)), "
     "(16, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure("
     "t || 'seen(text, text, integer, bigint, bigint, text, text, bigint, integer)') "
-    "AND proconfig IS NOT NULL))"
+    "AND proconfig IS NOT NULL)), "
+    "(17, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'outcome_answer(text, text)'"
+    ") AND strpos(prosrc, '''kind''') > 0))"
     ") AS m (version, is_there) "
     "WHERE is_there";
 

@@ -3,11 +3,11 @@
 // What stores answer when they have not done what they were asked for.
 
 #include <concordat/resource.hpp>
+#include <concordat/vocabulary.hpp>
 
 #include <chrono>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
 namespace concordat::store {
@@ -15,8 +15,7 @@ namespace concordat::store {
 /// Why a branch is refused whose name was given to other work before.
 inline constexpr const char* other_work =
     "another payload was submitted under this xid before: begin a new transaction";
-/// So begins the reason of a no that may become a yes in a new transaction.
-inline constexpr std::string_view conflict_mark = "retryable: ";
+using vocabulary::conflict_mark;
 
 /// How soon it is worth asking again when another delivery holds the branch.
 inline constexpr std::chrono::milliseconds soon{50};

@@ -255,3 +255,11 @@ def test_old_branches_are_forgotten_and_undecided_ones_are_not(database):
     database.execute(*(f"UPDATE {table} SET {column} = {column} - INTERVAL 31 DAY WHERE xid = '{xid}' AND branch = 0" for xid in aged))
     assert database.service(start=False, forget=True).run_to_its_end() == "forgot 1"
     assert [service.state(xid) for xid in ("open", "old", "young")] == ["prepared", "unknown", "aborted"]
+
+
+def test_a_reason_of_the_service_is_no_mark(database):
+    service = database.service()
+    for operation in ("prepare", "commit-one-phase"):
+        assert service.ask(operation, operation, {"steps": [{"throw": "settled"}]}).reason == "refused: settled"
+        sealed = service.ask("seal", operation)
+        assert (sealed.reason, sealed.body["kind"]) == ("refused: settled", "service")

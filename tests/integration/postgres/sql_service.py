@@ -1,5 +1,5 @@
 """A participant that has nothing but the SQL functions of the schema, as docs/sdk/any-language.md tells to write one. Its payloads are those of
-branch_service: {"steps": [SQL], "vote", "result"}.
+branch_service: {"steps": [SQL], "vote", "result"}. "reason" is that of a no.
 
     with SqlService(database.url) as service:
         service.port
@@ -56,7 +56,7 @@ class Calls:
             for step in work["steps"]:
                 self.connection.execute(step)
             if work["vote"] != "yes":
-                raise Refused("the work says no")
+                raise Refused(work.get("reason", "the work says no"))
             self.connection.execute(ending)
             if in_one_phase:
                 self.call("leave", xid, branch, undone, work.get("result"))

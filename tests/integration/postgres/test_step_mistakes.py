@@ -18,6 +18,7 @@ MISTAKES = {
     "new_result": "step_again",
     "forgets_a_no": "step_no",
     "no_without_reason": "step_no",
+    "no_as_settled": "step_no",
     "one_run": "step_runs",
     "strict_members": "step_members",
     "short_ids": "step_ids",
@@ -105,6 +106,8 @@ class Steps:
             return {**known, "result": len(self.effects) + 1000} if self.has("new_result") else known
         if not undoes and payload["quantity"] == 0:
             answer = {"outcome": "aborted"} if self.has("no_without_reason") else {"outcome": "aborted", "reason": "none are left"}
+            if self.has("no_as_settled"):
+                answer["kind"] = "settled"
             if not self.has("forgets_a_no"):
                 self.branches[key] = answer
             return answer

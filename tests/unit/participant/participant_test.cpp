@@ -10,6 +10,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include <array>
 #include <fstream>
 #include <future>
 #include <thread>
@@ -67,6 +68,62 @@ TEST_F(ParticipantTest, gives_the_work_the_headers_of_its_call) {
     EXPECT_EQ(post("prepare").status, 200);
     EXPECT_EQ(read, (std::vector<std::string>{"acme", "none"}));
     EXPECT_EQ(call_header("X-Tenant"), std::nullopt);
+}
+
+// Purpose: a service's text must not be stored as a mark on which coordinators act.
+TEST(EscapedReason, differs_from_every_mark_but_that_of_a_conflict) {
+    for (const std::string text : {"settled", "settled payments cannot be voided", "undone",
+                                   "the transaction was aborted", "the transaction\twas aborted"}) {
+        EXPECT_EQ(escaped_reason(text), "refused: " + text);
+    }
+    for (const std::string text :
+         {"", "sold out", "undone by hand", "retryable: locked", "refused: settled"}) {
+        EXPECT_EQ(escaped_reason(text), text);
+    }
+}
+
+// Purpose: the answers of any Resource name the kind of the stored reason. Coordinators before
+// 0.5.0 must not read "settled" at the beginning of a service's reason.
+TEST_F(ParticipantTest, names_the_kind_of_a_stored_reason) {
+    const std::vector<std::array<std::string, 3>> cases{
+        {"sold out", "sold out", "service"},
+        {"retryable: locked", "retryable: locked", "conflict"},
+        {"settled", "settled", "settled"},
+        {"undone", "undone", "undone"},
+        {"settled payments stay", "refused: settled payments stay", "service"}};
+    const auto about_step = [this](const std::string& operation) {
+        const json body{{"operation", operation}, {"epoch", 1}, {"attempt", 1}};
+        return body_of(participant.handle(
+            {"POST", "/v1/branches/x/0/" + operation, {{"Concordat-Results", "1"}}, body.dump()}));
+    };
+    EXPECT_EQ(about_step("seal").value("kind", ""), "service");
+    AcceptorState& state = store->branches.begin()->second.acceptor;
+    for (const auto& [stored, reason, kind] : cases) {
+        state.reason = stored;
+        store->fail_next = NotDone{NotDone::Kind::refused, stored, {}, {}};
+        for (const auto* const operation : {"prepare", "seal"}) {
+            const json answer = about_step(operation);
+            EXPECT_EQ(answer.at("reason"), reason) << operation;
+            EXPECT_EQ(answer.value("kind", ""), kind) << operation;
+        }
+    }
+    state.reason.clear();
+    EXPECT_FALSE(about_step("seal").contains("kind")) << "it may have been a conflict";
+    store->fail_next = NotDone{NotDone::Kind::later, "retryable: locked", {}, {}};
+    EXPECT_FALSE(about_step("prepare").contains("kind")) << "the branch is not refused";
+}
+
+// Purpose: coordinators before 0.3.0 reject an answer with a member that they do not know.
+TEST_F(ParticipantTest, names_no_kind_outside_sagas) {
+    EXPECT_EQ(post("abort").status, 200);
+    const json no{{"status", 200}, {"vote", "no"}, {"reason", "aborted"}};
+    EXPECT_EQ(body_of(post("prepare")), no);
+    const json order{
+        {"xid", "x"}, {"branch", 0}, {"operation", "prepare"}, {"epoch", 1}, {"attempt", 1}};
+    const json batch{{"operations", json::array({order})}};
+    const HttpResponse answers =
+        participant.handle({"POST", "/v1/branches:batch", {}, batch.dump()});
+    EXPECT_EQ(body_of(answers).at("answers").at(0), no);
 }
 
 // Purpose: each kind of failure must have its own status, so that the coordinator knows what to do.

@@ -200,6 +200,27 @@ TEST(BranchAnswer, round_trips_and_is_bound_to_the_http_status) {
 }
 
 // Purpose: a reason longer than the limit is cut between characters, not in the middle of one.
+TEST(BranchAnswer, carries_the_kind_of_a_refusal) {
+    BranchAnswer answer;
+    EXPECT_EQ(encode(answer), R"({"status":200})");
+    for (const auto kind : vocabulary::all<vocabulary::RefusalKind>) {
+        answer.kind = kind;
+        EXPECT_EQ(decode_answer(200, encode(answer))->kind, kind);
+        EXPECT_EQ(decode_answer_batch(encode_batch({answer}))->front().kind, kind);
+    }
+}
+
+// Purpose: released participants may use the name for something else, and later ones may add kinds.
+TEST(BranchAnswer, ignores_a_kind_that_it_does_not_know) {
+    for (const std::string kind : {R"("payment")", R"("")", "7", "null", R"({"a":["settled"]})"}) {
+        const auto answer =
+            decode_answer(200, R"({"kind":)" + kind + R"(,"status":200,"vote":"no"})");
+        ASSERT_TRUE(answer) << kind;
+        EXPECT_EQ(answer->kind, std::nullopt) << kind;
+        EXPECT_EQ(answer->vote, Vote::no) << kind;
+    }
+}
+
 TEST(BranchAnswer, cuts_long_reasons_between_characters) {
     BranchAnswer answer;
     answer.reason = "x";
