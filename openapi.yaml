@@ -5649,6 +5649,11 @@ components:
         detail:
           type: string
           description: For people, e.g. who refused and why.
+        conflict:
+          type: boolean
+          description: True if the transaction was aborted because a participant met a lock, a deadlock or the like. The same work
+            may succeed under a new xid. Absent otherwise, and when only the outcome is still remembered. Nodes before 0.5.0
+            do not send it.
         branches:
           type: array
           items:

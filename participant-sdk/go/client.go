@@ -34,15 +34,14 @@ var (
 type TransactionError struct {
 	XID, Reason string
 	kind        error
+	isConflict  bool
 }
 
 func (e *TransactionError) Error() string { return e.kind.Error() + ": " + e.Reason }
 func (e *TransactionError) Unwrap() error { return e.kind }
 
 // IsConflict says of an abort that another transaction was in the way: the same work may succeed under a new xid.
-func (e *TransactionError) IsConflict() bool {
-	return errors.Is(e.kind, ErrAborted) && strings.Contains(e.Reason, "retryable: ")
-}
+func (e *TransactionError) IsConflict() bool { return e.isConflict }
 
 // Submission of a transaction: branches take effect together, or steps one after the other. The members are those of
 // the API.
@@ -141,7 +140,7 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 // the submission is no JSON.
 func (c *Client) Submit(ctx context.Context, xid string, submission Submission) (*Committed, error) {
 	if len(c.coordinators) == 0 {
-		return nil, &TransactionError{xid, "the client has no URL of a coordinator", ErrNotBegun}
+		return nil, &TransactionError{XID: xid, Reason: "the client has no URL of a coordinator", kind: ErrNotBegun}
 	}
 	longest := c.options.Deadline
 	if submission.Steps != nil {
@@ -170,7 +169,7 @@ func (c *Client) Submit(ctx context.Context, xid string, submission Submission) 
 			failed.Reason = told.reason(said)
 		}
 		if told.Outcome == "aborted" {
-			failed.kind = ErrAborted
+			failed.kind, failed.isConflict = ErrAborted, told.isConflict()
 			return nil, failed
 		}
 		if said.isTaken() || said.isSent && told.Effect != "none" {
@@ -207,6 +206,8 @@ func (c *Client) attempt(ctx context.Context, node int, xid string, body []byte)
 // reply has the members of an answer that decide what comes next.
 type reply struct {
 	Outcome, Detail, Effect string
+	DecisionReason          string `json:"reason"`
+	Conflict                *bool
 	Retryable               bool
 	Branches                []struct {
 		Step   string
@@ -222,6 +223,15 @@ func (r reply) reason(said heard) string {
 		return undecided
 	}
 	return said.why
+}
+
+func (r reply) isConflict() bool {
+	if r.Conflict != nil {
+		return *r.Conflict
+	}
+	// Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
+	_, refusal, _ := strings.Cut(r.Detail, ": ")
+	return r.DecisionReason == "participant_refused" && strings.HasPrefix(refusal, "retryable: ")
 }
 
 func (r reply) results() map[string]json.RawMessage {

@@ -59,6 +59,17 @@ void append_timeline(std::string& out, wire::ObjectWriter& transaction,
     });
 }
 
+/// After a refusal the detail is "participant: reason", and the reason has the mark of its kind.
+bool is_conflict(const core::TransactionView& view) {
+    constexpr std::string_view after_name = ": ";
+    const std::size_t name_ends = view.detail.find(after_name);
+    return view.reason == core::DecisionReason::participant_refused &&
+           name_ends != std::string::npos &&
+           vocabulary::kind_of_reason(
+               std::string_view(view.detail).substr(name_ends + after_name.size())) ==
+               vocabulary::RefusalKind::conflict;
+}
+
 void append_transaction(std::string& out, const core::TransactionView& view, bool with_timeline) {
     wire::ObjectWriter writer(out);
     const auto write_time = [&](std::string_view name, const std::optional<core::WallTime>& time) {
@@ -79,6 +90,9 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     }
     if (!view.detail.empty()) {
         writer.text("detail", view.detail);
+    }
+    if (is_conflict(view)) {
+        writer.boolean("conflict", true);
     }
     append_branches(out, writer, view.branches);
     if (!view.metadata.empty()) {

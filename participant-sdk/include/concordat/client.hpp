@@ -135,6 +135,7 @@ struct TransactionStatus {
     std::vector<BranchStatus> branches;
     std::uint64_t changed_index = 0; ///< grows with every change
     bool waits_for_locks = false;
+    std::optional<bool> conflict{}; ///< as the node sent it; call is_conflict() instead
 };
 
 /// Aborted, and only because another transaction was in the way: a deadlock, a lock that was not

@@ -297,9 +297,12 @@ private:
 };
 
 bool is_conflict(const TransactionStatus& status) {
-    // "inventory: retryable: SQLSTATE 40P01: …"
+    if (status.conflict) {
+        return status.outcome == Outcome::aborted && *status.conflict;
+    }
+    // Nodes before 0.5.0 say it only in the detail: "inventory: retryable: SQLSTATE 40P01: …"
     constexpr std::string_view after_name = ": ";
-    constexpr std::string_view mark = "retryable: ";
+    constexpr std::string_view mark = vocabulary::conflict_mark;
     const std::size_t name_ends = status.detail.find(after_name);
     return status.outcome == Outcome::aborted &&
            status.reason == name_of(vocabulary::DecisionReason::participant_refused) &&

@@ -270,6 +270,8 @@ ClientResult<TransactionStatus> read_transaction(std::string_view body) {
             status.reason = read_text(reader);
         } else if (name == "detail") {
             status.detail = read_text(reader);
+        } else if (name == "conflict") {
+            status.conflict = reader.boolean();
         } else if (name == "log_index") {
             status.changed_index = reader.integer(0, UINT64_MAX).value_or(0);
         } else if (name == "waits_for_locks") {

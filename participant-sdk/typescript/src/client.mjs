@@ -21,8 +21,17 @@ export class TransactionError extends Error {
 }
 
 export class Aborted extends TransactionError {
+  #conflict;
+
+  /** @param {string} xid @param {string} reason @param {boolean} [conflict] */
+  constructor(xid, reason, conflict) {
+    super(xid, reason);
+    this.#conflict = conflict;
+  }
+
   get isConflict() {
-    return this.message.includes("retryable: ");
+    // Nodes before 0.5.0 say it only in the text, directly after the participant's name.
+    return this.#conflict ?? /^[^:]*: retryable: /.test(this.message);
   }
 }
 
@@ -83,7 +92,7 @@ export class Client {
       if (outcome === "committed" || (isTaken && waitFor === "begun"))
         return { xid, results: resultsOf(said.body), answer: said.body };
       why = detail ?? (isTaken ? "undecided" : said.why);
-      if (outcome === "aborted") throw new Aborted(xid, why);
+      if (outcome === "aborted") throw new Aborted(xid, why, conflictOf(said.body));
       mayBeBegun ||= isTaken || (said.isSent && effect !== "none");
       if (said.status >= 400 && !retryable) break;
       if (!isTaken && ++failures % nodes === 0) {
@@ -94,6 +103,9 @@ export class Client {
     throw new (mayBeBegun ? OutcomeUnknown : NotBegun)(xid, why);
   }
 }
+
+/** Undefined if only the text can tell. @param {Record<string, any>} answer @returns {boolean | undefined} */
+const conflictOf = ({ conflict, reason }) => conflict ?? (reason === "participant_refused" ? undefined : false);
 
 /** Of steps, by their names. @param {Record<string, any>} answer @returns {Record<string, any>} */
 const resultsOf = ({ branches = [] }) =>

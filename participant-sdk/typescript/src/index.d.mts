@@ -136,6 +136,7 @@ export class TransactionError extends Error {
 }
 /** Nothing has happened anywhere, or is undone. */
 export class Aborted extends TransactionError {
+  constructor(xid: string, reason: string, conflict?: boolean);
   /** Another transaction was in the way: the same work may succeed under a new xid. */
   get isConflict(): boolean;
 }

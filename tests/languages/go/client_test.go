@@ -26,7 +26,7 @@ var (
 	lost     = answer{504, `{"code": "outcome-unknown", "effect": "unknown", "retryable": true, "detail": "the leader is gone"}`}
 	wrong    = answer{400, `{"code": "invalid", "effect": "none", "retryable": false, "detail": "no such participant"}`}
 	done     = answer{200, `{"outcome": "committed", "branches": [{"branch": 0, "step": "hotel", "result": {"booking": 7}}, {"branch": 1, "step": "pay"}]}`}
-	no       = answer{200, `{"outcome": "aborted", "detail": "orders: retryable: SQLSTATE 40P01: deadlock detected"}`}
+	no       = answer{200, `{"outcome": "aborted", "conflict": true, "detail": "orders: retryable: SQLSTATE 40P01: deadlock detected"}`}
 )
 
 // coordinator answers from a list, of which the last one stays, and keeps what it was sent.
@@ -91,6 +91,24 @@ func TestErrorsSayWhetherSomethingMayHaveBegun(t *testing.T) {
 		var failed *concordat.TransactionError
 		if !errors.Is(err, one.kind) || !errors.As(err, &failed) || !strings.Contains(err.Error(), one.text) || failed.IsConflict() != (one.kind == concordat.ErrAborted) {
 			t.Errorf("%v: %v", one.kind, err)
+		}
+	}
+}
+
+func TestNoOtherTextIsTakenForAConflict(t *testing.T) {
+	for members, isConflict := range map[string]bool{
+		`"reason": "participant_refused", "detail": "p: locked", "conflict": true`:             true,
+		`"reason": "participant_refused", "detail": "p: retryable: x", "conflict": false`:      false,
+		`"reason": "participant_refused", "detail": "p: retryable: x"`:                         true,
+		`"reason": "participant_refused", "detail": "p: declined, not retryable: stolen card"`: false,
+		`"reason": "participant_refused", "detail": "p: the bank says: retryable: x"`:          false,
+		`"reason": "operator_aborted", "detail": "ticket 7: retryable: x"`:                     false,
+	} {
+		url, _ := coordinator(t, answer{200, `{"outcome": "aborted", ` + members + `}`})
+		_, err := concordat.NewClient(url, concordat.ClientOptions{}).Submit(t.Context(), "x", branches)
+		var failed *concordat.TransactionError
+		if !errors.Is(err, concordat.ErrAborted) || !errors.As(err, &failed) || failed.IsConflict() != isConflict {
+			t.Errorf("%s: %v", members, err)
 		}
 	}
 }

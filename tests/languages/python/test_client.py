@@ -16,7 +16,7 @@ BUSY = (503, {"code": "overloaded", "effect": "none", "retryable": True, "detail
 LOST = (504, {"code": "outcome-unknown", "effect": "unknown", "retryable": True, "detail": "the leader is gone"})
 WRONG = (400, {"code": "invalid", "effect": "none", "retryable": False, "detail": "no such participant"})
 DONE = (200, {"xid": "x", "outcome": "committed", "branches": [{"branch": 0, "step": "hotel", "result": {"booking": 7}}, {"branch": 1, "step": "pay"}]})
-NO = (200, {"xid": "x", "outcome": "aborted", "detail": "orders: retryable: SQLSTATE 40P01: deadlock detected"})
+NO = (200, {"xid": "x", "outcome": "aborted", "conflict": True, "detail": "orders: retryable: SQLSTATE 40P01: deadlock detected"})
 
 
 class Clock:
@@ -100,6 +100,24 @@ def test_an_abort_is_an_error(coordinator: Coordinator) -> None:
     with pytest.raises(Aborted, match="deadlock") as error:
         Client([coordinator.url]).submit("x", branches=BRANCHES)
     assert error.value.is_conflict
+
+
+@pytest.mark.parametrize(
+    ("members", "is_conflict"),
+    [
+        ({"detail": "p: locked", "conflict": True}, True),
+        ({"detail": "p: retryable: x", "conflict": False}, False),
+        ({"detail": "p: retryable: x"}, True),
+        ({"detail": "p: declined, not retryable: stolen card"}, False),
+        ({"detail": "p: the bank says: retryable: x"}, False),
+        ({"detail": "ticket 7: retryable: x", "reason": "operator_aborted"}, False),
+    ],
+)
+def test_no_other_text_is_taken_for_a_conflict(coordinator: Coordinator, members: dict, is_conflict: bool) -> None:
+    coordinator.answers = [(200, {"outcome": "aborted", "reason": "participant_refused", **members})]
+    with pytest.raises(Aborted) as error:
+        Client([coordinator.url]).submit("x", branches=BRANCHES)
+    assert error.value.is_conflict is is_conflict
 
 
 @pytest.mark.parametrize(("answers", "error"), [([WRONG], NotBegun), ([BUSY], NotBegun), ([LOST, BUSY], OutcomeUnknown), ([LOST, WRONG], OutcomeUnknown),

@@ -12,7 +12,7 @@ const BUSY: Answer = [503, { code: "overloaded", effect: "none", retryable: true
 const LOST: Answer = [504, { code: "outcome-unknown", effect: "unknown", retryable: true, detail: "the leader is gone" }];
 const WRONG: Answer = [400, { code: "invalid", effect: "none", retryable: false, detail: "no such participant" }];
 const DONE: Answer = [200, { outcome: "committed", branches: [{ branch: 0, step: "hotel", result: { booking: 7 } }, { branch: 1, step: "pay" }] }];
-const NO: Answer = [200, { outcome: "aborted", detail: "orders: retryable: SQLSTATE 40P01: deadlock detected" }];
+const NO: Answer = [200, { outcome: "aborted", conflict: true, detail: "orders: retryable: SQLSTATE 40P01: deadlock detected" }];
 
 let coordinator: Server, url: string, answers: Answer[], sent: unknown[], seconds: number;
 
@@ -58,6 +58,20 @@ test("it goes on until there is an outcome, to the next coordinator, and with th
 test("an abort is an error", async () => {
   answers = [NO];
   await assert.rejects(new Client([url]).submit("x", BRANCHES), (error) => error instanceof Aborted && error.isConflict && error.message.includes("deadlock"));
+});
+
+test("no other text is taken for a conflict", async () => {
+  for (const [members, isConflict] of [
+    [{ detail: "p: locked", conflict: true }, true],
+    [{ detail: "p: retryable: x", conflict: false }, false],
+    [{ detail: "p: retryable: x" }, true],
+    [{ detail: "p: declined, not retryable: stolen card" }, false],
+    [{ detail: "p: the bank says: retryable: x" }, false],
+    [{ detail: "ticket 7: retryable: x", reason: "operator_aborted" }, false],
+  ] as const) {
+    answers = [[200, { outcome: "aborted", reason: "participant_refused", ...members }]];
+    await assert.rejects(new Client([url]).submit("x", BRANCHES), { name: "Aborted", isConflict }, members.detail);
+  }
 });
 
 for (const [what, given, kind] of [

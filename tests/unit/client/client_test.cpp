@@ -223,6 +223,23 @@ TEST(Xid, random_ones_are_valid_and_differ) {
     EXPECT_FALSE(Xid::parse("a b"));
 }
 
+// Purpose: the node says what a conflict is. For older nodes only a mark directly after the name of
+// the refusing participant counts.
+TEST(Client, takes_no_other_text_for_a_conflict) {
+    const std::vector<std::pair<std::string, bool>> cases{
+        {R"("reason":"participant_refused","detail":"p: locked","conflict":true)", true},
+        {R"("reason":"participant_refused","detail":"p: retryable: x","conflict":false)", false},
+        {R"("reason":"participant_refused","detail":"p: retryable: x")", true},
+        {R"("reason":"participant_refused","detail":"p: declined, not retryable: stolen card")",
+         false},
+        {R"("reason":"operator_aborted","detail":"ticket 7: retryable: x")", false}};
+    for (const auto& [members, expected] : cases) {
+        Node node({{200, R"({"xid":"x","state":"aborted","outcome":"aborted",)" + members + "}"}});
+        EXPECT_EQ(is_conflict(*Client(options_for({node.url()})).submit(submission())), expected)
+            << members;
+    }
+}
+
 // Purpose: two transactions that met must not both be the caller's trouble, nor run twice.
 TEST(Client, runs_anew_what_another_transaction_was_in_the_way_of) {
     const std::string conflict = R"({"xid":"x","state":"aborted","outcome":"aborted",)"

@@ -31,10 +31,17 @@ class TransactionError(Exception):
 class Aborted(TransactionError):
     """Nothing has happened anywhere, or is undone."""
 
+    def __init__(self, xid: str, reason: str, conflict: bool | None = None) -> None:
+        super().__init__(xid, reason)
+        self._conflict = conflict
+
     @property
     def is_conflict(self) -> bool:
         """Another transaction was in the way: the same work may succeed under a new xid."""
-        return "retryable: " in self.reason
+        if self._conflict is not None:
+            return self._conflict
+        # Nodes before 0.5.0 say it only in the text, directly after the participant's name.
+        return self.reason.partition(": ")[2].startswith("retryable: ")
 
 
 class OutcomeUnknown(TransactionError):
@@ -123,7 +130,8 @@ class Client:
                 return Committed(xid, _results(said), said.body)
             why = said.body.get("detail") or ("undecided" if is_taken else said.why)
             if outcome == "aborted":
-                raise Aborted(xid, why)
+                is_refused = said.body.get("reason") == "participant_refused"
+                raise Aborted(xid, why, said.body.get("conflict", None if is_refused else False))
             may_be_begun |= is_taken or (said.is_sent and said.body.get("effect") != "none")
             if said.status >= 400 and not said.body.get("retryable", said.status >= 500):
                 break

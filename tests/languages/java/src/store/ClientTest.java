@@ -35,7 +35,7 @@ class ClientTest {
     private static final String WRONG = "400 {\"effect\": \"none\", \"retryable\": false, \"detail\": \"no such participant\"}";
     private static final String UNDECIDED = "202 {\"state\": \"preparing\"}";
     private static final String DONE = "200 {\"outcome\": \"committed\", \"branches\": [{\"step\": \"hotel\", \"result\": {\"booking\": 7}}, {\"step\": \"pay\"}]}";
-    private static final String DEADLOCK = "200 {\"outcome\": \"aborted\", \"detail\": \"orders: retryable: SQLSTATE 40P01: deadlock detected\"}";
+    private static final String DEADLOCK = "200 {\"outcome\": \"aborted\", \"conflict\": true, \"detail\": \"orders: retryable: SQLSTATE 40P01: deadlock detected\"}";
 
     private final List<String> sent = Collections.synchronizedList(new ArrayList<>());
     private final Deque<String> answers = new ArrayDeque<>(); // the last one stays
@@ -141,6 +141,24 @@ class ClientTest {
     @Test
     void anAbortIsAnException() {
         assertThatThrownBy(() -> submit(order(), DEADLOCK)).isInstanceOfSatisfying(Aborted.class, aborted -> assertThat(aborted.isConflict()).isTrue());
+    }
+
+    @Test
+    void noOtherTextIsTakenForAConflict() {
+        Map<String, Boolean> cases = Map.of(
+                "'participant_refused', 'detail': 'p: locked', 'conflict': true", true,
+                "'participant_refused', 'detail': 'p: retryable: x', 'conflict': false", false,
+                "'participant_refused', 'detail': 'p: retryable: x'", true,
+                "'participant_refused', 'detail': 'p: declined, not retryable: stolen card'", false,
+                "'participant_refused', 'detail': 'p: the bank says: retryable: x'", false,
+                "'participant_refused', 'detail': 'p'", false,
+                "'operator_aborted', 'detail': 'ticket 7: retryable: x'", false);
+        cases.forEach((members, isConflict) -> {
+            answers.clear();
+            String answer = ("200 {'outcome': 'aborted', 'reason': " + members + "}").replace('\'', '"');
+            assertThatThrownBy(() -> submit(order(), answer)).isInstanceOfSatisfying(
+                    Aborted.class, aborted -> assertThat(aborted.isConflict()).as(members).isEqualTo(isConflict));
+        });
     }
 
     @Test

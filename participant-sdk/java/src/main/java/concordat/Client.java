@@ -97,7 +97,7 @@ public final class Client {
             }
             why = heard.body().path("detail").asText(isTaken ? "undecided" : heard.why());
             if (outcome.equals("aborted")) {
-                throw new Aborted(xid, why);
+                throw new Aborted(xid, why, isConflict(heard.body()));
             }
             mayHaveBegun |=
                     isTaken
@@ -123,6 +123,17 @@ public final class Client {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
+    }
+
+    private static boolean isConflict(JsonNode answer) {
+        if (answer.path("conflict").isBoolean()) {
+            return answer.path("conflict").booleanValue();
+        }
+        // Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
+        String[] nameAndRefusal = answer.path("detail").asText().split(": ", 2);
+        return answer.path("reason").asText().equals("participant_refused")
+                && nameAndRefusal.length == 2
+                && nameAndRefusal[1].startsWith("retryable: ");
     }
 
     private static Map<String, JsonNode> resultsIn(JsonNode answer) {
