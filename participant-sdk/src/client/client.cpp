@@ -33,10 +33,11 @@ std::string transaction_target(const Xid& xid) {
     return "/v1/transactions/" + xid.value();
 }
 
+// The answer for a transaction whose record is forgotten has no branches.
 bool is_refused_without_reason(const TransactionStatus& status) {
     return status.outcome == Outcome::aborted &&
            status.reason == name_of(vocabulary::DecisionReason::participant_refused) &&
-           status.detail.empty();
+           status.branches.empty() && !is_conflict(status);
 }
 
 // Is what was waited for reached?

@@ -247,6 +247,7 @@ TEST(Client, runs_anew_what_another_transaction_was_in_the_way_of) {
                                  R"("detail":"p: retryable: SQLSTATE 40P01: deadlock detected"})";
     const std::string refused = R"({"xid":"x","state":"aborted","outcome":"aborted",)"
                                 R"("reason":"participant_refused","log_index":5,)"
+                                R"("branches":[{"participant":"p","phase":"aborted"}],)"
                                 R"("detail":"p: not retryable: sold out"})";
     Submission one = submission();
     const auto submit = [&one](Node& node) {
@@ -272,8 +273,10 @@ TEST(Client, runs_anew_what_another_transaction_was_in_the_way_of) {
     }
     // The coordinators remember outcomes longer than reasons: whoever has lost the answer and asks
     // again must still find the run that committed, and must start none.
-    const std::string forgotten = R"({"xid":"x","state":"aborted","outcome":"aborted",)"
-                                  R"("reason":"participant_refused","log_index":5})";
+    const std::string forgotten =
+        R"({"xid":"x","state":"aborted","outcome":"aborted",)"
+        R"("reason":"participant_refused","log_index":5,"branches":[],)"
+        R"("detail":"finished long ago: only the outcome is still known"})";
     {
         Node node({{200, forgotten}, {200, committed}, {200, committed}});
         EXPECT_EQ(submit(node)->outcome, Outcome::committed);
