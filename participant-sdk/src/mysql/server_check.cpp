@@ -116,19 +116,21 @@ std::string problem_of_tables(SessionPool& pool) {
 }
 
 std::string problem_of_recovery(SessionPool& pool) {
-    constexpr unsigned xa_failure = 1401;
-    constexpr unsigned access_denied = 1227;
     const auto listed = pool.ask({{.sql = "XA RECOVER", .keeps_rows = false}});
-    if (listed) {
-        return {};
-    }
-    return listed.error().code == xa_failure || listed.error().code == access_denied
-               ? "the user cannot list prepared branches, so they would stay in doubt: GRANT "
-                 "XA_RECOVER_ADMIN ON *.* TO the service's user"
-               : listed.error().message;
+    return listed ? "" : error_of_xa_recover(listed.error()).message;
 }
 
 } // namespace
+
+SqlError error_of_xa_recover(SqlError error) {
+    constexpr unsigned xa_failure = 1401;
+    if (error.code == xa_failure || error.code == code::right_missing) {
+        error.code = code::right_missing;
+        error.message = "the user cannot list prepared branches, so the service cannot abort them: "
+                        "GRANT XA_RECOVER_ADMIN ON *.* TO the service's user";
+    }
+    return error;
+}
 
 std::expected<void, MysqlError> prepare_database(SessionPool& pool) {
     auto variables = variables_of(pool);

@@ -13,6 +13,10 @@
 
 namespace concordat::mysql {
 
+/// The error of an XA RECOVER. The server reports a missing grant as a "fatal error in the
+/// transaction branch", so this function names the grant instead.
+[[nodiscard]] SqlError error_of_xa_recover(SqlError error);
+
 /// For open(): refuses a server that cannot serve the pool's style, and creates or misses the
 /// tables. Safe from several replicas at once. It changes nothing where all tables exist.
 [[nodiscard]] std::expected<void, MysqlError> prepare_database(SessionPool& pool);

@@ -30,6 +30,7 @@ inline constexpr unsigned syntax = 1064;
 inline constexpr unsigned packet_too_large = 1153;
 inline constexpr unsigned lock_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;
+inline constexpr unsigned right_missing = 1227;
 inline constexpr unsigned read_only = 1290;
 inline constexpr unsigned unknown_xid = 1397;
 inline constexpr unsigned duplicate_xid = 1440;

@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -147,7 +148,7 @@ private:
                                         attempt,
                                         attempt});
         if (!seen) {
-            return std::unexpected(seen.error());
+            return std::unexpected(error_of_xa_recover(seen.error()));
         }
         const auto& before = (*seen)[1].rows;
         const std::vector<BranchKey> listed = prepared_in((*seen)[2], session_);
@@ -173,7 +174,15 @@ public:
     XaBranches(const MysqlOptions& options, MysqlWork work, MysqlWork undo)
         : pool_(options, Style::xa), work_(std::move(work)), undo_(std::move(undo)) {}
 
-    SessionPool& pool() { return pool_; }
+    std::expected<void, MysqlError> start() {
+        if (auto ready = prepare_database(pool_); !ready) {
+            return ready;
+        }
+        if (const auto session = pool_.acquire()) {
+            std::ignore = check_rights(**session); // spares the first vote a round trip
+        }
+        return {};
+    }
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
         const auto facts = on_branch(order.key, [&](const XaBranch& branch) {
@@ -248,8 +257,30 @@ private:
         });
     }
 
+    /// An abort needs more rights than a prepare. Asks the server until the user has them.
+    std::expected<void, SqlError> check_rights(Session& session) {
+        if (can_abort_) {
+            return {};
+        }
+        const auto tried =
+            session.ask({{.sql = "XA RECOVER", .keeps_rows = false},
+                         {fmt::format("SELECT 1 FROM {} WHERE FALSE FOR UPDATE", both_tables)}});
+        if (!tried) {
+            return std::unexpected(error_of_xa_recover(tried.error()));
+        }
+        can_abort_ = true;
+        return {};
+    }
+
     /// Runs the work if the branch is fresh. Returns what is true of the branch afterwards.
-    Found perform(const XaBranch& branch, const PrepareOrder& order, Phases phases) const {
+    Found perform(const XaBranch& branch, const PrepareOrder& order, Phases phases) {
+        if (phases == Phases::two) {
+            if (const auto allowed = check_rights(branch.session()); !allowed) {
+                return allowed.error().code == code::right_missing
+                           ? record(branch, order, phases, vote_no(allowed.error().message))
+                           : std::unexpected(not_begun(allowed.error(), phases));
+            }
+        }
         Worked worked = work_on(branch, order, phases, {branch.xa("START")});
         const bool is_known =
             worked.error.code == code::duplicate_xid || worked.error.code == code::duplicate_key;
@@ -487,8 +518,14 @@ private:
             return std::unexpected(nothing_done(session.error()));
         }
         auto answers = (*session)->ask({{"XA RECOVER"}});
-        const auto keys =
-            answers ? prepared_in(answers->front(), **session) : std::vector<BranchKey>();
+        if (!answers) {
+            const SqlError error = error_of_xa_recover(answers.error());
+            if (error.code == code::right_missing) {
+                can_abort_ = false;
+            }
+            return std::unexpected(not_begun(error, Phases::one));
+        }
+        const auto keys = prepared_in(answers->front(), **session);
         Queries queries;
         for (std::size_t at = 0; at < keys.size(); ++at) {
             if (at % keys_in_a_query == 0) {
@@ -502,9 +539,7 @@ private:
             std::string& sql = queries.back().sql;
             sql.insert(sql.size() - 1, fmt::format(" OR ({})", sql_where(keys[at])));
         }
-        if (answers) {
-            answers = (*session)->ask(queries);
-        }
+        answers = (*session)->ask(queries);
         if (!answers) {
             return std::unexpected(not_begun(answers.error(), Phases::one));
         }
@@ -521,6 +556,8 @@ private:
 
     SessionPool pool_;
     ServerCheck check_;
+    /// The user has the rights that an abort needs. Recovery clears it when XA RECOVER is denied.
+    std::atomic<bool> can_abort_ = false;
     const MysqlWork work_;
     const MysqlWork undo_;
 };
@@ -536,7 +573,7 @@ MysqlResource::open(const MysqlOptions& options, MysqlWork work, MysqlWork undo)
         return std::unexpected(MysqlError{0, "the resource has no work"});
     }
     auto branches = std::make_shared<mysql::XaBranches>(options, std::move(work), std::move(undo));
-    if (auto ready = mysql::prepare_database(branches->pool()); !ready) {
+    if (auto ready = branches->start(); !ready) {
         return std::unexpected(std::move(ready.error()));
     }
     return branches;

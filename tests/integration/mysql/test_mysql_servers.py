@@ -77,6 +77,32 @@ def test_an_administrator_may_create_the_tables(database):
     assert service.ask("commit", "a").outcome == "committed"
 
 
+@pytest.mark.parametrize("style", ["xa_on_mysql"])
+def test_no_yes_without_the_rights_to_abort(database):
+    user = new_name()
+    database.service()
+    database.server.create_user(user, "SELECT, INSERT, XA_RECOVER_ADMIN")
+    url = database.server.url(database.name, login=f"{user}:{PASSWORD}")
+    refusal = database.service(url=url).ask("prepare", "a", work("a"))
+    assert refusal.status == 409 and "command denied" in refusal.reason
+
+    database.execute(f"GRANT {ROWS} ON *.* TO {user}", f"REVOKE XA_RECOVER_ADMIN ON *.* FROM {user}")
+    service = database.service(url=url, interval_ms=50)
+    refusal = service.ask("prepare", "a", work("a"))
+    assert refusal.vote == "no" and "GRANT XA_RECOVER_ADMIN" in refusal.reason
+    assert (service.ask("abort", "a").outcome, database.undecided()) == ("aborted", [])
+    assert service.ask("commit-one-phase", "step", work("step")).outcome == "committed"
+
+    database.execute(f"GRANT XA_RECOVER_ADMIN ON *.* TO {user}")
+    assert service.ask("prepare", "b", work("b")).vote == "yes"
+    database.execute(f"REVOKE XA_RECOVER_ADMIN ON *.* FROM {user}")
+    wait_until(lambda: service.ask("prepare", new_name(), work("c")).vote == "no", "recovery notices the missing grant")
+    for answer in (service.once("abort", "b"), service.once("prepare", "b", work("b"))):
+        assert answer.status == 503 and "GRANT XA_RECOVER_ADMIN" in answer.reason
+    database.execute(f"GRANT XA_RECOVER_ADMIN ON *.* TO {user}")
+    assert {service.ask("abort", xid).outcome for xid in database.undecided()} == {"aborted"}
+
+
 def test_the_password_may_come_from_a_file(database, tmp_path):
     file = tmp_path / "password"
     settings = {"url": database.server.url(database.name, login=USER), "password_file": str(file)}
