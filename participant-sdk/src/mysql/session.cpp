@@ -289,9 +289,13 @@ Answers Session::send(std::span<const Query> queries) {
 Answers Session::ask(const Queries& queries) {
     auto answers = send(queries);
     if (!answers) {
-        answers.error().is_lost = !reset();
+        SqlError& error = answers.error();
+        if (error.code == code::out_of_range && queries[error.at].sql == fails_if_read_only) {
+            error = {code::read_only, takes_no_writes, error.at};
+        }
+        error.is_lost = !reset();
         // After a switch-over the next connection may reach the new primary.
-        is_lost_ = is_lost_ || answers.error().code == code::read_only;
+        is_lost_ = is_lost_ || error.code == code::read_only;
     }
     return answers;
 }

@@ -57,6 +57,8 @@ using Answers = std::expected<std::vector<MysqlResult>, SqlError>;
 
 inline constexpr const char* takes_no_writes =
     "the server is read-only: connect to the primary, or switch read_only off";
+/// For statements that a read-only server would run. ask() reports code::read_only if it fails.
+inline constexpr const char* fails_if_read_only = "DO EXP(IF(@@read_only, 1000, 0))";
 
 class Session {
 public:

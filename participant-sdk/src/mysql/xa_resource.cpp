@@ -389,13 +389,23 @@ private:
     }
 
     /// False: the server has no such prepared transaction.
+    ///
+    /// MySQL runs XA COMMIT and XA ROLLBACK on a read-only server, whose successor may never get
+    /// them. The second check covers a statement that waited while the server became read-only:
+    /// the coordinator then repeats its call. A write as a check would queue behind a pending FLUSH
+    /// TABLES WITH READ LOCK, which may itself wait for this branch's rows.
     std::expected<bool, NotDone> end_prepared(const BranchKey& key, Outcome decided) {
         const auto session = pool_.acquire(Use::ending_prepared);
         if (!session) {
             return std::unexpected(nothing_done(session.error()));
         }
         const auto ended = (*session)->ask(
-            {XaBranch(**session, key).xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK")});
+            {{fails_if_read_only},
+             XaBranch(**session, key).xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK"),
+             {fails_if_read_only}});
+        if (!ended && ended.error().code == code::read_only && ended.error().at == 0) {
+            return std::unexpected(nothing_done(ended.error()));
+        }
         if (!ended && ended.error().code != code::unknown_xid) {
             return std::unexpected(effect_unknown(ended.error()));
         }

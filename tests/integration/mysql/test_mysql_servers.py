@@ -57,6 +57,39 @@ def test_a_read_only_server_gives_no_answers(database):
     assert (service.ask("prepare", "a", work("a")).vote, service.problem()) == ("yes", "")
 
 
+@pytest.mark.parametrize("style", ["xa_on_mysql"])
+@pytest.mark.parametrize(("decision", "variable"), [("commit", "super_read_only"), ("abort", "read_only")])
+def test_a_read_only_server_ends_no_prepared_branch(database, decision, variable):
+    """MySQL would obey on a connection from before the switch-over, and its successor would keep the branch."""
+    service = database.service()
+    assert [service.ask("prepare", xid, work(xid)).vote for xid in ("a", "warm")] == ["yes"] * 2
+    assert service.ask(decision, "warm").status == 200
+    database.execute(f"SET GLOBAL {variable} = ON")
+    try:
+        answer = service.once(decision, "a")
+        assert database.undecided() == ["a"]
+        assert answer.status == 503 and "read-only" in answer.reason
+    finally:
+        database.execute("SET GLOBAL read_only = OFF")
+    assert service.ask(decision, "a").status == 200
+
+
+@pytest.mark.parametrize("style", ["xa_on_mysql"])
+def test_a_commit_that_a_switch_over_overtakes_is_not_acknowledged(database, pool):
+    service = database.service()
+    assert service.ask("prepare", "a", work("a")).vote == "yes"
+    try:
+        with database.server.connect(None) as administrator:
+            administrator.query("FLUSH TABLES WITH READ LOCK")
+            commit = pool.submit(service.once, "commit", "a")
+            database.wait_for_statement("XA COMMIT%")
+            administrator.query("SET GLOBAL super_read_only = ON")
+        assert commit.result().status == 500
+    finally:
+        database.execute("SET GLOBAL read_only = OFF")
+    assert (service.ask("commit", "a").outcome, database.count("a")) == ("committed", 1)
+
+
 def test_an_administrator_may_create_the_tables(database):
     """The service then needs rights on rows only, and for XA the right to list branches."""
     user = new_name()
