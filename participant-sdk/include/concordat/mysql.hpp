@@ -119,7 +119,9 @@ private:
 struct MysqlOptions {
     /// `mysql://user:password@host:3306/database`, or `mariadb://…`. Parameters after `?`: `tls`
     /// (`verify` or `off`), `ca`, `certificate` and `key` (PEM files), `socket` (a path). `tls` is
-    /// `verify` unless the host is a loopback address and no file is named.
+    /// `verify` unless the host is a loopback address and no file or fingerprint is named.
+    /// `fingerprint` (SHA-1) or `fingerprint_file` (one in each line) accepts a server by its
+    /// certificate, instead of by authority and name.
     std::string url{};
     /// A file whose first line is the password. Read for each new connection.
     std::string password_file{};

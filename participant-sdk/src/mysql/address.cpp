@@ -31,6 +31,28 @@ bool is_loopback(const std::string& host) {
             ntohl(address.s_addr) >> 24U == loopback_network);
 }
 
+/// The 40 digits of a SHA-1 digest, or nothing. Connector/C 3.3 knows no other digest.
+std::optional<std::string> fingerprint_in(std::string text) {
+    constexpr std::size_t digits = 40;
+    std::erase(text, ':');
+    const bool is_hex = text.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
+    return is_hex && text.size() == digits ? std::optional(std::move(text)) : std::nullopt;
+}
+
+std::expected<Address, std::string> with_tls(Address address, std::optional<bool> wants_tls) {
+    const bool names_several = address.tls.ca_file.empty() ? !address.fingerprint.empty() &&
+                                                                 !address.fingerprint_file.empty()
+                                                           : address.has_fingerprint();
+    if (names_several || (address.has_fingerprint() && !wants_tls.value_or(true))) {
+        return bad_url("must not combine a fingerprint with ca, tls=off or a fingerprint_file");
+    }
+    const bool asks_for_tls = !address.tls.ca_file.empty() || !address.tls.key_file.empty() ||
+                              !address.tls.certificate_file.empty() || address.has_fingerprint();
+    const bool is_local = !address.socket.empty() || is_loopback(address.host);
+    address.uses_tls = wants_tls.value_or(asks_for_tls || !is_local);
+    return address;
+}
+
 std::expected<Address, std::string> with_parameters(Address address, std::string_view query) {
     const auto parameters = transport::parse_query(query);
     if (!parameters) {
@@ -46,18 +68,26 @@ std::expected<Address, std::string> with_parameters(Address address, std::string
             address.tls.certificate_file = value;
         } else if (name == "key") {
             address.tls.key_file = value;
+        } else if (name == "fingerprint") {
+            auto digits = fingerprint_in(value);
+            if (!digits) {
+                return bad_url("needs a SHA-1 fingerprint, as `openssl x509 -noout -fingerprint "
+                               "-sha1` prints it after the =");
+            }
+            address.fingerprint = std::move(*digits);
+        } else if (name == "fingerprint_file") {
+            if (value.empty()) {
+                return bad_url("has an empty fingerprint_file");
+            }
+            address.fingerprint_file = value;
         } else if (name == "socket") {
             address.socket = value;
         } else {
-            return bad_url("may have only the parameters tls=verify, tls=off, ca, certificate, key "
-                           "and socket");
+            return bad_url("may have only the parameters tls=verify, tls=off, ca, fingerprint, "
+                           "fingerprint_file, certificate, key and socket");
         }
     }
-    const bool names_files = !address.tls.ca_file.empty() || !address.tls.key_file.empty() ||
-                             !address.tls.certificate_file.empty();
-    const bool is_local = !address.socket.empty() || is_loopback(address.host);
-    address.uses_tls = wants_tls.value_or(names_files || !is_local);
-    return address;
+    return with_tls(std::move(address), wants_tls);
 }
 
 } // namespace

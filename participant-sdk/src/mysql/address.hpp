@@ -20,8 +20,15 @@ struct Address {
     std::string user;
     std::string password;
     std::string database;
-    bool uses_tls = true; ///< with verification of the server's certificate and name
+    bool uses_tls = true; ///< always with verification of the server's certificate
     TlsFiles tls;
+    /// At most one of these two is set. It replaces the check of the authority and the name.
+    std::string fingerprint;
+    std::string fingerprint_file;
+
+    [[nodiscard]] bool has_fingerprint() const {
+        return !fingerprint.empty() || !fingerprint_file.empty();
+    }
 };
 
 [[nodiscard]] std::expected<Address, std::string> parse_address(std::string_view url);

@@ -38,16 +38,36 @@ void set_tls(MYSQL* handle, const Address& address) {
     // Versions of the library differ in their default, so both cases are set.
     const my_bool is_on = address.uses_tls ? 1 : 0;
     mysql_options(handle, MYSQL_OPT_SSL_ENFORCE, &is_on);
-    mysql_options(handle, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &is_on);
-    const auto set_file = [&](mysql_option option, const std::string& file) {
-        if (address.uses_tls && !file.empty()) {
-            mysql_options(handle, option, file.c_str());
+    // Only a fingerprint can replace this check. Without both, the library logs in to a server
+    // that offers no TLS, and its version 3.4 ignores the authority.
+    const my_bool checks_name = address.uses_tls && !address.has_fingerprint() ? 1 : 0;
+    mysql_options(handle, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &checks_name);
+    const auto set_text = [&](mysql_option option, const std::string& text) {
+        if (address.uses_tls && !text.empty()) {
+            mysql_options(handle, option, text.c_str());
         }
     };
+    set_text(MARIADB_OPT_TLS_PEER_FP, address.fingerprint);
+    set_text(MARIADB_OPT_TLS_PEER_FP_LIST, address.fingerprint_file);
     const TlsFiles& files = address.tls;
-    set_file(MYSQL_OPT_SSL_CA, files.ca_file);
-    set_file(MYSQL_OPT_SSL_CERT, files.certificate_file);
-    set_file(MYSQL_OPT_SSL_KEY, files.key_file.empty() ? files.certificate_file : files.key_file);
+    set_text(MYSQL_OPT_SSL_CA, files.ca_file);
+    set_text(MYSQL_OPT_SSL_CERT, files.certificate_file);
+    set_text(MYSQL_OPT_SSL_KEY, files.key_file.empty() ? files.certificate_file : files.key_file);
+}
+
+/// What to add to the message of a failed connection.
+std::string_view tls_advice(unsigned error, const Address& address) {
+    constexpr unsigned tls_required = 3159;
+    if (error == CR_SSL_CONNECTION_ERROR && address.has_fingerprint()) {
+        return "; the URL's fingerprint, or a line of its fingerprint_file, must be the SHA-1 "
+               "fingerprint of the server's certificate";
+    }
+    if (error == CR_SSL_CONNECTION_ERROR) {
+        return "; the URL's ca=FILE names the authority of a certificate with the server's name, "
+               "fingerprint=SHA1 accepts one that the server has generated, and tls=off connects "
+               "without TLS";
+    }
+    return error == tls_required ? " Add ca=FILE or fingerprint=SHA1 to the URL" : "";
 }
 
 void set_seconds(MYSQL* handle, mysql_option option, std::chrono::seconds time) {
@@ -156,10 +176,7 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
             has_socket ? address->socket.c_str() : nullptr,
             CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS | CLIENT_FOUND_ROWS) == nullptr) {
         SqlError error = last_error();
-        if (error.code == CR_SSL_CONNECTION_ERROR) {
-            error.message += "; the URL's ca=FILE names the server's authority, and tls=off "
-                             "connects without TLS";
-        }
+        error.message += tls_advice(error.code, *address);
         return std::unexpected(std::move(error));
     }
     if (address->uses_tls && mysql_get_ssl_cipher(handle_) == nullptr) {

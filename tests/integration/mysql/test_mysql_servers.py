@@ -161,6 +161,31 @@ def test_tls_verifies_the_server(tmp_path, servers):
             database.stop_services()
 
 
+@pytest.mark.parametrize("style", ["xa_on_mysql"])
+def test_a_fingerprint_accepts_the_certificate_that_mysql_generates(database, servers, tmp_path):
+    """That certificate names no host."""
+    data, url = database.server.directory / "data", database.server.url(database.name)
+    command = ["openssl", "x509", "-in", data / "server-cert.pem", "-noout", "-fingerprint", "-sha1"]
+    right, wrong = subprocess.check_output(command, text=True).strip().partition("=")[2], "0" * 40
+    (tmp_path / "both").write_text(f"{wrong}\n{right}\n", encoding="ascii")
+    (tmp_path / "empty").touch()
+
+    def refusal(url):
+        return database.service(start=False, url=url).run_to_its_end()
+
+    database.execute("SET GLOBAL require_secure_transport = ON")
+    try:
+        for parameter in (f"fingerprint={right}", f"fingerprint_file={tmp_path}/both"):
+            answer = database.service(url=f"{url}?{parameter}").ask("commit-one-phase", new_name(), work("a"))
+            assert answer.outcome == "committed"
+        for parameter in (f"fingerprint={wrong}", f"fingerprint_file={tmp_path}/empty", f"fingerprint_file={tmp_path}/no"):
+            assert "must be the SHA-1 fingerprint" in refusal(f"{url}?{parameter}")
+        assert "fingerprint=SHA1" in refusal(url)
+    finally:
+        database.execute("SET GLOBAL require_secure_transport = OFF")
+    assert "must be the SHA-1 fingerprint" in refusal(f"{servers('mariadb').url('mysql')}?fingerprint={right}")
+
+
 @pytest.mark.parametrize("style", ["reservations_on_mariadb"])
 def test_a_silent_server_does_not_hold_a_call_for_ever(database):
     assert database.service().ask("prepare", "a", work("a")).vote == "yes"

@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
+#include <vector>
+
 namespace concordat::mysql {
 namespace {
 
@@ -28,6 +31,26 @@ TEST(MysqlAddress, uses_tls_unless_the_server_is_local) {
     for (const char* rest : {"localhost/d", "127.0.0.1:3307/d", "127.8.0.1/d", "[::1]/d",
                              "db/d?socket=/run/db.sock", "db/d?tls=off"}) {
         EXPECT_FALSE(parse_address(std::string("mysql://u@") + rest).value().uses_tls) << rest;
+    }
+}
+
+TEST(MysqlAddress, a_fingerprint_switches_tls_on) {
+    const std::string url = "mysql://u@localhost/d?";
+    const Address one = parse_address(url + "fingerprint=aB:" + std::string(38, '0')).value();
+    EXPECT_TRUE(one.uses_tls);
+    EXPECT_EQ(one.fingerprint, "aB" + std::string(38, '0'));
+    const Address several = parse_address(url + "fingerprint_file=servers").value();
+    EXPECT_TRUE(several.uses_tls);
+    EXPECT_EQ(several.fingerprint_file, "servers");
+}
+
+TEST(MysqlAddress, refuses_a_fingerprint_that_would_not_be_checked) {
+    const std::string right = "fingerprint=" + std::string(40, '0');
+    for (const std::string& rest : std::vector<std::string>{
+             "fingerprint=", "fingerprint_file=", right + "00",
+             "fingerprint=" + std::string(40, 'g'), right + "&tls=off", right + "&ca=ca.pem",
+             right + "&fingerprint_file=f", "fingerprint_file=f&ca=ca.pem"}) {
+        EXPECT_FALSE(parse_address("mysql://u@db/d?" + rest)) << rest;
     }
 }
 
