@@ -143,4 +143,30 @@ std::expected<SqlText, std::string> text_of(const MysqlStatement& statement) {
     return text;
 }
 
+bool may_prepare(std::string_view statement, std::string_view id) {
+    constexpr std::size_t shown_characters = 100;
+    constexpr std::string_view verb = "XAPREPARE";
+    const auto normalized = [](std::string_view text) {
+        std::string letters;
+        for (const char c : text) {
+            if (c != ' ' && c != '\t' && c != '\n' && c != '\r' && c != '\'' && c != '"') {
+                letters += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+            }
+        }
+        return letters;
+    };
+    const std::string text = normalized(statement);
+    const std::size_t at = text.find(verb);
+    if (at == std::string::npos) {
+        return false;
+    }
+    const std::string shown = text.substr(at + verb.size());
+    const std::string wanted = normalized(id);
+    if (shown.size() <= wanted.size()) {
+        return statement.size() < shown_characters ? shown == wanted : wanted.starts_with(shown);
+    }
+    const char next = shown[wanted.size()];
+    return shown.starts_with(wanted) && (next < '0' || next > '9');
+}
+
 } // namespace concordat::mysql

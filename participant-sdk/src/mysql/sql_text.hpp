@@ -27,4 +27,8 @@ struct SqlText {
 /// comments that the server executes.
 [[nodiscard]] std::expected<SqlText, std::string> text_of(const MysqlStatement& statement);
 
+/// Whether a statement in SHOW PROCESSLIST may be the XA PREPARE of `id`, which is 'xid','branch'.
+/// Replicas in other languages spell it differently, and the list cuts it after 100 characters.
+[[nodiscard]] bool may_prepare(std::string_view statement, std::string_view id);
+
 } // namespace concordat::mysql

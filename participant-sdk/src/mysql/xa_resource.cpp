@@ -67,12 +67,11 @@ public:
     XaBranch(Session& session, const BranchKey& key)
         : session_(session),
           key_(key),
-          id_(fmt::format("'{}','{}:{}',{}", key.xid.value(), session.database_tag(), key.branch,
-                          format_id)) {}
+          id_(fmt::format("'{}','{}:{}'", key.xid.value(), session.database_tag(), key.branch)) {}
 
     [[nodiscard]] Session& session() const { return session_; }
     [[nodiscard]] Query xa(std::string_view verb) const {
-        return {fmt::format("XA {} {}", verb, id_)};
+        return {fmt::format("XA {} {},{}", verb, id_, format_id)};
     }
     /// `queries`, and the end of the session's XA transaction.
     [[nodiscard]] Queries and_end(Queries queries, Phases phases) const {
@@ -123,10 +122,9 @@ private:
     /// effect, and the rows stay locked until the server restarts.
     [[nodiscard]] bool is_being_prepared(const MysqlResult& sessions) const {
         constexpr std::size_t statement_column = 7;
-        constexpr std::size_t shown_characters = 100;
-        const std::string statement = xa("PREPARE").sql.substr(0, shown_characters);
         return std::ranges::any_of(sessions.rows, [&](const auto& row) {
-            return row.size() > statement_column && row[statement_column] == statement;
+            return row.size() > statement_column &&
+                   may_prepare(row[statement_column].value_or(""), id_);
         });
     }
 
@@ -166,7 +164,7 @@ private:
 
     Session& session_;
     const BranchKey& key_;
-    const std::string id_;
+    const std::string id_; ///< without the format id
 };
 
 class XaBranches final : public MysqlResource {

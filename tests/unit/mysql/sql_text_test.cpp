@@ -59,5 +59,26 @@ TEST(MysqlSqlText, refuses_what_is_not_one_statement_with_its_values) {
     }
 }
 
+TEST(MysqlSqlText, finds_a_prepare_however_it_is_spelled) {
+    const std::string id = "'order-17','stock:1'";
+    for (const char* statement :
+         {"XA PREPARE 'order-17','stock:1',1", "XA PREPARE 'order-17','stock:1'",
+          "xa  prepare\n'order-17', 'stock:1';", R"(/* shop */ XA PREPARE "order-17","stock:1")"}) {
+        EXPECT_TRUE(may_prepare(statement, id)) << statement;
+    }
+    for (const char* statement :
+         {"XA PREPARE 'order-17','stock:12',1", "XA PREPARE 'order-1','stock:1'",
+          "XA PREPARE 'order-17'", "XA COMMIT 'order-17','stock:1'", ""}) {
+        EXPECT_FALSE(may_prepare(statement, id)) << statement;
+    }
+}
+
+TEST(MysqlSqlText, finds_a_prepare_that_the_process_list_has_cut) {
+    const std::string id = "'" + std::string(64, 'x') + "','" + std::string(58, 'd') + ":1'";
+    const std::string shown = ("XA PREPARE " + id).substr(0, 100);
+    EXPECT_TRUE(may_prepare(shown, id));
+    EXPECT_FALSE(may_prepare(shown, "'order-17','stock:1'"));
+}
+
 } // namespace
 } // namespace concordat::mysql
