@@ -121,7 +121,8 @@ struct MysqlOptions {
     /// (`verify` or `off`), `ca`, `certificate` and `key` (PEM files), `socket` (a path). `tls` is
     /// `verify` unless the host is a loopback address and no file or fingerprint is named.
     /// `fingerprint` (SHA-1) or `fingerprint_file` (one in each line) accepts a server by its
-    /// certificate, instead of by authority and name.
+    /// certificate, instead of by authority and name. `time_zone` is that of the work's
+    /// statements: UTC by default, `server` for the server's default, or a zone such as `+08:00`.
     std::string url{};
     /// A file whose first line is the password. Read for each new connection.
     std::string password_file{};

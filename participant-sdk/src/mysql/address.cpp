@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -37,6 +38,21 @@ std::optional<std::string> fingerprint_in(std::string text) {
     std::erase(text, ':');
     const bool is_hex = text.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
     return is_hex && text.size() == digits ? std::optional(std::move(text)) : std::nullopt;
+}
+
+/// Address::time_zone for the parameter, or nothing.
+std::optional<std::string> time_zone_in(std::string text) {
+    if (text.starts_with(' ')) {
+        text[0] = '+'; // a query reads + as a space
+    }
+    const bool is_plain = std::ranges::all_of(text, [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               std::string_view("+-:/_").contains(c);
+    });
+    if (text.empty() || !is_plain) {
+        return std::nullopt;
+    }
+    return text == "server" ? std::string() : text;
 }
 
 std::expected<Address, std::string> with_tls(Address address, std::optional<bool> wants_tls) {
@@ -80,11 +96,17 @@ std::expected<Address, std::string> with_parameters(Address address, std::string
                 return bad_url("has an empty fingerprint_file");
             }
             address.fingerprint_file = value;
+        } else if (name == "time_zone") {
+            auto zone = time_zone_in(value);
+            if (!zone) {
+                return bad_url("needs a time_zone such as server, +08:00 or Asia/Shanghai");
+            }
+            address.time_zone = std::move(*zone);
         } else if (name == "socket") {
             address.socket = value;
         } else {
             return bad_url("may have only the parameters tls=verify, tls=off, ca, fingerprint, "
-                           "fingerprint_file, certificate, key and socket");
+                           "fingerprint_file, certificate, key, socket and time_zone");
         }
     }
     return with_tls(std::move(address), wants_tls);

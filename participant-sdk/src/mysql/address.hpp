@@ -20,7 +20,8 @@ struct Address {
     std::string user;
     std::string password;
     std::string database;
-    bool uses_tls = true; ///< always with verification of the server's certificate
+    std::string time_zone = "+00:00"; ///< safe between quotes; empty: the default of the server
+    bool uses_tls = true;             ///< always with verification of the server's certificate
     TlsFiles tls;
     /// At most one of these two is set. It replaces the check of the authority and the name.
     std::string fingerprint;

@@ -79,12 +79,15 @@ void set_seconds(MYSQL* handle, mysql_option option, std::chrono::seconds time) 
 }
 
 // The server's defaults must not change what a statement means, or cut a value short.
-Queries settings_of(const MysqlOptions& options) {
+Queries settings_of(const MysqlOptions& options, const Address& address) {
     std::string variables = fmt::format(
-        "SET NAMES utf8mb4, autocommit = 1, completion_type = 'NO_CHAIN', time_zone = '+00:00', "
+        "SET NAMES utf8mb4, autocommit = 1, completion_type = 'NO_CHAIN', "
         "sql_mode = 'STRICT_ALL_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO,"
         "NO_ENGINE_SUBSTITUTION', innodb_lock_wait_timeout = {0}, lock_wait_timeout = {0}",
         std::max<std::int64_t>(1, options.lock_timeout.count()));
+    if (!address.time_zone.empty()) {
+        variables += fmt::format(", time_zone = '{}'", address.time_zone);
+    }
     if (options.answer_timeout.count() > 0) {
         variables += fmt::format(", wait_timeout = {}", 2 * options.answer_timeout.count());
     }
@@ -130,7 +133,7 @@ std::expected<std::unique_ptr<Session>, SqlError> Session::open(const MysqlOptio
     std::unique_ptr<Session> session(new Session());
     auto done = session->connect(options);
     if (done) {
-        done = session->set_up(options);
+        done = session->set_up();
     }
     if (!done) {
         return std::unexpected(std::move(done.error()));
@@ -154,6 +157,7 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
         }
         address->password = std::move(*password);
     }
+    settings_ = settings_of(options, *address);
     handle_ = mysql_init(nullptr);
     if (handle_ == nullptr) {
         return std::unexpected(SqlError{0, "the client library of MySQL cannot start"});
@@ -185,9 +189,8 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
     return {};
 }
 
-std::expected<void, SqlError> Session::set_up(const MysqlOptions& options) {
+std::expected<void, SqlError> Session::set_up() {
     why_no_xa_ = why_server_has_no_xa(handle_);
-    settings_ = settings_of(options);
     Queries queries = settings_;
     queries.push_back({"SELECT @@max_allowed_packet, @@read_only, DATABASE(), "
                        "LEFT(SHA2(DATABASE(), 256), 32) LIMIT 1"});

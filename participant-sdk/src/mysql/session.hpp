@@ -91,7 +91,7 @@ public:
 private:
     Session() = default;
     [[nodiscard]] std::expected<void, SqlError> connect(const MysqlOptions& options);
-    [[nodiscard]] std::expected<void, SqlError> set_up(const MysqlOptions& options);
+    [[nodiscard]] std::expected<void, SqlError> set_up();
     [[nodiscard]] std::expected<MysqlResult, SqlError> read_answer(const Query& query);
     [[nodiscard]] std::expected<MysqlResult, SqlError> read_result(bool keeps_rows);
     [[nodiscard]] SqlError last_error() const;

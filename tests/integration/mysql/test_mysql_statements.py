@@ -66,6 +66,24 @@ def test_values_arrive_as_they_are(database):
             text, str(2**53 - 1), "0.30", "0027FF", None, "1", "a'?", "+00:00"]
 
 
+def test_the_url_chooses_the_time_zone_of_the_work(database):
+    """The zone also holds after a no has reset the session. The SDK's own rows stay in UTC."""
+    url = database.server.url(database.name)
+    offset = {"steps": [{"show": "SELECT TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW())"}]}
+    database.execute("SET GLOBAL time_zone = '-05:00'")
+    try:
+        for parameter, hours in (("", 0), ("?time_zone=server", -5), ("?time_zone=+08:00", 8)):
+            service = database.service(url=url + parameter)
+            assert [service.ask("prepare", new_name(), offset).reason for _ in range(2)] == [f'["{hours}"]'] * 2
+    finally:
+        database.execute("SET GLOBAL time_zone = DEFAULT")
+    written = "decided_at FROM concordat_outcome" if database.style == "xa" else "changed_at FROM concordat_reservation"
+    assert database.execute(f"SELECT DISTINCT UTC_TIMESTAMP() - INTERVAL 1 HOUR < {written}") == [(1,)]
+    assert database.execute(f"SELECT DISTINCT UTC_TIMESTAMP() + INTERVAL 1 HOUR > {written}") == [(1,)]
+    said = database.service(start=False, url=f"{url}?time_zone=Nowhere").run_to_its_end()
+    assert said.startswith("refused: Unknown or incorrect time zone")
+
+
 def test_an_update_to_the_same_value_matches_its_row(database):
     same = {"require": "UPDATE stock SET quantity = quantity WHERE sku = 'lamp' -- and no line feed"}
     assert database.service().ask("commit-one-phase", "a", {"steps": [same]}).outcome == "committed"

@@ -54,6 +54,16 @@ TEST(MysqlAddress, refuses_a_fingerprint_that_would_not_be_checked) {
     }
 }
 
+TEST(MysqlAddress, has_a_time_zone) {
+    const std::string url = "mysql://u@db/d?time_zone=";
+    EXPECT_EQ(parse_address(url + "+08:00").value().time_zone, "+08:00");
+    EXPECT_EQ(parse_address(url + "America/New_York").value().time_zone, "America/New_York");
+    EXPECT_EQ(parse_address(url + "server").value().time_zone, "");
+    for (const char* wrong : {"", "UTC'", "UTC%5C"}) {
+        EXPECT_FALSE(parse_address(url + wrong)) << wrong;
+    }
+}
+
 TEST(MysqlAddress, refuses_without_quoting_the_password) {
     for (const char* url :
          {"postgresql://u:secret@db/d", "mysql://db/d", "mysql://u:secret@db",
