@@ -32,6 +32,11 @@ ExitCode apply(const Place& place, const Settings& settings) {
         fmt::print(stderr, "concordat: tables are made in the database, not by HTTP\n");
         return ExitCode::usage;
     }
+    if (place.database.starts_with("mysql://") || place.database.starts_with("mariadb://")) {
+        fmt::print(stderr, "concordat: `schema apply` supports only PostgreSQL. For MySQL and "
+                           "MariaDB, run `concordat schema print --for mysql | mysql DATABASE`\n");
+        return ExitCode::usage;
+    }
     if (const auto made = complete_participant_schema(place.database, place.password_file); !made) {
         return fail(made.error());
     }
