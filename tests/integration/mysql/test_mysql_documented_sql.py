@@ -1,33 +1,70 @@
-"""The SQL of the page for other languages runs as it stands, and the C++ SDK understands what it leaves."""
+"""A participant that follows the page for other languages passes the contract's check, and can be a replica of the C++ SDK."""
 
-import re
+import json
+import subprocess
 
-from stack import SOURCE
+import pytest
+from branch_process import exchange
+from mysql_branches import work
+from page_participant import page_participant, statements_of
+from stack import SOURCE, program
 
-PAGE = (SOURCE / "docs/sdk/mysql-any-language.md").read_text(encoding="utf-8")
-
-
-def run(database, *sections):
-    statements = []
-    for section in ("Session", *sections):
-        sql = re.search(rf"^#+ {section}\n.*?^```sql\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)[1]
-        statements += sql.split(";\n")[:-1]
-    return database.execute(*statements)
+CHECKS = json.loads((SOURCE / "participant-sdk/contract/vectors.json").read_text(encoding="utf-8"))["checks"]
 
 
-def test_the_sdk_and_the_page_agree(new_database):
-    database = new_database("inventory")
-    service = database.service()
-    is_xa = database.style == "xa"
-    run(database, *(["Prepare an XA branch"] if is_xa else ["Lock a reservation", "Reserve"]))
-    assert database.undecided() == ["order-17"]
-    assert service.ask("prepare", "order-17", {"sku": "lamp", "quantity": 2}, branch=1, epoch=1001).vote == "yes"
-    assert service.ask("prepare", "order-17", {"sku": "desk", "quantity": 2}, branch=1, epoch=1001).status == 409
-    if is_xa:
-        assert run(database, "Read an XA branch") == []
-        assert run(database, "Commit an XA branch", "Abort an XA branch", "Read an XA branch") == [("committed", None)]
-        assert service.ask("prepare", "order-18", {}, branch=1).reason == "out of stock"
-    else:
-        run(database, "Lock a reservation", "End a reservation")
-    assert service.ask("abort", "order-17", branch=1).outcome == "committed"
-    assert database.execute("SELECT quantity FROM stock WHERE sku = 'lamp'") == [(1_000_000 - 2,)]
+@pytest.fixture
+def sdk(database):
+    """It also creates the tables."""
+    return database.service()
+
+
+@pytest.fixture
+def port(database, sdk):
+    with page_participant(database) as port:
+        yield port
+
+
+def test_the_page_passes_the_check(database, port, pool):
+    """The participant has no recovery, so the cases of the group "doubt" are left out."""
+    names = {check["name"] for check in CHECKS if check["group"] not in ("doubt", "steps")}
+    parts = [name for name in names if not any(other != name and other in name for other in names)]  # --only matches substrings
+    undo = json.dumps({"steps": work("$id")["release"]})
+
+    def findings(options):
+        command = [program("concordat"), "-o", "json", "participant", "check", f"http://127.0.0.1:{port}",
+                   "--yes", json.dumps(work("$id", result="7")), "--no", '{"vote": "no"}', *options]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=400, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return json.loads(done.stdout)
+
+    runs = [["--steps", "--undo", undo], *(["--only", part] for part in parts)]
+    skipped = {one["check"] for found in pool.map(findings, runs) for one in found if one["verdict"] == "skipped"}
+    assert skipped == {check["name"] for check in CHECKS
+                       if check["group"] == "3pc" or check.get("needs") in ("secret", "restart", "no seal")}
+    assert set(database.execute("SELECT kind FROM concordat_alarm")) == {("heuristic_outcome",), ("prepared_branch_lost",)}
+
+
+def test_the_sdk_and_the_page_agree(database, sdk, port):
+    def page(operation, xid, branch=0, **members):
+        body = {"operation": operation, "epoch": 5, "attempt": 1, **members}
+        return exchange(port, "POST", f"/v1/branches/{xid}/{branch}/{operation}", body)
+
+    assert page("prepare", "a", payload=work("a"), capability="first").vote == "yes"
+    assert page("prepare", "a", payload=work("a"), capability="second", epoch=6).vote == "yes"
+    assert [sdk.state("a", capability) for capability in ("first", "second")] == [403, "prepared"]
+    assert sdk.ask("prepare", "a", work("a"), epoch=5).status == 409
+    listing = "List prepared XA branches" if database.style == "xa" else "List open reservations"
+    assert database.execute(statements_of(listing)[0].replace("5 SECOND", "0 SECOND"))
+    assert sdk.ask("commit", "a").outcome == "committed"
+
+    assert sdk.ask("prepare", "b", work("b")).vote == "yes"
+    assert page("abort", "b").outcome == "aborted"
+    assert sdk.ask("prepare", "b", work("b")).vote == "no"
+
+    step = work("c", result="7")
+    assert page("commit-one-phase", "c", payload=step).outcome == "committed"
+    assert sdk.ask("seal", "c").body["result"] == 7
+    undo = {"compensates": "step", "branch": 0, "payload": {"steps": step["release"]}}
+    assert page("commit-one-phase", "c", 32768, payload=undo).outcome == "committed"
+    assert sdk.ask("seal", "c").reason == "undone"
+    assert ([database.count(name) for name in "abc"], database.undecided()) == ([1, 0, 0], [])
