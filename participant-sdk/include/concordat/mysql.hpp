@@ -4,8 +4,8 @@
 //
 // MysqlResource needs MySQL 8.0.30 or newer. It runs the service's work between XA START and XA
 // PREPARE. Two rules apply to its work:
-//   - The binary log holds a branch's rows before the decision. Change data capture must not read
-//     the tables that branches write.
+//   - The binary log holds a branch's rows before the decision. Change data capture, gh-ost and
+//     Spirit must not be used on the tables that branches write.
 //   - After a restart of the server a prepared branch locks only the rows that it has written. A
 //     yes must depend on those rows alone.
 //
