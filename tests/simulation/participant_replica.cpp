@@ -266,7 +266,14 @@ std::optional<VoteCast> Replica::refuse(const BranchKey& key) {
     if (!host_.observer().goes_wrong(Fault::participant_refusal, is_step ? 100 : 50)) {
         return std::nullopt;
     }
-    return vote_no(is_step && host_.timeline().chance(500) ? "retryable: declined" : "declined");
+    if (is_step && host_.timeline().chance(500)) {
+        return vote_no("retryable: declined");
+    }
+    // A service may write anything, and none of it may steer a saga.
+    constexpr std::array reasons{
+        "declined", "settled payments cannot be voided", "settled",
+        "undone",   "the transaction was aborted",       "declined, not retryable: stolen card"};
+    return vote_no(reasons.at(host_.timeline().now() % reasons.size()));
 }
 
 // Books an amount, from one account or from two. An undo books it back.

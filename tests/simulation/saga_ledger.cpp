@@ -115,6 +115,10 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
         }
         return;
     case core::StepEnd::settled:
+        if (!step.may_be_settled) {
+            throw Violation("S10: it counts as settled, and no operator has asked for that: " +
+                            what);
+        }
         step.is_settled = true;
         needing_help_.erase({xid, step.spec.step->name});
         note_undoing(xid, found->second);

@@ -63,6 +63,10 @@ SAGAS: list[Mutant] = [
             may_run_again && transaction.decision_proposed &&
             (branch.step = StepState::refused, true)"""),)),
     Mutant(
+        "reason_settles_a_step", "S10", "a refusal whose reason contains the word counts as settled by an operator",
+        "world", ("S10",),
+        (expression(ANSWERS, "branch.refusal == RefusalKind::settled", 'reason.contains("settled")'),)),
+    Mutant(
         "unanswered_call_taken_for_unsent", "S3", "a step counts as never called when its last call could not be sent",
         "world", ("S",),
         (expression(RUNNER, "branch.may_have_arrived", "false"),)),
