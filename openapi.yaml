@@ -1405,14 +1405,86 @@ paths:
         content:
           application/json:
             schema:
-              description: Any JSON value. The member hook of the function says how it is read.
+              description: Any JSON value. The member hook of the function says how it is read. Any +json type is taken too.
             examples:
               usual:
                 value:
                   done: true
+          application/x-www-form-urlencoded:
+            schema:
+              description: A form is read as an object whose members are texts.
+            examples:
+              usual:
+                value:
+                  done: 'true'
       responses:
         '200':
-          description: It is in the log, or says nothing new.
+          description: It is in the log, or says nothing new. A state that the function does not list becomes the step's last_error.
+          content:
+            application/json:
+              schema:
+                type: object
+              examples:
+                taken:
+                  value: {}
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/NothingToSettle'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    put:
+      operationId: putToHook
+      summary: The same as POST, for services that call their hooks with PUT
+      description: The service got this address with the call. The token in it is all that it shows.
+      tags:
+      - transactions
+      security: []
+      parameters:
+      - $ref: '#/components/parameters/Xid'
+      - name: token
+        in: query
+        required: true
+        schema:
+          type: string
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              description: Any JSON value. The member hook of the function says how it is read. Any +json type is taken too.
+            examples:
+              usual:
+                value:
+                  done: true
+          application/x-www-form-urlencoded:
+            schema:
+              description: A form is read as an object whose members are texts.
+            examples:
+              usual:
+                value:
+                  done: 'true'
+      responses:
+        '200':
+          description: It is in the log, or says nothing new. A state that the function does not list becomes the step's last_error.
           content:
             application/json:
               schema:

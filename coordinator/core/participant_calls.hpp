@@ -152,7 +152,8 @@ struct PlainReading {
     /// Why no request can be made of this payload, whatever the results will be; or empty.
     std::string (*objection)(const PlainFunction& function, const std::string& payload,
                              const Metadata& metadata);
-    /// `Done`: nothing new. `Unknown`: the body is not what the function's hook is to get.
+    /// `Done`: the job still runs. `Later`: its state is one that the function does not list.
+    /// `Unknown`: the body is not what the function's hook is to get.
     CallResult::Answer (*hook)(const PlainFunction& function, const std::string& body);
 };
 

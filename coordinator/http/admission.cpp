@@ -1,5 +1,6 @@
 // Who calls, and whether they may: what a request's head decides.
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/plain/bodies.hpp"
 #include "participant-sdk/base/transport/other_site.hpp"
 #include "participant-sdk/base/transport/peer_certificate.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -54,7 +55,7 @@ std::optional<Problem> objection_to_host(const transport::Request& request) {
                              std::string{host}};
 }
 
-bool has_json_type(const transport::Request& request) {
+bool has_known_type(const Route& route, const transport::Request& request) {
     const auto type = request.headers.find("Content-Type");
     if (!type || request.body.empty()) {
         return true;
@@ -63,7 +64,9 @@ bool has_json_type(const transport::Request& request) {
     while (media.ends_with(' ')) {
         media.remove_suffix(1);
     }
-    return transport::equals_ignoring_case(media, "application/json");
+    return route.pattern.starts_with("/v1/hooks/")
+               ? plain::is_media_type_of_hooks(media)
+               : transport::equals_ignoring_case(media, "application/json");
 }
 
 /// Empty without one.
@@ -76,8 +79,9 @@ std::string_view coding_of(const transport::Request& request) {
 
 } // namespace
 
-std::optional<transport::Response> refusal_of_body(const transport::Request& request) {
-    if (!has_json_type(request)) {
+std::optional<transport::Response> refusal_of_body(const Route& route,
+                                                   const transport::Request& request) {
+    if (!has_known_type(route, request)) {
         return render({.code = ProblemCode::unsupported_media_type});
     }
     const std::string_view coding = coding_of(request);

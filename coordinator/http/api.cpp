@@ -184,7 +184,7 @@ void Api::handle(transport::Request&& request, transport::Responder responder) {
                            .limit = core::Limit::processors});
         return;
     }
-    if (auto refusal = refusal_of_body(exchange->request)) {
+    if (auto refusal = refusal_of_body(*match.route, exchange->request)) {
         answer(*exchange, std::move(*refusal));
         return;
     }

@@ -76,7 +76,8 @@ template <class Kind>
 Kind kind_rendered(transport::Response (*)(const Exchange&, const Kind&));
 
 /// Why a body cannot be read, before anybody tries.
-[[nodiscard]] std::optional<transport::Response> refusal_of_body(const transport::Request& request);
+[[nodiscard]] std::optional<transport::Response> refusal_of_body(const Route& route,
+                                                                 const transport::Request& request);
 
 class Api : public std::enable_shared_from_this<Api> {
 public:

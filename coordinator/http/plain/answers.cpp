@@ -114,8 +114,10 @@ State state_in(const Verdict& verdict, std::optional<std::string_view> json) {
     return state;
 }
 
+/// A form has only texts, so the default takes "true" and "false" in both spellings.
 Verdict verdict_of_hook(const Function& function) {
-    return function.hook.value_or(Verdict{.at = "/done", .done = {"true"}, .refused = {"false"}});
+    return function.hook.value_or(
+        Verdict{.at = "/done", .done = {"true", R"("true")"}, .refused = {"false", R"("false")"}});
 }
 
 // -------------------------------------------------------------------------------------- responses
@@ -458,7 +460,10 @@ Heard::Answer answer_of_hook(const core::PlainFunction& registered, const std::s
     if (state.meaning == Meaning::refused) {
         return refusal_with(function, "refused by its hook", values_of_answer(200, json));
     }
-    return Heard::Done{};
+    if (state.meaning == Meaning::wait) {
+        return Heard::Done{};
+    }
+    return Heard::Later{std::nullopt, "its hook says: " + state.text};
 }
 
 } // namespace

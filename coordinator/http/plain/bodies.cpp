@@ -1,6 +1,7 @@
 #include "coordinator/http/plain/bodies.hpp"
 
 #include "coordinator/http/plain/templates.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/characters.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
@@ -13,6 +14,7 @@ namespace concordat::http::plain {
 namespace {
 
 constexpr std::string_view white_space = " \t\r\n";
+constexpr std::string_view form_type = "application/x-www-form-urlencoded";
 constexpr std::uint32_t replacement_character = 0xFFFD;
 
 std::optional<std::string> valid_json(std::string_view text) {
@@ -67,6 +69,26 @@ std::string without_half_pairs(std::string json) {
     return json;
 }
 
+std::string form_as_json(std::string_view form, std::string_view content_type) {
+    std::string json = "{";
+    const auto append = [&](std::string_view encoded) {
+        std::string text(encoded);
+        std::ranges::replace(text, '+', ' ');
+        wire::append_json_string(
+            json, as_utf8(transport::percent_decode(text).value_or(text), content_type));
+    };
+    while (!form.empty()) {
+        const std::string_view field = form.substr(0, form.find('&'));
+        form.remove_prefix(std::min(field.size() + 1, form.size()));
+        const std::string_view name = field.substr(0, field.find('='));
+        json += json.size() == 1 ? "" : ",";
+        append(name);
+        json += ':';
+        append(field.substr(std::min(name.size() + 1, field.size())));
+    }
+    return json + '}';
+}
+
 } // namespace
 
 std::optional<std::string> json_in(std::string_view body, std::string_view content_type) {
@@ -84,6 +106,19 @@ std::string text_in(std::string_view body, std::string_view content_type) {
 
 std::string_view content_type_of(const transport::Response& response) {
     return response.headers.find("Content-Type").value_or(response.content_type);
+}
+
+bool is_media_type_of_hooks(std::string_view media_type) {
+    const std::string type = in_lower_case(media_type);
+    return type == "application/json" || type.ends_with("+json") || type == form_type;
+}
+
+std::optional<std::string> json_of_hook(std::string_view body, std::string_view content_type) {
+    auto json = json_in(body, content_type); // curl calls JSON a form, unless it is told the type
+    if (!json && in_lower_case(content_type).starts_with(form_type)) {
+        json = form_as_json(body, content_type);
+    }
+    return json;
 }
 
 bool is_html_page(const transport::Response& response) {

@@ -23,6 +23,14 @@ namespace concordat::http::plain {
 
 [[nodiscard]] std::string_view content_type_of(const transport::Response& response);
 
+/// The type is JSON, any +json type, or a form. `media_type` has no parameters.
+[[nodiscard]] bool is_media_type_of_hooks(std::string_view media_type);
+
+/// The body of a hook as JSON; nothing if it is neither JSON nor a form. A form becomes an object
+/// of texts.
+[[nodiscard]] std::optional<std::string> json_of_hook(std::string_view body,
+                                                      std::string_view content_type);
+
 /// The body is an HTML page. The media type alone does not tell: PHP and Express call every text
 /// text/html.
 [[nodiscard]] bool is_html_page(const transport::Response& response);

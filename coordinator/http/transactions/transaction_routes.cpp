@@ -1,5 +1,6 @@
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/locks/lock_requests.hpp"
+#include "coordinator/http/plain/bodies.hpp"
 #include "coordinator/http/plain/requests.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/request_headers.hpp"
@@ -333,9 +334,14 @@ void handle_hook(Api& api, const ExchangePtr& exchange) {
                                 "must be that of the address which came with the call"}});
         return;
     }
-    api.ask<render_hooked>(exchange,
-                           core::HookRequest{std::move(*xid), token->branch,
-                                             std::move(token->secret), exchange->request.body});
+    // The request itself changes, because a follower passes its body on as JSON.
+    transport::Request& request = exchange->request;
+    if (auto json =
+            plain::json_of_hook(request.body, request.headers.find("Content-Type").value_or(""))) {
+        request.body = std::move(*json);
+    }
+    api.ask<render_hooked>(exchange, core::HookRequest{std::move(*xid), token->branch,
+                                                       std::move(token->secret), request.body});
 }
 
 void handle_inquiry(Api& api, const ExchangePtr& exchange) {
@@ -401,6 +407,7 @@ constexpr std::array transaction_table{
     Route{"POST", "/v1/transactions/{xid}/settle", operators, handle_settle},
     Route{"POST", "/v1/transactions/{xid}/answer", operators, handle_answer},
     Route{"POST", "/v1/hooks/{xid}", anyone, handle_hook, true},
+    Route{"PUT", "/v1/hooks/{xid}", anyone, handle_hook, true},
     Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry},
     Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise},
     Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept},

@@ -1,6 +1,7 @@
 // What the answers of plain services mean, and what templates make of values.
 
 #include "coordinator/http/plain/answers.hpp"
+#include "coordinator/http/plain/bodies.hpp"
 #include "coordinator/http/plain/templates.hpp"
 
 #include <gtest/gtest.h>
@@ -319,6 +320,28 @@ TEST(PlainAnswers, a_poll_never_says_that_the_call_did_not_happen) {
                       {Sent::question, 200, R"([{"done":false}])", "waits"},
                       {Sent::poll_by_question, 200, R"([{"done":false}])", "unknown|is false"},
                       {Sent::poll_by_question, 200, R"([{"done":true,"id":7}])", "done 7"}});
+}
+
+TEST(PlainHooks, a_state_that_is_not_listed_is_named) {
+    core::PlainFunction job;
+    job.text = R"({"hook":{"at":"/state","done":["ok"],"refused":["bad"],"wait":["busy"]}})";
+    expect_words(reading.hook(job, R"({"state":"ok"})"), R"(done {"state":"ok"})");
+    expect_words(reading.hook(job, R"({"state":"bad"})"), "refused");
+    expect_words(reading.hook(job, R"({"state":"busy"})"), "waits");
+    expect_words(reading.hook(job, R"({"state":"canceled"})"), R"(later|/state is "canceled")");
+    expect_words(reading.hook(job, "{}"), "unknown|nothing at /state");
+    job.text = "{}";
+    expect_words(reading.hook(job, R"({"done":"true"})"), R"(done {"done":"true"})");
+    expect_words(reading.hook(job, R"({"done":"false"})"), "refused");
+}
+
+TEST(PlainHooks, a_form_is_an_object_of_texts) {
+    const std::string form = "application/x-www-form-urlencoded";
+    EXPECT_EQ(json_of_hook("a=1+%2B%22&b%5Bc%5D=x=y&d&e=100%", form),
+              R"({"a":"1 +\"","b[c]":"x=y","d":"","e":"100%"})");
+    EXPECT_EQ(json_of_hook("a=Zo%EB", form + "; charset=windows-1252"), "{\"a\":\"Zo\u00EB\"}");
+    EXPECT_EQ(json_of_hook(R"({"a": 1})", form), R"({"a": 1})");
+    EXPECT_EQ(json_of_hook("a=1", "application/json"), std::nullopt);
 }
 
 TEST(PlainTemplates, values_stay_the_bytes_that_they_were) {

@@ -35,6 +35,14 @@ bool was_given_up(const TransactionRecord& record, const BranchSpec& step,
     return is_aborted && !step.step->pivot && (!step.step->undo || is_sealed);
 }
 
+/// `unlisted` is empty if the job runs as expected. A step that an abort waits for keeps its error.
+void show_state_of_job(VolatileBranch& branch, const std::string& unlisted) {
+    if (branch.plain->stage == CallStage::accepted && !branch.plain->is_in_doubt &&
+        (!unlisted.empty() || branch.step != StepState::closing)) {
+        branch.last_error = unlisted;
+    }
+}
+
 } // namespace
 
 void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confirmed) {
@@ -91,14 +99,18 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
         turn_.reject(token, RejectCode::invalid_request, std::move(nonsense->detail), request.xid);
         return;
     }
-    if (std::holds_alternative<CallResult::Done>(answer)) {
-        turn_.reply(token, Acknowledged{});
-        return;
-    }
     const bool is_done = std::holds_alternative<CallResult::Decided>(answer);
     VolatileTransaction* transaction = live_.find(request.xid);
     VolatileBranch* branch =
         transaction == nullptr ? nullptr : sagas_.find(*transaction, request.branch);
+    const auto* unlisted = std::get_if<CallResult::Later>(&answer);
+    if (unlisted != nullptr || std::holds_alternative<CallResult::Done>(answer)) {
+        if (branch != nullptr && branch->run == run.run) {
+            show_state_of_job(*branch, unlisted != nullptr ? unlisted->detail : std::string());
+        }
+        turn_.reply(token, Acknowledged{});
+        return;
+    }
     if (!turn_.has_room(token)) {
         return;
     }
