@@ -25,6 +25,8 @@ std::vector<std::string> seeds() {
         R"({"base_url":"http://pay","metadata":{"a":"B"},"plain":{"hooks_url":"http://c","do":{"path":"/a/{/payload/base_url}","form":true,)"
         R"("body":{"a":[{"$":"/payload/plain/do"}]},"headers":{"H":{"$":"/key"}},"ask":{"path":"/b?c={/xid}","found":"/0"},"result":{"$":"/body/plain"},)"
         R"("answers":{"202":"wait"},"hook":{"at":"/base_url","done":["http://pay"]}},"undo":{"path":"/{/result/a~1b}","repeats":"K"}}})",
+        R"({"base_url":"http://pay","plain":{"do":{"path":"/a","ask":{"path":"/{/xid}","absent":[404]},"result":{"$":"/headers/location"},)"
+        R"("answers":{"2xx":{"at":"/a","done":[1],"wait":["b"]}},"poll":{"path":"{/body/url}/a","done":[1]}},"undo":{"path":"/b","repeats":true,"seals":true}}})",
         R"({"step":"pay","undo":false,"done":true,"result":{"id":1},"reason":"books"})",
         R"({"to":3,"reason":"maintenance"})",
         R"({"ballot":{"round":1,"proposer":2},"value":"aborted","capability":"4f2a"})",
