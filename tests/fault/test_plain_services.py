@@ -23,7 +23,7 @@ def function_of(service, name):
     promise = {"keys": {"repeats": "Idempotency-Key"}, "asks": {"ask": {"path": f"/find?function={name}&xid={{/xid}}", "found": "/0"}}, "mute": {}}
     body = {"xid": {"$": "/xid"}, "refuse": {"$": "/payload/refuse"}}
     more = {"result": {"$": "/body/id"}, "body": body} if name == "do" else {"body": {**body, "id": {"$": "/result"}}}
-    return {"path": f"/{name}", "lingers": "2s", **promise[service], **more}
+    return {"path": f"/{name}", "lingers": "2s", "answers": {"402": "refused"}, **promise[service], **more}
 
 
 def make_saga(rng):

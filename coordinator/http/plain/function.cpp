@@ -379,7 +379,7 @@ std::shared_ptr<const core::PlainService> read_service(JsonReader& reader, std::
             const Function function = functions.read();
             (is_undo ? service.undo.emplace() : service.action) = for_the_core(function, own);
             needs_hooks |=
-                functions.uses("hook") || (function.waits() && !function.can_be_polled());
+                function.waits() && (functions.uses("hook") || !function.can_be_polled());
             service.level = functions.needs_0_5(function) ? core::level_of_0_5 : service.level;
             needs_result |= is_undo && functions.uses("result");
         } else if (key == "hooks_url") {
