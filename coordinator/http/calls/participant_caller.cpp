@@ -447,7 +447,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     unknown_results_.fetch_add(static_cast<std::uint64_t>(unknown), std::memory_order_relaxed);
     const bool is_answered = result && static_cast<std::size_t>(unknown) < results.size();
     count(asked, is_answered);
-    if (!is_answered) {
+    if (!is_answered && !(asked.function && result && plain::shows_service_is_up(*result))) {
         target->breaker.failed(asked.called, CircuitBreaker::Clock::now());
     } else {
         target->breaker.succeeded(CircuitBreaker::Clock::now());

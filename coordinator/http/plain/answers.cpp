@@ -478,6 +478,10 @@ Heard::Answer answer_from(const Function& function, const core::PlainInput& inpu
     return input.polls ? reader.answer_to_poll() : reader.answer_to_question();
 }
 
+bool shows_service_is_up(const transport::Response& response) {
+    return response.status < 500 || transport::retry_after(response.headers).has_value();
+}
+
 const core::PlainReading reading{objection_to_payload, answer_of_hook};
 
 } // namespace concordat::http::plain

@@ -18,6 +18,10 @@ namespace concordat::http::plain {
 answer_from(const Function& function, const core::PlainInput& input, core::Operation operation,
             const transport::Response& response, const transport::BaseUrl& base = {});
 
+/// An answer may leave its call unknown although the service works, as 425 or an unlisted state
+/// does. Such an answer must not open the circuit breaker for all other calls.
+[[nodiscard]] bool shows_service_is_up(const transport::Response& response);
+
 /// For the core's options.
 extern const core::PlainReading reading;
 

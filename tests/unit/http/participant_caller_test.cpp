@@ -110,6 +110,36 @@ TEST_F(ParticipantCallerTest, sends_a_call_and_reads_the_vote) {
     EXPECT_TRUE(asked_[0].headers.find("traceparent"));
 }
 
+// Such an answer leaves its own call unknown, and says nothing against the calls of other sagas.
+TEST_F(ParticipantCallerTest, keeps_calling_a_plain_service_that_still_works_on_a_call) {
+    answer_ = [](const transport::Request& request) {
+        transport::Response response;
+        response.status = request.body == "1" ? 425 : 503;
+        if (request.body == "2") {
+            response.headers.add("Retry-After", "1");
+        }
+        return response;
+    };
+    CallerOptions options;
+    options.breaker_failures = 1;
+    options.breaker_open = 1h;
+    make_caller(std::move(options));
+    core::PlainService service;
+    service.action.text = R"({"path":"/do","repeats":true})";
+    core::PlainInput input;
+    input.service = std::make_shared<const core::PlainService>(service);
+    input.not_after = core::Instant::max();
+    std::vector<bool> held_back;
+    for (const char* payload : {"1", "2", "3", "4"}) {
+        core::ParticipantCall one = call("x-1", core::Operation::commit_one_phase);
+        one.payload = std::make_shared<const std::string>(payload);
+        one.plain = std::make_shared<const core::PlainInput>(input);
+        caller_->call({one});
+        held_back.push_back(wait_for(1).at(0).was_held_back);
+    }
+    EXPECT_EQ(held_back, (std::vector{false, false, false, true}));
+}
+
 // Replicas that cannot make the SDK's digest of a payload are told it.
 TEST_F(ParticipantCallerTest, tells_the_digest_of_the_payload_with_a_prepare) {
     answer_ = [](const transport::Request&) { return yes(false); };
