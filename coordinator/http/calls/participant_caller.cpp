@@ -28,8 +28,9 @@ constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_path = "/v1/branches:batch";
 constexpr const char* batch_header = "Concordat-Batch";
 
-transport::ClientOptions client_options(const CallerOptions& options) {
+transport::ClientOptions client_options(const CallerOptions& options, bool keeps_connections) {
     transport::ClientOptions out;
+    out.keeps_connections = keeps_connections;
     out.max_connections_per_origin = options.max_connections_per_participant;
     out.max_queued_per_origin = options.max_queued_per_participant;
     out.connect_timeout = options.connect_timeout;
@@ -167,7 +168,8 @@ ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOption
       troubles_(std::move(troubles)),
       group_secret_(options_.group_secret),
       secret_headers_(options_.secret_headers),
-      client_(threads, client_options(options_)) {}
+      client_(threads, client_options(options_, true)),
+      single_use_client_(threads, client_options(options_, false)) {}
 
 void ParticipantCaller::replace_secret(std::string group_secret) {
     const std::lock_guard lock(mutex_);
@@ -390,13 +392,15 @@ void ParticipantCaller::send(const TargetPtr& target, transport::OutboundRequest
 void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::OutboundRequest request,
                                       Asked asked) {
     requests_.fetch_add(1, std::memory_order_relaxed);
-    client_.send(target->url.origin, std::move(request),
-                 [weak = weak_from_this(), target,
-                  asked = std::move(asked)](transport::Client::Result result) mutable {
-                     if (const auto self = weak.lock()) {
-                         self->finish(target, std::move(asked), std::move(result));
-                     }
-                 });
+    const bool is_sent_once = asked.function && !asked.function->repeats && !request.idempotent;
+    transport::Client& client = is_sent_once ? single_use_client_ : client_;
+    client.send(target->url.origin, std::move(request),
+                [weak = weak_from_this(), target,
+                 asked = std::move(asked)](transport::Client::Result result) mutable {
+                    if (const auto self = weak.lock()) {
+                        self->finish(target, std::move(asked), std::move(result));
+                    }
+                });
 }
 
 void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
@@ -522,6 +526,7 @@ void ParticipantCaller::stop() {
         stopped_ = true;
     }
     client_.stop();
+    single_use_client_.stop();
 }
 
 CallerFigures ParticipantCaller::figures() const {

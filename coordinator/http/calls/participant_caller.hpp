@@ -4,7 +4,8 @@
 // participant contract (openapi.yaml, tag participant), knows nothing of transactions. Never
 // retries: the core does, with its own back-off.
 //
-// Calls of plain services travel alone, as coordinator/http/plain makes them.
+// Calls of plain services travel alone, as coordinator/http/plain makes them. A call that cannot
+// be repeated gets a new connection, because a server may close a kept one under it.
 //
 // Calls handed over together for the same participant travel as one POST /v1/branches:batch when
 // there is more than one of them and the participant announced support (header
@@ -169,6 +170,7 @@ private:
     std::atomic<std::uint64_t> unknown_results_{0};
     std::atomic<std::uint64_t> breaker_rejections_{0};
     transport::Client client_;
+    transport::Client single_use_client_; ///< opens a connection for each call
 };
 
 } // namespace concordat::http

@@ -10,6 +10,7 @@ concordat_add_library(
         dialler.cpp
         framing_filter.cpp
         io_threads.cpp
+        keep_alive.cpp
         mailbox.cpp
         message.cpp
         other_site.cpp

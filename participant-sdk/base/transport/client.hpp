@@ -55,7 +55,10 @@ struct ClientOptions {
     std::chrono::milliseconds connect_timeout{3000};
     std::chrono::milliseconds request_timeout{
         10000};                                    // when the request names none; queueing included
-    std::chrono::milliseconds idle_timeout{20000}; // shorter than the servers' own
+    std::chrono::milliseconds idle_timeout{20000}; // less if the server's Keep-Alive says so
+    // False: each request gets a new connection. For requests that must not be sent twice: a
+    // server may close a kept connection while a request is on its way.
+    bool keeps_connections = true;
     std::size_t response_header_limit_bytes = 8 * 1024;
     std::size_t response_body_limit_bytes = 64 * 1024;
     // Sends a request that is marked idempotent once more, on a fresh connection, when a reused

@@ -1,5 +1,7 @@
 #include "participant-sdk/base/transport/client_connection.hpp"
 
+#include "participant-sdk/base/transport/keep_alive.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -321,7 +323,10 @@ void ClientConnection::on_broken(const std::string& detail, bool ended) {
 
 void ClientConnection::finish() {
     const auto self = shared_from_this();
-    const bool reusable = parser_->keep_alive() && unread().empty() && sent_ == request_size();
+    const auto idle =
+        idle_time(response_.headers.find("keep-alive").value_or(""), shared_->options.idle_timeout);
+    const bool reusable = shared_->options.keeps_connections && idle.count() > 0 &&
+                          parser_->keep_alive() && unread().empty() && sent_ == request_size();
     parser_.reset();
     Response response = std::exchange(response_, {});
     response.close = !reusable;
@@ -329,7 +334,7 @@ void ClientConnection::finish() {
     Client::Callback callback = std::move(pending_.callback);
     if (reusable) {
         state_ = State::idle;
-        loop_.deadlines().set(*this, Clock::now() + shared_->options.idle_timeout);
+        loop_.deadlines().set(*this, Clock::now() + idle);
         read();
         pool_->on_idle(*this);
     } else {

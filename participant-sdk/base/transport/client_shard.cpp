@@ -87,6 +87,9 @@ void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
                                          "the method, target or a header field is malformed"});
         return;
     }
+    if (!shared_->options.keeps_connections) { // before the empty line that ends the head
+        pending.head.insert(pending.head.size() - 2, "Connection: close\r\n");
+    }
     if (request.body.size() <= largest_copied_body_bytes) {
         pending.head.append(request.body);
     } else {
@@ -167,7 +170,8 @@ void ClientPool::on_deadline(Time now) {
 }
 
 bool ClientPool::may_open() const noexcept {
-    const std::size_t open = connections_.size() - connecting_;
+    const std::size_t open =
+        shared_->options.keeps_connections ? connections_.size() - connecting_ : most_handshakes;
     return connections_.size() < max_connections_ &&
            (!origin_.tls || connecting_ < std::clamp(open, fewest_handshakes, most_handshakes));
 }
@@ -256,10 +260,13 @@ void ClientPool::on_connected(PooledConnection& connection) {
 }
 
 void ClientPool::on_idle(PooledConnection& connection) {
-    if (queue_.empty()) {
-        idle_.push_back(&connection);
-    } else {
+    if (!queue_.empty()) {
         connection.begin(dequeue());
+    } else if (shared_->options.keeps_connections) {
+        idle_.push_back(&connection);
+    } else { // its request has timed out in the queue
+        connection.discard();
+        remove(connection);
     }
 }
 

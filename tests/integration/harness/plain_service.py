@@ -32,6 +32,7 @@ class Seen:
     target: str
     headers: dict
     body: bytes
+    connection: object = None
 
 
 class PlainService:
@@ -68,7 +69,8 @@ class PlainService:
             def serve(self):
                 service._connections.append(self.connection)
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                answer = service._serve(Seen(self.command, self.path, {name.lower(): value for name, value in self.headers.items()}, body))
+                named = {name.lower(): value for name, value in self.headers.items()}
+                answer = service._serve(Seen(self.command, self.path, named, body, self.connection))
                 if answer is None:
                     self.close_connection = True
                     return

@@ -1,3 +1,4 @@
+#include "participant-sdk/base/transport/keep_alive.hpp"
 #include "tests/unit/transport/client_fixture.hpp"
 
 #include <gtest/gtest.h>
@@ -307,6 +308,47 @@ TEST_F(ClientTest, respects_the_connection_limit) {
     }
     EXPECT_LE(most, 3);
     EXPECT_LE(client_->statistics().connections_open, 3U);
+    client_.reset();
+}
+
+TEST(KeepAlive, ends_before_the_time_out_of_the_server) {
+    EXPECT_EQ(detail::idle_time("timeout=5", 20s), 3s);
+    EXPECT_EQ(detail::idle_time("max=100, Timeout = \"5\"", 20s), 3s);
+    EXPECT_EQ(detail::idle_time("timeout=1,max=7", 20s), 500ms);
+    EXPECT_EQ(detail::idle_time("timeout=0", 20s), 0s);
+    for (const char* field : {"", ",", "max=5", "timeout", "timeout=-1", "timeouts=5", "timeout=72",
+                              "timeout=99999999999999999999"}) {
+        EXPECT_EQ(detail::idle_time(field, 20s), 20s) << field;
+    }
+}
+
+TEST_F(ClientTest, closes_an_idle_connection_as_keep_alive_says) {
+    ScriptedServer server([](RawSocket& socket, std::size_t) {
+        while (!socket.receive_until("\r\n\r\n").empty()) {
+            socket.send("HTTP/1.1 204 No Content\r\nKeep-Alive: timeout=1\r\n\r\n");
+        }
+    });
+    client({.idle_timeout = 1h});
+    ASSERT_TRUE(exchange(server.origin(), get("/")).has_value());
+    EXPECT_TRUE(test::eventually([&] { return client_->statistics().connections_open == 0; }));
+    client_.reset();
+}
+
+// Also requests that wait for a place get a new connection, though the server would keep the old.
+TEST_F(ClientTest, can_open_a_connection_for_each_request) {
+    ScriptedServer server([](RawSocket& socket, std::size_t) {
+        while (socket.receive_until("\r\n\r\n").ends_with("\r\nConnection: close\r\n\r\n")) {
+            socket.send(ok_answer);
+        }
+    });
+    client({.max_connections_per_origin = 1, .keeps_connections = false});
+    for (int request = 0; request < 3; ++request) {
+        client_->send(server.origin(), get("/"), calls_.callback());
+    }
+    for (int request = 0; request < 3; ++request) {
+        EXPECT_TRUE(calls_.take().has_value());
+    }
+    EXPECT_EQ(server.connections(), 3U);
     client_.reset();
 }
 
