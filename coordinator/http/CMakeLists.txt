@@ -44,6 +44,7 @@ concordat_add_library(
             locks/lock_replies.cpp
             locks/lock_requests.cpp
             locks/lock_routes.cpp
+            plain/answer_body.cpp
             plain/answers.cpp
             plain/bodies.cpp
             plain/function.cpp

@@ -4,6 +4,7 @@
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"
 #include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/answers.hpp"
 #include "coordinator/http/plain/requests.hpp"
 #include "participant-sdk/base/failpoint/operation_kinds.hpp"
@@ -408,6 +409,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     std::vector<core::CallKey>& keys = asked.keys;
     std::vector<core::CallResult> results;
     results.reserve(keys.size());
+    const std::string unreadable = asked.function ? plain::unpack_body(result) : std::string();
     if (!result) {
         for (core::CallKey& key : keys) {
             CallAnswer answer = result.error().effect == Effect::none
@@ -431,6 +433,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
         CallAnswer answer = asked.function ? plain::answer_from(*asked.function, *asked.plain,
                                                                 operation, *result, target->url)
                                            : answer_from(operation, *result);
+        plain::name_cause(answer, unreadable);
         results.push_back({std::move(keys.front()), std::move(answer)});
     }
     for (std::size_t i = 0; i < results.size(); ++i) {

@@ -45,6 +45,8 @@ struct TransportError {
     Kind kind;
     Effect effect;      // never applied: an answer says that
     std::string detail; // one sentence for logs, without secrets
+    // Of response_too_large, if only the body is too large: status and headers. Else null.
+    std::shared_ptr<const Response> head{};
 };
 
 [[nodiscard]] std::string_view name(TransportError::Kind kind) noexcept;

@@ -241,8 +241,8 @@ bool ClientConnection::parse_head() {
     parser_->skip(pending_.is_head_request);
     ParseError error;
     const std::size_t used = parser_->feed(head, error);
-    if (error == boost::beast::http::error::body_limit) {
-        fail(Kind::response_too_large, "the body of the answer is too large");
+    if (error == boost::beast::http::error::body_limit && has_sound_framing()) {
+        fail_for_large_body();
         return false;
     }
     if ((error && error != boost::beast::http::error::need_more) || used != head.size() ||
@@ -285,7 +285,7 @@ bool ClientConnection::parse_body() {
     in_begin_ += used;
     const bool needs_more = error == boost::beast::http::error::need_more;
     if (error == boost::beast::http::error::body_limit) {
-        fail(Kind::response_too_large, "the body of the answer is too large");
+        fail_for_large_body();
     } else if ((error && !needs_more) ||
                (needs_more && used == 0 && bytes.size() == in_capacity_)) {
         fail(Kind::bad_response, "the chunked body of the answer is malformed");
@@ -345,15 +345,28 @@ void ClientConnection::finish() {
     shared_->complete(std::move(callback), std::move(response));
 }
 
-void ClientConnection::fail(Kind kind, std::string detail) {
+void ClientConnection::fail_for_large_body() {
+    const std::string limit = std::to_string(shared_->options.response_body_limit_bytes);
+    const auto size = response_.headers.find("content-length");
+    std::string detail = "the body of the answer is too large: it has " +
+                         (size ? std::string(*size) : "more than " + limit) +
+                         " bytes, and the limit is " + limit;
+    auto head = std::make_shared<Response>();
+    head->status = response_.status;
+    head->headers = std::move(response_.headers);
+    head->content_type = head->headers.find("content-type").value_or("");
+    fail(Kind::response_too_large, std::move(detail), std::move(head));
+}
+
+void ClientConnection::fail(Kind kind, std::string detail, std::shared_ptr<const Response> head) {
     const auto self = shared_from_this();
     const auto pool = pool_;
     const Effect effect = sent_ == 0 ? Effect::none : Effect::unknown;
     Client::Callback callback = std::move(pending_.callback);
     close();
     pool->on_closed(*this);
-    shared_->complete(std::move(callback),
-                      std::unexpected(TransportError{kind, effect, std::move(detail)}));
+    shared_->complete(std::move(callback), std::unexpected(TransportError{
+                                               kind, effect, std::move(detail), std::move(head)}));
 }
 
 void ClientConnection::on_deadline(Time /*now*/) {

@@ -59,7 +59,8 @@ private:
     [[nodiscard]] bool has_sound_framing() const;
     void on_broken(const std::string& detail, bool ended);
     void finish();
-    void fail(Kind kind, std::string detail);
+    void fail_for_large_body();
+    void fail(Kind kind, std::string detail, std::shared_ptr<const Response> head = nullptr);
     void close();
 
     [[nodiscard]] std::string_view unread() const noexcept {

@@ -1,7 +1,7 @@
 """How requests reach a plain service, and how its answers come back: connections, sizes, codings and credentials."""
 
 import pytest
-from plain_stage import KEY, NEITHER, begin, ended, functions, services, step
+from plain_stage import KEY, NEITHER, begin, ended, functions, in_doubt, services, step
 
 
 @pytest.fixture
@@ -16,3 +16,16 @@ def test_a_call_that_cannot_be_repeated_gets_a_new_connection(api, make, xid):
     ended(api, xid)
     assert len({seen.connection for seen in mail.calls}) == 4
     assert [seen.headers.get("connection") for seen in mail.calls + cards.calls] == ["close"] * 4 + [None] * 4
+
+
+def test_the_status_counts_although_the_body_is_too_large(api, make, xid):
+    large = (200, b'{"id": 7, "pdf": "' + b"x" * 1_999_980 + b'"}', {})
+    mail, cards = make(functions(NEITHER)), make(functions(KEY, result={"$": "/body/id"}))
+    mail.script(large)
+    cards.script(large)
+    begin(api, xid, step(mail, "mail"), step(cards))
+    first, second = in_doubt(api, xid)["branches"]
+    assert (first["phase"] != "in_doubt", len(mail.calls), len(cards.calls)) == (True, 1, 1)
+    assert f"it has 2000000 bytes, and the limit is {1104 * 1024}" in second["last_error"]
+    api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "result": 7, "reason": "books"})
+    assert ended(api, xid)["outcome"] == "committed"

@@ -280,6 +280,25 @@ TEST_F(ClientTest, isolates_a_hanging_origin) {
     EXPECT_EQ(calls_.size(), 3U);
 }
 
+TEST_F(ClientTest, keeps_the_head_of_an_answer_whose_body_is_too_large) {
+    client({.response_body_limit_bytes = 4});
+    for (const auto& [rest, size] :
+         {std::pair{"Content-Length: 5\r\n\r\n12345", "has 5 bytes, and the limit is 4"},
+          std::pair{"Transfer-Encoding: chunked\r\n\r\n5\r\n12345\r\n0\r\n\r\n", "more than 4"},
+          std::pair{"\r\n12345", "more than 4"}}) {
+        const std::string answer = std::string("HTTP/1.1 201 Created\r\nLocation: /7\r\n") + rest;
+        ScriptedServer server([&](RawSocket& socket, std::size_t) {
+            socket.receive_until("\r\n\r\n");
+            socket.send(answer);
+        });
+        const auto result = exchange(server.origin(), get("/"));
+        ASSERT_TRUE(!result && result.error().head) << rest;
+        EXPECT_EQ(result.error().head->status, 201);
+        EXPECT_EQ(result.error().head->headers.find("Location"), "/7");
+        EXPECT_TRUE(result.error().detail.contains(size)) << result.error().detail;
+    }
+}
+
 } // namespace
 
 } // namespace concordat::transport
