@@ -6,6 +6,7 @@
 # concordat_dep::openssl      OpenSSL 3 (ssl and crypto)                TLS, SHA-256
 # concordat_dep::raft         libraft >= 0.22                           consensus; only coordinator/log
 # concordat_dep::jemalloc     jemalloc 5                                the allocator of concordatd
+# concordat_dep::zlib         zlib                                      compressed answers; only coordinator/http
 # concordat_dep::pqxx         libpqxx 6.4 or newer                      PostgreSQL, C++
 # concordat_dep::pq           libpq                                     PostgreSQL, binary results
 # concordat_dep::mariadb      MariaDB Connector/C, optional             MySQL and MariaDB; only participant-sdk/src/mysql
@@ -32,6 +33,7 @@ find_package(yaml-cpp REQUIRED)
 
 concordat_pkg_config_dependency(raft "raft>=0.22")
 concordat_pkg_config_dependency(jemalloc "jemalloc>=5")
+concordat_pkg_config_dependency(zlib "zlib>=1.2")
 # Its lite runtime would do, but the exporter of spans loads the whole, and two in one process disagree.
 concordat_dependency(protobuf protobuf::libprotobuf)
 # The programs do not need it. The tests do.

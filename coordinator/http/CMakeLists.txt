@@ -62,5 +62,5 @@ concordat_add_library(
             transactions/transaction_requests.cpp
             transactions/transaction_routes.cpp
     PUBLIC concordat_core concordat_transport concordat_tracing
-    PRIVATE concordat_wire concordat_dep::fmt)
+    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::zlib)
 target_sources(concordat_http PRIVATE "${console}")

@@ -46,6 +46,7 @@ ADAPTERS = {
     "<mysql.h>": ("participant-sdk/src/mysql/session.cpp",),
     "<librdkafka/": ("participant-sdk/", "tests/"),
     "<prometheus/": ("coordinator/app/", "coordinator/http/", "participant-sdk/", "tests/"),
+    "<zlib.h>": ("coordinator/http/plain/answer_body.cpp",),
     "<yaml-cpp/": ("coordinator/app/", "coordinator/cli/", "participant-sdk/", "tests/"),
     # Only programs have a command line, and these headers take seconds to compile.
     "<CLI/": (

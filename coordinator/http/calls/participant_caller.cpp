@@ -29,6 +29,15 @@ constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_path = "/v1/branches:batch";
 constexpr const char* batch_header = "Concordat-Batch";
 
+std::size_t body_limit(const CallerOptions& options) {
+    // Every answer of a batch may carry a reason of full length, each character as two escapes, or
+    // the result of a step.
+    constexpr std::size_t longest_character = 12;
+    constexpr std::size_t longest_answer =
+        std::max(wire::max_reason_characters * longest_character, wire::max_result_bytes) + 256;
+    return options.max_answer_bytes + options.max_batch * longest_answer;
+}
+
 transport::ClientOptions client_options(const CallerOptions& options, bool keeps_connections) {
     transport::ClientOptions out;
     out.keeps_connections = keeps_connections;
@@ -37,12 +46,7 @@ transport::ClientOptions client_options(const CallerOptions& options, bool keeps
     out.connect_timeout = options.connect_timeout;
     out.tls = options.tls;
     out.response_header_limit_bytes = 32UL << 10; // plain services send cookies and policies
-    // Every answer of a batch may carry a reason of full length, each character as two escapes, or
-    // the result of a step.
-    constexpr std::size_t longest_character = 12;
-    constexpr std::size_t longest_answer =
-        std::max(wire::max_reason_characters * longest_character, wire::max_result_bytes) + 256;
-    out.response_body_limit_bytes = options.max_answer_bytes + options.max_batch * longest_answer;
+    out.response_body_limit_bytes = body_limit(options);
     // Networks that cannot be read allow nothing: the configuration check has told about them.
     auto networks =
         AllowedNetworks::parse(options.allowed_networks).value_or(AllowedNetworks::none());
@@ -333,6 +337,7 @@ void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCal
         return;
     }
     request->target.insert(0, target->url.base_path);
+    request->headers.add("Accept-Encoding", plain::accepted_codings);
     Asked asked{.participant = call.participant.value(),
                 .keys = {call.key},
                 .spans = {},
@@ -409,7 +414,8 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     std::vector<core::CallKey>& keys = asked.keys;
     std::vector<core::CallResult> results;
     results.reserve(keys.size());
-    const std::string unreadable = asked.function ? plain::unpack_body(result) : std::string();
+    const std::string unreadable =
+        asked.function ? plain::unpack_body(result, body_limit(options_)) : std::string();
     if (!result) {
         for (core::CallKey& key : keys) {
             CallAnswer answer = result.error().effect == Effect::none

@@ -8,13 +8,18 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 
+#include <cstddef>
 #include <string>
+#include <string_view>
 
 namespace concordat::http::plain {
 
-/// An answer whose body is too large becomes a response. Returns why the body cannot be read;
-/// empty if it can, or if no answer came.
-[[nodiscard]] std::string unpack_body(transport::Client::Result& result);
+/// For Accept-Encoding: the codings that unpack_body() decodes.
+inline constexpr std::string_view accepted_codings = "gzip, deflate";
+
+/// Decodes a compressed body to at most `limit` bytes. An answer whose body is too large becomes a
+/// response. Returns why the body cannot be read; empty if it can, or if no answer came.
+[[nodiscard]] std::string unpack_body(transport::Client::Result& result, std::size_t limit);
 
 /// Adds the result of unpack_body() to the error in `answer`, if it has one.
 void name_cause(core::CallResult::Answer& answer, const std::string& cause);

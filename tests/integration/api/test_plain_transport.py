@@ -1,5 +1,7 @@
 """How requests reach a plain service, and how its answers come back: connections, sizes, codings and credentials."""
 
+import gzip
+
 import pytest
 from plain_stage import KEY, NEITHER, begin, ended, functions, in_doubt, services, step
 
@@ -29,3 +31,14 @@ def test_the_status_counts_although_the_body_is_too_large(api, make, xid):
     assert f"it has 2000000 bytes, and the limit is {1104 * 1024}" in second["last_error"]
     api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "result": 7, "reason": "books"})
     assert ended(api, xid)["outcome"] == "committed"
+
+
+def test_a_compressed_answer_is_read_and_another_coding_is_named(api, make, xid):
+    cards = make(functions(KEY, result={"$": "/body/id"}))
+    cards.script((200, gzip.compress(b'{"id": "ch_1"}'), {"Content-Encoding": "gzip"}), (200, b"\x0b\x03", {"Content-Encoding": "br"}))
+    begin(api, xid, step(cards, "first"), step(cards))
+    first, second = in_doubt(api, xid)["branches"]
+    assert (first.get("result"), cards.calls[0].headers["accept-encoding"]) == ("ch_1", "gzip, deflate")
+    assert 'Content-Encoding "br"' in second["last_error"]
+    api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "result": 7, "reason": "books"})
+    ended(api, xid)

@@ -10,6 +10,7 @@ concordat_add_test(
             effects_test.cpp
             overload_test.cpp
             participant_caller_test.cpp
+            plain_answer_body_test.cpp
             plain_answers_test.cpp
             plain_functions_test.cpp
             problem_test.cpp
