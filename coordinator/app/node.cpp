@@ -147,6 +147,9 @@ std::expected<void, StartError> Node::start() {
                                {"trouble", trouble.kind},
                                {"detail", trouble.detail},
                                {"xid", trouble.xid}});
+        },
+        [](const std::string& problem) {
+            daemon::log_event(daemon::Severity::warning, "headers_file", {{"message", problem}});
         });
 
     auto opened = log::DecisionLog::open(

@@ -276,10 +276,12 @@ constexpr Setting other_settings[] = {
      "participant: "
      "an origin in the first line, and below it the headers that are sent to it.",
      [](Configuration& c, std::string_view text) {
-         c.participants.secret_headers.clear();
-         return text.empty() ? Assigned{}
-                             : store(http::plain::read_secret_headers(std::string(text)),
-                                     c.participants.secret_headers);
+         auto& secrets = c.participants.secret_headers = {};
+         Assigned taken = text.empty()
+                              ? Assigned{}
+                              : store(http::plain::read_secret_headers(std::string(text)), secrets);
+         c.warnings.insert(c.warnings.end(), secrets.problems.begin(), secrets.problems.end());
+         return taken;
      },
      OnReload::taken},
     {"tracing.endpoint", "",

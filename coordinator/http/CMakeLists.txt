@@ -51,6 +51,8 @@ concordat_add_library(
             plain/paths.cpp
             plain/requests.cpp
             plain/secret_headers.cpp
+            plain/secret_watch.cpp
+            plain/secrets_in_use.cpp
             plain/templates.cpp
             plain/verdicts.cpp
             registry/registry_replies.cpp

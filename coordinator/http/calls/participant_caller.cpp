@@ -166,13 +166,14 @@ const std::string& place_of(const core::ParticipantDefinition& participant, std:
 } // namespace
 
 ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOptions options,
-                                     ResultSink sink, TroubleSink troubles)
+                                     ResultSink sink, TroubleSink troubles,
+                                     plain::SecretWatch::Report file_problems)
     : threads_(threads),
       options_(std::move(options)),
       sink_(std::move(sink)),
       troubles_(std::move(troubles)),
       group_secret_(options_.group_secret),
-      secret_headers_(options_.secret_headers),
+      secret_headers_(options_.secret_headers, std::move(file_problems)),
       client_(threads, client_options(options_, true)),
       single_use_client_(threads, client_options(options_, false)) {}
 
@@ -182,27 +183,28 @@ void ParticipantCaller::replace_secret(std::string group_secret) {
     authorizations_.clear();
 }
 
-void ParticipantCaller::replace_secret_headers(plain::Secrets secrets) {
-    const std::lock_guard lock(mutex_);
-    secret_headers_ = std::move(secrets);
+void ParticipantCaller::replace_secret_headers(const plain::SecretDirectory& secrets) {
+    secret_headers_.replace(secrets);
 }
 
 std::string ParticipantCaller::add_secret_headers(const core::ParticipantCall& call,
                                                   const transport::Origin& origin,
                                                   transport::Headers& headers) {
-    const std::lock_guard lock(mutex_);
-    const auto found = secret_headers_.find(call.participant.value());
-    if (found == secret_headers_.end()) {
+    const auto secret = secret_headers_.of(call.participant.value());
+    if (!secret) {
+        return "not sent: " + secret.error();
+    }
+    if (secret->headers.empty()) {
         return {};
     }
-    const transport::Origin& bound = found->second.origin;
+    const transport::Origin& bound = secret->origin;
     // With another name for its certificate, somebody else could answer at that address.
     if (bound.tls != origin.tls || bound.host != origin.host || bound.port != origin.port ||
         !(origin.certificate_name.empty() || origin.certificate_name == bound.host)) {
         return "not sent: its file in participants.headers_directory is for another origin than "
                "its base_url and tls_name";
     }
-    for (const auto& [name, value] : found->second.headers) {
+    for (const auto& [name, value] : secret->headers) {
         headers.set(name, value);
     }
     return {};
@@ -465,7 +467,12 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     } else {
         target->breaker.succeeded(CircuitBreaker::Clock::now());
     }
-    deliver(std::move(results));
+    if (asked.function && result && result->status == 401) { // the next call needs the new token
+        secret_headers_.read_again(
+            [this, rejected = std::move(results)]() mutable { deliver(std::move(rejected)); });
+    } else {
+        deliver(std::move(results));
+    }
 }
 
 void ParticipantCaller::count(const Asked& asked, bool is_answered) {
@@ -536,6 +543,7 @@ void ParticipantCaller::stop() {
     }
     client_.stop();
     single_use_client_.stop();
+    secret_headers_.stop();
 }
 
 CallerFigures ParticipantCaller::figures() const {

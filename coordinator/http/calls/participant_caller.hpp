@@ -22,7 +22,7 @@
 #include "coordinator/http/calls/circuit_breaker.hpp"
 #include "coordinator/http/calls/trouble_record.hpp"
 #include "coordinator/http/plain/function.hpp"
-#include "coordinator/http/plain/secret_headers.hpp"
+#include "coordinator/http/plain/secret_watch.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -65,7 +65,7 @@ struct CallerOptions {
     std::shared_ptr<transport::TlsContext> tls;
     /// Of which each participant is shown its own, see transport::secret_for(); empty: none.
     std::string group_secret;
-    plain::Secrets secret_headers;
+    plain::SecretDirectory secret_headers;
     std::string cluster_name; ///< part of the keys that plain services get
 };
 
@@ -83,14 +83,16 @@ struct CallerFigures {
     std::uint64_t breaker_rejections = 0;
 };
 
-/// Threading: call() from the core thread; results arrive on io threads.
+/// Threading: call() from the core thread; results arrive on io threads, or on that of the
+/// SecretWatch.
 /// Ownership: make it with std::make_shared (answers on their way hold it) and stop() it.
 class ParticipantCaller : public std::enable_shared_from_this<ParticipantCaller> {
 public:
     using ResultSink = std::function<void(std::vector<core::CallResult>)>;
     /// `troubles` hears once of each thing that a participant does wrong; see TroubleRecord.
+    /// `file_problems` hears once of each problem in participants.headers_directory.
     ParticipantCaller(transport::IoThreads& threads, CallerOptions options, ResultSink sink,
-                      TroubleSink troubles = {});
+                      TroubleSink troubles = {}, plain::SecretWatch::Report file_problems = {});
     ParticipantCaller(const ParticipantCaller&) = delete;
     ParticipantCaller& operator=(const ParticipantCaller&) = delete;
 
@@ -99,7 +101,7 @@ public:
     [[nodiscard]] CallerFigures figures() const;
     /// Calls from now on show secrets made from this one. Any thread.
     void replace_secret(std::string group_secret);
-    void replace_secret_headers(plain::Secrets secrets);
+    void replace_secret_headers(const plain::SecretDirectory& secrets);
     /// Cancels what is in flight; no result arrives after it returned.
     void stop();
 
@@ -158,7 +160,6 @@ private:
     std::mutex mutex_;
     std::map<std::string, TargetPtr> targets_; ///< by place_of()
     std::string group_secret_;
-    plain::Secrets secret_headers_;
     std::map<std::string, std::string> authorizations_; ///< made of it, by participant
     // Delivering and stopping exclude each other, so that no result comes after stop().
     std::mutex delivery_mutex_;
@@ -169,6 +170,7 @@ private:
     std::atomic<std::uint64_t> batched_operations_{0};
     std::atomic<std::uint64_t> unknown_results_{0};
     std::atomic<std::uint64_t> breaker_rejections_{0};
+    plain::SecretWatch secret_headers_; ///< its thread uses the members above
     transport::Client client_;
     transport::Client single_use_client_; ///< opens a connection for each call
 };

@@ -4,6 +4,7 @@
 #include "coordinator/http/calls/header_fields.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <sstream>
 
@@ -37,18 +38,19 @@ std::string take_line(const std::string& line, SecretHeaders& secret) {
         return "must be a header in printable ASCII: Authorization: Bearer <key>";
     }
     std::string name = without_blanks(line.substr(0, colon));
+    if (transport::equals_ignoring_case(value, "Bearer") ||
+        transport::equals_ignoring_case(value, "Basic")) {
+        return "has no token after " + value;
+    }
     std::string objection = objection_to_header(name, HeaderSource::secret_file);
     secret.headers.emplace_back(std::move(name), value);
     return objection;
 }
 
-std::expected<SecretHeaders, std::string> read_headers_file(const std::string& path) {
-    const auto text = wire::read_text_file(path, wire::OtherBytes::refused, largest_headers_file);
-    if (!text) {
-        return std::unexpected(text.error());
-    }
+std::expected<SecretHeaders, std::string> headers_in(const std::string& text,
+                                                     const std::string& path) {
     SecretHeaders secret;
-    std::istringstream lines(*text);
+    std::istringstream lines(text);
     std::size_t number = 0;
     for (std::string line; std::getline(lines, line);) {
         ++number;
@@ -70,10 +72,29 @@ std::expected<SecretHeaders, std::string> read_headers_file(const std::string& p
     return secret;
 }
 
+SecretFile read_headers_file(const std::filesystem::directory_entry& file) {
+    const std::string path = file.path();
+    if (std::error_code ignored; file.is_other(ignored)) { // opening a pipe would block
+        return {std::unexpected(path + " is not a regular file")};
+    }
+    const auto text = wire::read_text_file(path, wire::OtherBytes::refused, largest_headers_file);
+    return text ? SecretFile{headers_in(*text, path), text->ends_with('\n')}
+                : SecretFile{std::unexpected(text.error())};
+}
+
+/// "cards" of "Cards.txt".
+std::string participant_meant_by(const std::string& file_name) {
+    std::string name = file_name.substr(0, file_name.find('.'));
+    std::ranges::transform(name, name.begin(), [](char c) {
+        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    });
+    return name;
+}
+
 } // namespace
 
-std::expected<Secrets, std::string> read_secret_headers(const std::string& directory) {
-    Secrets secrets;
+std::expected<SecretDirectory, std::string> read_secret_headers(const std::string& directory) {
+    SecretDirectory found{.path = directory, .files = {}, .problems = {}};
     std::error_code error;
     for (std::filesystem::directory_iterator file(directory, error), end; !error && file != end;
          file.increment(error)) {
@@ -81,22 +102,26 @@ std::expected<Secrets, std::string> read_secret_headers(const std::string& direc
         if (name.starts_with('.') || name.ends_with('~')) { // of Kubernetes, and of editors
             continue;
         }
-        if (!core::parse_participant_name(name)) {
-            return std::unexpected(
+        if (core::parse_participant_name(name)) {
+            const SecretFile& read = found.files[name] = read_headers_file(*file);
+            if (!read.content) {
+                found.problems.insert(read.content.error());
+            }
+        } else {
+            const std::string problem =
                 file->path().string() +
-                " is not named as a participant: [a-z0-9-]{1,63}, without an ending");
+                " is not named as a participant: [a-z0-9-]{1,63}, without an ending";
+            found.problems.insert(problem);
+            found.files.try_emplace(
+                participant_meant_by(name),
+                SecretFile{.content = std::unexpected(problem), .is_stray = true});
         }
-        auto secret = read_headers_file(file->path());
-        if (!secret) {
-            return std::unexpected(secret.error());
-        }
-        secrets.emplace(name, std::move(*secret));
     }
     if (error) {
         return std::unexpected(directory + std::string(wire::cannot_be_read) + ": " +
                                error.message());
     }
-    return secrets;
+    return found;
 }
 
 } // namespace concordat::http::plain

@@ -14,6 +14,7 @@
 
 #include <expected>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,9 +26,24 @@ struct SecretHeaders {
     std::vector<std::pair<std::string, std::string>> headers;
     bool operator==(const SecretHeaders&) const = default;
 };
-/// By participant.
-using Secrets = std::map<std::string, SecretHeaders>;
 
-[[nodiscard]] std::expected<Secrets, std::string> read_secret_headers(const std::string& directory);
+struct SecretFile {
+    std::expected<SecretHeaders, std::string> content;
+    bool ends_its_line = false; ///< false: a writer may be in the middle of the last line
+    bool is_stray = false;      ///< it has another name than the participant
+    bool operator==(const SecretFile&) const = default;
+};
+
+/// What one reading of the directory has found.
+struct SecretDirectory {
+    std::string path; ///< empty: none is set
+    /// By participant. One that has only a file such as "cards.txt" is listed with that error.
+    std::map<std::string, SecretFile> files;
+    std::set<std::string> problems; ///< of broken files, and of those with other names
+};
+
+/// Fails only if the directory itself cannot be read.
+[[nodiscard]] std::expected<SecretDirectory, std::string>
+read_secret_headers(const std::string& directory);
 
 } // namespace concordat::http::plain

@@ -155,9 +155,10 @@ def test_a_wrong_file_of_secrets_is_named_without_its_content(tmp_path, name, te
     (tmp_path / "headers").mkdir()
     (tmp_path / "headers" / name).write_text(text, encoding="ascii")
     with Cluster(1, tmp_path, {"participants.headers_directory": str(tmp_path / "headers")}) as group:
+        group.start()
         (node,) = group.nodes
-        node.start()
-        assert (node.wait_for_exit() != 0, cause in node.log_text(), "sk-hush" in node.log_text()) == (True, True, False), node.log_text()
+        wait_until(lambda: cause in node.log_text(), "the log names the cause", explain=node.log_text)
+        assert "sk-hush" not in node.log_text()
 
 
 def test_only_operators_touch_plain_services_and_a_hook_needs_its_token_alone(tmp_path, specification):

@@ -1,9 +1,13 @@
 """How requests reach a plain service, and how its answers come back: connections, sizes, codings and credentials."""
 
 import gzip
+import json
 
 import pytest
-from plain_stage import KEY, NEITHER, begin, ended, functions, in_doubt, services, step
+from api_client import Api
+from plain_service import PlainService
+from plain_stage import KEY, NEITHER, begin, ended, functions, in_doubt, services, step, until
+from stack import Cluster, register_participant, wait_until
 
 
 @pytest.fixture
@@ -42,3 +46,44 @@ def test_a_compressed_answer_is_read_and_another_coding_is_named(api, make, xid)
     assert 'Content-Encoding "br"' in second["last_error"]
     api("POST", f"/v1/transactions/{xid}/answer", {"step": "pay", "done": True, "result": 7, "reason": "books"})
     ended(api, xid)
+
+
+def mount(folder, version, **files):
+    """As Kubernetes changes a mounted Secret: each file is a link through `..data`, and that link is swapped."""
+    (folder / version).mkdir(parents=True)
+    for name, text in files.items():
+        (folder / version / name).write_text(text, encoding="ascii")
+        if not (folder / name).is_symlink():
+            (folder / name).symlink_to(f"..data/{name}")
+    (folder / "..data_tmp").symlink_to(version)
+    (folder / "..data_tmp").replace(folder / "..data")
+
+
+def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
+    folder = tmp_path / "headers"
+    with PlainService() as cards, Cluster(1, tmp_path, {"participants.headers_directory": str(folder)}) as group:
+        def token(word):
+            return f"{cards.url}\nAuthorization: Bearer sk-{word}"
+
+        mount(folder, "..1", cards=token("one"), rooms="sk-broken")
+        (folder / "cards.tmp").write_text(token("stray"), encoding="ascii")
+        group.start()
+        api, cards.name, log = Api(group.urls[0], specification), "cards", group.nodes[0].log_text
+        for name in ("cards", "rooms"):
+            register_participant(group, name, cards.url, plain=functions(NEITHER))
+        begin(api, "held", {**step(cards), "participant": "rooms"})
+        held = until(api, "held", lambda saga: "rooms, line 1" in saga["branches"][0].get("last_error", ""))
+        assert cards.calls == []
+
+        cards.script(401)
+        mount(folder, "..2", cards=token("two"), rooms="sk-broken")
+        begin(api, "renewed", step(cards))
+        ended(api, "renewed")
+        assert cards.calls[1].headers["authorization"] == "Bearer sk-two"
+
+        (folder / "cards").unlink()
+        wait_until(lambda: "cards is gone" in log(), "the node misses the file", explain=log)
+        begin(api, "kept", step(cards))
+        ended(api, "kept")
+        assert cards.calls[2].headers["authorization"] == "Bearer sk-two"
+        assert (log().count("cards.tmp"), "sk-" in log() + json.dumps(held)) == (1, False)
