@@ -16,6 +16,7 @@ namespace {
 /// The error is the end of a sentence about the body.
 using Unpacked = std::expected<std::string, std::string>;
 
+constexpr std::string_view unreadable_mark = "Concordat-Unreadable"; // a header, never sent
 constexpr std::size_t most_codings = 2; // a service and its proxy may both compress
 
 /// In the order in which they were applied.
@@ -105,6 +106,7 @@ std::string unpack_body(transport::Client::Result& result, std::size_t limit) {
     if (!result && result.error().head) {
         transport::TransportError error = std::move(result.error());
         result = *error.head;
+        result->headers.add(unreadable_mark, "1");
         return std::move(error.detail);
     }
     if (!result || result->body.empty()) {
@@ -112,10 +114,15 @@ std::string unpack_body(transport::Client::Result& result, std::size_t limit) {
     }
     Unpacked body = without_codings(std::exchange(result->body, {}), result->headers, limit);
     if (!body) {
+        result->headers.add(unreadable_mark, "1");
         return "the body of the answer " + body.error();
     }
     result->body = std::move(*body);
     return {};
+}
+
+bool has_unreadable_body(const transport::Response& response) {
+    return response.headers.contains(unreadable_mark);
 }
 
 void name_cause(core::CallResult::Answer& answer, const std::string& cause) {

@@ -21,6 +21,9 @@ inline constexpr std::string_view accepted_codings = "gzip, deflate";
 /// response. Returns why the body cannot be read; empty if it can, or if no answer came.
 [[nodiscard]] std::string unpack_body(transport::Client::Result& result, std::size_t limit);
 
+/// unpack_body() has dropped the body of this response.
+[[nodiscard]] bool has_unreadable_body(const transport::Response& response);
+
 /// Adds the result of unpack_body() to the error in `answer`, if it has one.
 void name_cause(core::CallResult::Answer& answer, const std::string& cause);
 

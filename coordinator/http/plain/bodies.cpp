@@ -1,5 +1,6 @@
 #include "coordinator/http/plain/bodies.hpp"
 
+#include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/characters.hpp"
@@ -129,7 +130,8 @@ bool is_html_page(const transport::Response& response) {
         return true;
     }
     const std::string type = in_lower_case(content_type_of(response));
-    return type.contains("html") && body.contains('<') && !json_in(body);
+    return type.contains("html") &&
+           (has_unreadable_body(response) || (body.contains('<') && !json_in(body)));
 }
 
 } // namespace concordat::http::plain

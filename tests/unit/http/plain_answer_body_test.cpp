@@ -1,6 +1,7 @@
 // Compressed answers of plain services.
 
 #include "coordinator/http/plain/answer_body.hpp"
+#include "coordinator/http/plain/bodies.hpp"
 
 #include <gtest/gtest.h>
 
@@ -55,6 +56,22 @@ TEST(PlainAnswerBody, names_why_it_cannot_be_read) {
     wrong_checksum[wrong_checksum.size() - 5] = 'x';
     EXPECT_TRUE(body_read("gzip", wrong_checksum).contains("damaged"));
     EXPECT_TRUE(body_read("gzip", R"({"id":7})").contains("not compressed"));
+}
+
+// A gateway's page must not pass for an empty answer of the service.
+TEST(PlainAnswerBody, of_type_html_counts_as_a_page_if_it_cannot_be_read) {
+    transport::Response page;
+    page.headers.add("Content-Type", "text/html");
+    page.headers.add("Content-Encoding", "br");
+    EXPECT_FALSE(is_html_page(page));
+    transport::Client::Result too_large = std::unexpected(transport::TransportError{
+        transport::TransportError::Kind::response_too_large, Effect::unknown, "too large",
+        std::make_shared<const transport::Response>(page)});
+    page.body = "x";
+    for (transport::Client::Result result : {transport::Client::Result(page), too_large}) {
+        EXPECT_NE(unpack_body(result, 100), "");
+        EXPECT_TRUE(is_html_page(result.value()));
+    }
 }
 
 } // namespace
