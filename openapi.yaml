@@ -5874,6 +5874,10 @@ components:
         form:
           type: boolean
           description: The body is sent as application/x-www-form-urlencoded.
+        content_type:
+          type: string
+          maxLength: 256
+          description: The Content-Type of the request, such as application/merge-patch+json. It does not change the body.
         headers:
           type: object
           description: Texts or templates by the names of headers. No secrets; those are in participants.headers_directory.

@@ -46,6 +46,24 @@ std::string objection_to_header(std::string_view name, HeaderSource source) {
     return {};
 }
 
+std::string objection_to_media_type(std::string_view text) {
+    constexpr std::size_t longest = 256;
+    const auto is_name = [](std::string_view name) { // RFC 6838 §4.2
+        return !name.empty() && std::ranges::all_of(name, [](char c) {
+            return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                   std::string_view("!#$&-^_.+").contains(c);
+        });
+    };
+    std::string_view type = text.substr(0, text.find(';'));
+    type = type.substr(0, type.find_last_not_of(' ') + 1);
+    const std::size_t slash = type.find('/');
+    if (slash == std::string_view::npos || !is_name(type.substr(0, slash)) ||
+        !is_name(type.substr(slash + 1)) || text.size() > longest || header_value(text) != text) {
+        return R"(must be a media type of up to 256 characters, such as "application/vnd.api+json")";
+    }
+    return {};
+}
+
 std::string header_value(std::string_view text) {
     std::string value;
     for (const char c : text) {

@@ -18,6 +18,9 @@ enum class HeaderSource : bool { registration, secret_file };
 /// Why it cannot be the name of such a header, as the end of a sentence; empty: it can.
 [[nodiscard]] std::string objection_to_header(std::string_view name, HeaderSource source);
 
+/// The same for a value of Content-Type.
+[[nodiscard]] std::string objection_to_media_type(std::string_view text);
+
 /// Text of a user. What is no printable ASCII is percent-encoded, so it never ends the line.
 [[nodiscard]] std::string header_value(std::string_view text);
 

@@ -100,6 +100,10 @@ private:
             function_.body = read_template(roots_);
         } else if (key == "form") {
             function_.is_form = reader_.boolean().value_or(false);
+        } else if (key == "content_type") {
+            function_.content_type = reader_.string().value_or("application/json");
+            complain_if(objection_to_media_type(function_.content_type));
+            needs_0_5_ = true;
         } else if (key == "headers") {
             reader_.object([this](std::string_view name) { read_header(std::string(name)); });
         } else {
@@ -201,7 +205,9 @@ private:
 
     void read_header(const std::string& name) {
         const std::string value = read_template(roots_);
-        complain_if(objection_to_header(name, HeaderSource::registration));
+        complain_if(transport::equals_ignoring_case(name, "Content-Type")
+                        ? R"(has a member of its own: write "content_type" next to "path")"
+                        : objection_to_header(name, HeaderSource::registration));
         const bool is_value =
             find_value(value, "/$").has_value() && pointers_in_json(value).size() == 1;
         if (!value.starts_with('"') && !is_value) {
@@ -332,6 +338,9 @@ private:
         if (roots_.data() == roots_of_undo.data() && function_.result) {
             reader_.complain_about("result",
                                    "is of no use, because an undo has no result: leave it out");
+        }
+        if (!function_.content_type.empty() && !function_.sends_body()) {
+            reader_.complain_about("content_type", R"(needs a "body" with this method)");
         }
         if (pointers_.size() > most_pointers) {
             reader_.complain("has more than 64 pointers");

@@ -37,6 +37,7 @@ struct Function {
     std::string path;
     std::optional<std::string> body; ///< a template; nothing: the payload
     bool is_form = false;
+    std::string content_type;                   ///< empty: that of JSON, or of a form
     std::map<std::string, std::string> headers; ///< templates
     bool repeats = false;
     std::string key_header; ///< empty: it needs none

@@ -141,8 +141,9 @@ std::string fill_request(transport::OutboundRequest& request, const core::Partic
             return body.error();
         }
         request.body = std::move(*body);
-        request.content_type =
+        const char* usual =
             function.is_form ? "application/x-www-form-urlencoded" : "application/json";
+        request.content_type = function.content_type.empty() ? usual : function.content_type;
     }
     return {};
 }

@@ -13,6 +13,7 @@ concordat_add_test(
             plain_answer_body_test.cpp
             plain_answers_test.cpp
             plain_functions_test.cpp
+            plain_requests_test.cpp
             plain_secrets_test.cpp
             problem_test.cpp
             registry_requests_test.cpp
