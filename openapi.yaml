@@ -5852,7 +5852,8 @@ components:
     PlainFunction:
       type: object
       description: 'One endpoint, in up to 8 KiB. In templates, {"$": "/payload/amount"} stands for what the JSON pointer finds in xid,
-        step, key, hook, metadata, payload, and results or, of an undo, result.'
+        step, key, hook, metadata, payload, and results or, of an undo, result. {"$": {"text": "Order {/xid}"}} is a text with values in
+        it. With encoded in the place of text, each value is percent-encoded.'
       required:
       - path
       properties:
@@ -5986,6 +5987,11 @@ components:
         plain:
           type: object
           description: The functions of a plain service, as they were registered.
+        warnings:
+          type: array
+          items:
+            type: string
+          description: What is valid in plain but probably not meant, for people to read. Absent if there is nothing.
         health:
           $ref: '#/components/schemas/ParticipantHealth'
     Caller:

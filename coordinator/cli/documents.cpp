@@ -319,6 +319,10 @@ void print_participants(const std::string& body, bool json) {
                 row.push_back(cell(health, name));
             }
         }
+        for (const Json& warning : items(item, "warnings")) {
+            fmt::print(stderr, "concordat: warning: {}: {}\n", cell(item, "name"),
+                       cell(Json{{"text", warning}}, "text"));
+        }
     }
     fmt::print("{}", format_table(rows));
 }

@@ -54,7 +54,9 @@ concordat_add_library(
             plain/secret_watch.cpp
             plain/secrets_in_use.cpp
             plain/templates.cpp
+            plain/text_templates.cpp
             plain/verdicts.cpp
+            plain/warnings.cpp
             registry/registry_replies.cpp
             registry/registry_requests.cpp
             registry/registry_routes.cpp

@@ -5,6 +5,7 @@
 #include "coordinator/http/calls/header_fields.hpp"
 #include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/templates.hpp"
+#include "coordinator/http/plain/text_templates.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 
@@ -177,6 +178,7 @@ private:
     std::string read_template(Roots roots) {
         std::string text(reader_.raw().value_or("null"));
         take_pointers(pointers_in_json(text), roots);
+        needs_0_5_ |= !roots_.empty() && !text_templates_in(text).empty();
         return text;
     }
 
@@ -210,7 +212,7 @@ private:
                         : objection_to_header(name, HeaderSource::registration));
         const bool is_value =
             find_value(value, "/$").has_value() && pointers_in_json(value).size() == 1;
-        if (!value.starts_with('"') && !is_value) {
+        if (!value.starts_with('"') && !is_value && !text_template_of(value)) {
             reader_.complain(R"(must be a text, or a value such as {"$": "/metadata/tenant"})");
         }
         function_.headers[name] = value;

@@ -4,12 +4,14 @@
 #include "coordinator/http/calls/header_fields.hpp"
 #include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/templates.hpp"
+#include "coordinator/http/plain/text_templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/reply_text.hpp"
 #include "participant-sdk/base/transport/sha256.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace concordat::http::plain {
@@ -153,6 +155,18 @@ bool is_from_client(std::string_view pointer) {
     return root_of(pointer) == "payload" || root_of(pointer) == "metadata";
 }
 
+std::string objection_to_texts(const std::string& json, const Values& values) {
+    for (const TextTemplate& text : text_templates_in(json)) {
+        for (const std::string& pointer : text.pointers()) {
+            if (const Filled value = is_from_client(pointer) ? text_at(pointer, values) : Filled{};
+                !value) {
+                return value.error();
+            }
+        }
+    }
+    return {};
+}
+
 std::string objection_to_segments(const std::string& path, const Values& values) {
     for (const std::string& pointer : pointers_in_path(path)) {
         if (const Filled segment =
@@ -210,9 +224,16 @@ std::string objection_to_payload(const core::PlainFunction& registered, const st
     for (const auto& [name, text] : function.headers) {
         const std::vector<std::string> pointers = pointers_in_json(text);
         if (const Filled value = header_of(name, text, values);
-            !value && (pointers.empty() || is_from_client(pointers.front()))) {
+            !value && std::ranges::all_of(pointers, is_from_client)) {
             return value.error();
         }
+        if (std::string why = objection_to_texts(text, values); !why.empty()) {
+            return why;
+        }
+    }
+    if (std::string why = objection_to_texts(function.body.value_or("null"), values);
+        !why.empty()) {
+        return why;
     }
     for (const std::string& pointer : pointers_in_json(function.body.value_or("null"))) {
         if (is_from_client(pointer) && !find_value(values, pointer)) {

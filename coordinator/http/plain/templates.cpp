@@ -1,5 +1,6 @@
 #include "coordinator/http/plain/templates.hpp"
 
+#include "coordinator/http/plain/text_templates.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_text.hpp"
@@ -153,7 +154,8 @@ std::optional<std::string> text_of_value(std::string_view json) {
 
 std::vector<std::string> pointers_in_json(std::string_view json) {
     if (auto pointer = pointer_of(json)) {
-        return {std::move(*pointer)};
+        const auto text = text_template_of(json);
+        return text ? text->pointers() : std::vector{std::move(*pointer)};
     }
     std::vector<std::string> all;
     for_each_item(json, [&all](const std::string&, std::string_view value) {
@@ -170,8 +172,22 @@ std::vector<std::string> pointers_in_path(std::string_view path) {
     return all;
 }
 
+std::vector<std::string_view> leaves_of(std::string_view json) {
+    std::vector<std::string_view> all;
+    const auto take = [&all](const std::string&, std::string_view value) {
+        std::ranges::copy(leaves_of(value), std::back_inserter(all));
+    };
+    if (pointer_of(json) || !for_each_item(json, take)) {
+        all.push_back(json);
+    }
+    return all;
+}
+
 Filled fill_json(std::string_view json, const Values& values) {
     if (const auto pointer = pointer_of(json)) {
+        if (const auto text = text_template_of(json)) {
+            return text->fill(values);
+        }
         const auto found = find_value(values, *pointer);
         return found ? Filled{std::string(*found)} : nothing_at(*pointer);
     }

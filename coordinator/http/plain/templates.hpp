@@ -40,6 +40,9 @@ using Filled = std::expected<std::string, std::string>;
 [[nodiscard]] std::vector<std::string> pointers_in_json(std::string_view json);
 [[nodiscard]] std::vector<std::string> pointers_in_path(std::string_view path);
 
+/// The values of a template that are neither objects nor arrays, and each {"$": …}.
+[[nodiscard]] std::vector<std::string_view> leaves_of(std::string_view json);
+
 [[nodiscard]] Filled fill_json(std::string_view json, const Values& values);
 /// Each value becomes one segment or one value of the query.
 [[nodiscard]] Filled fill_path(std::string_view path, const Values& values);

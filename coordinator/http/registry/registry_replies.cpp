@@ -1,5 +1,6 @@
 #include "coordinator/http/registry/registry_replies.hpp"
 
+#include "coordinator/http/plain/warnings.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
 #include "coordinator/http/reply_text.hpp"
 #include "participant-sdk/base/wire/duration_text.hpp"
@@ -62,6 +63,10 @@ void append_participant(std::string& out, const core::ParticipantName& name,
     if (definition.plain) {
         writer.key("plain");
         append_plain(out, *definition.plain);
+        if (const auto warnings = plain::warnings_about(*definition.plain); !warnings.empty()) {
+            append_list(out, writer, "warnings", warnings,
+                        [&out](const std::string& text) { wire::append_json_string(out, text); });
+        }
     }
     if (health != nullptr) {
         writer.key("health");

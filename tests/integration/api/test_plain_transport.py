@@ -6,7 +6,7 @@ import json
 import pytest
 from api_client import Api
 from plain_service import PlainService
-from plain_stage import KEY, NEITHER, begin, ended, functions, in_doubt, services, step, until
+from plain_stage import KEY, NEITHER, begin, command, ended, functions, in_doubt, services, step, until
 from stack import Cluster, register_participant, wait_until
 
 
@@ -87,3 +87,17 @@ def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
         ended(api, "kept")
         assert cards.calls[2].headers["authorization"] == "Bearer sk-two"
         assert (log().count("cards.tmp"), "sk-" in log() + json.dumps(held)) == (1, False)
+
+
+def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, make, xid):
+    template = {"$": {"text": "Order {/xid}"}}
+    mail = make({"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"]}})
+    assert "warnings" not in api("GET", f"/v1/participants/{mail.name}").json
+    begin(api, xid, step(mail, pivot=True))
+    ended(api, xid)
+    (seen,) = mail.calls
+    assert (json.loads(seen.body)[0], seen.headers["content-type"]) == (f"Order {xid}", "application/vnd.api+json")
+    done = command(api.url, "participant", "set", mail.name, "--url", mail.url, "--plain", "-",
+                   text=json.dumps({"do": {"path": "/do", "body": {"subject": "Order {/xid}"}}}))
+    assert (done.returncode, "/plain/do/body has {/xid} in a plain text" in done.stderr) == (0, True), done.stderr
+    assert len(api("GET", f"/v1/participants/{mail.name}").json["warnings"]) == 1

@@ -51,5 +51,53 @@ TEST(PlainRequests, have_the_media_types_of_their_function) {
     EXPECT_TRUE(complaint_with(R"("headers":{"content-type":"a/b"})").contains("content_type"));
 }
 
+TEST(PlainRequests, fill_values_into_texts) {
+    const std::string body =
+        R"("body":[{"$":{"text":"{Order} {/xid}: {/payload/a}{/payload/n}."}}])";
+    EXPECT_EQ(request_with(body, R"({"a":"\"{/key}\n","n":1.50})").body,
+              R"(["{Order} trip-17: \"{/key}\n1.50."])");
+    EXPECT_EQ(level_with(body), core::level_of_0_5);
+    for (const std::string wrong :
+         {R"({"text":"{/xid"})", R"({"text":"{/order}"})", R"({"text":7})",
+          R"({"text":"a","encoded":"b"})", R"({"txet":"a"})"}) {
+        EXPECT_TRUE(complaint_with(R"("body":{"$":)" + wrong + '}').starts_with("/plain/do/body"))
+            << wrong;
+    }
+}
+
+TEST(PlainRequests, encoded_values_in_headers_are_unambiguous) {
+    const auto sent = [](const std::string& name) {
+        const auto request =
+            request_with(R"("headers":{"A":{"$":{"encoded":"n={/payload}"}}})", name);
+        return std::string(request.headers.find("A").value_or(""));
+    };
+    EXPECT_EQ(sent(R"("Zo\u00eb ")"), "n=Zo%C3%AB%20");
+    EXPECT_EQ(sent(R"("Zo%C3%AB")"), "n=Zo%25C3%25AB");
+}
+
+TEST(PlainRequests, a_payload_that_does_not_fit_into_a_text_is_rejected_at_once) {
+    const std::string text = R"({"A":{"$":{"text":"{/xid} {/payload/a}"}}})";
+    for (const std::string& members : {R"("body":)" + text, R"("headers":)" + text}) {
+        const auto service = registered_with(members).value().plain;
+        EXPECT_EQ(objection_to_payload(service->action, R"({"a":""})", {}), "");
+        EXPECT_EQ(objection_to_payload(service->action, "{}", {}), "finds nothing at /payload/a");
+        EXPECT_TRUE(
+            objection_to_payload(service->action, R"({"a":null})", {}).contains("into a text"));
+    }
+}
+
+// A key must stay with one request, also if a node of 0.4.0 has sent it first.
+TEST(PlainRequests, of_a_registration_of_0_4_stay_byte_for_byte) {
+    const std::string body = R"({"a":"Order {/xid}","b":{"$text":"{/xid}"},"c":{"text":"{/xid}"}})";
+    const std::string members =
+        R"("headers":{"A":{"$":"/payload"},"B":"5% {/xid}"},"body":)" + body;
+    const auto request = request_with(members, R"("\u00eb%C3")");
+    EXPECT_EQ(request.body, body);
+    EXPECT_EQ(request.content_type, "application/json");
+    EXPECT_EQ(request.headers.find("A"), "%C3%AB%C3");
+    EXPECT_EQ(request.headers.find("B"), "5% {/xid}");
+    EXPECT_EQ(level_with(members), core::first_level);
+}
+
 } // namespace
 } // namespace concordat::http::plain
