@@ -135,7 +135,8 @@ def build_released(console: Console) -> Result:
     except needs.Missing:
         return Result()  # the tests report it
     wanted = {
-        "825b72f": ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service"),
+        "e141d34": ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service"),
+        "825b72f": ("concordatd",),
         "f02bd46": ("concordatd",),
     }
     environment = _environment(console, PYTHONPATH=str(SOURCE / "scripts"))

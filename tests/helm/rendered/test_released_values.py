@@ -11,7 +11,7 @@ import pytest
 import yaml
 from rendering import CHART, SOURCE, of_kind, render, run, settings_of
 
-RELEASED = {"0.1.0": "aa1b374", "0.2.0": "f02bd46", "0.3.0": "825b72f"}
+RELEASED = {"0.1.0": "aa1b374", "0.2.0": "f02bd46", "0.3.0": "825b72f", "0.4.0": "e141d34"}
 CHANGEABLE = {"replicas", "template", "updateStrategy", "persistentVolumeClaimRetentionPolicy", "minReadySeconds", "ordinals"}
 
 
@@ -75,12 +75,13 @@ def test_old_values_keep_the_settings_of_nodes(upgrades):
         assert after["node"]["cluster_name"] == before["node"]["cluster_name"]
 
 
-def test_values_that_are_reused_do_not_need_those_of_this_version(tmp_path):
+@pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
+def test_values_that_are_reused_do_not_need_those_of_this_version(version, tmp_path):
     """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones."""
-    needs.history(RELEASED["0.3.0"])
+    needs.history(RELEASED[version])
     chart = tmp_path / "concordat"
     run("cp", "--recursive", CHART, chart)
-    old = run("git", "-C", SOURCE, "show", f"{RELEASED['0.3.0']}:helm/concordat/values.yaml")
+    old = run("git", "-C", SOURCE, "show", f"{RELEASED[version]}:helm/concordat/values.yaml")
     (chart / "values.yaml").write_text(old, encoding="utf-8")
     for example in sorted((CHART / "ci").glob("*-nodes.yaml")):
         assert of_kind(render(example, "--is-upgrade", chart=chart), "StatefulSet")

@@ -20,7 +20,7 @@ from pathlib import Path
 
 import needs
 
-VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0"}
+VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0"}
 
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / "released"
 # What compiles soonest.
@@ -32,6 +32,7 @@ _TOGETHER = {
     "aa1b374": ("-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=40"),
     "f02bd46": ("-DCONCORDAT_TOGETHER=40",),
     "825b72f": ("-DCONCORDAT_TOGETHER=16",),
+    "e141d34": ("-DCONCORDAT_TOGETHER=16",),
 }
 # Sources with a name that another one of their folder has, too.
 _ALONE = {"aa1b374": (

@@ -2,14 +2,15 @@
 
     stored.unpack("0.1.0", folder)     the data directory of a node, and what it must know
 
-As a program it makes the archives anew, with programs of the commits:
+As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
 
-    PYTHONPATH=scripts:tests/integration/harness build/venv/bin/python tests/integration/upgrades/stored.py
+    PYTHONPATH=scripts:tests/integration/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.4.0
 """
 
 from __future__ import annotations
 
 import json
+import sys
 import tarfile
 import tempfile
 from pathlib import Path
@@ -18,6 +19,18 @@ ARCHIVES = Path(__file__).resolve().parent / "stored"
 VERSIONS = sorted(path.name.removesuffix(".tar.xz") for path in ARCHIVES.glob("*.tar.xz"))
 SETTINGS = {"log.snapshot_after": "64KiB"}
 UNHEARD = "unheard"  # committed, and its participant has not heard of it
+# The age of an archive must not matter. So the service has always forgotten its keys, and is asked for them.
+REPEATS = {
+    "repeats": "Idempotency-Key",
+    "remembers": "3s",
+    "lingers": "1s",
+    "ask": {"path": "/find?order={/payload/order}&key={/key}", "found": "/0"},
+}
+CARDS = {
+    "do": {"path": "/do", "result": {"id": {"$": "/body/id"}}, **REPEATS},
+    "undo": {"path": "/undo", "body": {"order": {"$": "/result/id"}}, **REPEATS},
+}
+HOOKED = {"do": {"path": "/do", "answers": {"202": "wait"}, "body": {"hook": {"$": "/hook"}}}}
 
 
 def unpack(version: str, folder: Path) -> dict:
@@ -26,13 +39,63 @@ def unpack(version: str, folder: Path) -> dict:
     return json.loads((folder / "known.json").read_text(encoding="utf-8"))
 
 
+def plain_step(name: str, order: str, **more) -> dict:
+    return {"name": name, "participant": "cards", "payload": {"order": order}, **more}
+
+
+def register_level_4(cluster, orders_url: str, cards_url: str, call_timeout: str) -> None:
+    from stack import register_participant
+
+    register_participant(cluster, "orders", orders_url)
+    register_participant(cluster, "tenants", orders_url, metadata={"tenant": "X-Tenant"})
+    register_participant(cluster, "cards", cards_url, call_timeout=call_timeout, plain=CARDS)
+    register_participant(cluster, "hooked", cards_url, plain={**HOOKED, "hooks_url": cluster.urls[0]})
+
+
+def add_level_4(url: str, cards, suffix: str) -> dict:
+    """Stores one of everything that version 0.4.0 has added. The names end with `suffix`."""
+    from stack import call, wait_until
+
+    def ask(method: str, path: str, body: dict, **headers: str) -> dict:
+        answer = call(method, url + path, body, headers=headers)
+        assert answer.status in (200, 201, 202), answer
+        return answer.json
+
+    def begin(name: str, script: list, *steps: dict) -> None:
+        seen = len(cards.calls)
+        cards.script(*script)
+        saga = {"protocol": "saga", "timeout": "3s", "steps": list(steps)}  # passed when a test opens the archive
+        ask("PUT", f"/v1/transactions/{name}{suffix}", saga, Prefer="respond-async")
+        wait_until(lambda: len(cards.calls) >= seen + len(script), f"{name} has made its calls")
+
+    seen = len(cards.calls)
+    begin("paying", ["held"], plain_step("pay", f"paying{suffix}", pivot=True))
+    pay = plain_step("pay", f"refunding{suffix}", compensation={})
+    begin("refunding", ["work", 422, "held"], pay, plain_step("tip", "refused", pivot=True))
+    held_calls = (cards.calls[seen], cards.calls[-1])
+    unanswered = {json.loads(one.body)["order"]: one.headers["idempotency-key"] for one in held_calls}
+    begin("accepted", [202], {"name": "ship", "participant": "hooked", "payload": {}, "pivot": True})
+    hook = json.loads(cards.calls[-1].body)["hook"].removeprefix(url)
+    late = {"name": "late", "participant": "tenants", "payload": {}, "delay": "8760h"}
+    begin("delayed", ["work"], plain_step("pay", f"delayed{suffix}", pivot=True), late)
+
+    job = {"owner": f"shop/billing{suffix}", "ttl": "60s"}
+    held = ask("POST", "/v1/locks", {**job, "claim": f"slot{suffix}", "locks": [{"name": f"eu/a{suffix}", "slots": 3}]})
+    under = f"{held['session']}/{held['claim']}"
+    ask("POST", "/v1/locks", {**job, "claim": f"inner{suffix}", "under": under, "locks": [{"name": f"inner{suffix}"}]})
+    ask("POST", f"/v1/sessions/{held['session']}/metadata", {"metadata": {"url": "http://moved"}})
+    ask("POST", "/v1/locks/report/done", {"name": f"monday{suffix}"})
+    return {"unanswered": unanswered, "hook": hook}
+
+
 def make(commit: str, version: str) -> None:
     import released
     from fake_participant import FakeParticipant, answer
+    from plain_service import PlainService
     from stack import Cluster, call, register_participant, wait_until
 
     known: dict = {"outcomes": {}, "token": 0}
-    with tempfile.TemporaryDirectory() as name, FakeParticipant() as orders:
+    with tempfile.TemporaryDirectory() as name, FakeParticipant() as orders, PlainService() as cards:
         folder = Path(name)
         with Cluster(1, folder, SETTINGS) as cluster:
             (node,) = cluster.nodes
@@ -43,7 +106,11 @@ def make(commit: str, version: str) -> None:
             def submit(xid: str, body: dict, **headers: str) -> None:
                 told = call("PUT", f"{node.url}/v1/transactions/{xid}", body, headers=headers)
                 known["outcomes"][xid] = told.member("outcome")
+                assert known["outcomes"][xid], told
 
+            if version >= "0.4.0":
+                register_level_4(cluster, orders.url, cards.url, "10m")
+                known["level_4"] = {"-snapshot": add_level_4(node.url, cards, "-snapshot")}
             branches = {"branches": [{"participant": "orders", "payload": {"filling": "x" * 20_000}}] * 2}
             for number in range(12):
                 submit(f"kept-{number}", {**branches, "metadata": {"order": str(number)}})
@@ -52,12 +119,18 @@ def make(commit: str, version: str) -> None:
             submit("refused", branches)
             orders.script("prepare", answer(200, vote="yes"))
             if version >= "0.3.0":
-                submit("trip", {"protocol": "saga", "steps": [{"name": "hotel", "participant": "orders", "nothing_to_undo": True}]})
+                submit("trip", {"protocol": "saga", "steps": [{"name": "hotel", "participant": "orders", "payload": {}, "pivot": True}]})
                 claim = {"owner": "job", "key": "first-key", "ttl": "60s", "claim": "first-claim", "locks": [{"name": "nightly"}]}
                 known["token"] = call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"]
+            if version >= "0.4.0":
+                known["level_4"]["-log"] = add_level_4(node.url, cards, "-log")
             orders.script("commit", answer(503))
             submit(UNHEARD, branches)
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")
+            if version >= "0.4.0":
+                # Other tests get these ports of 127.0.0.1 later, and must not get the calls.
+                gone = [one.url.replace("127.0.0.1", "127.0.4.1") for one in (orders, cards)]
+                register_level_4(cluster, *gone, "500ms")
             node.kill()
         (folder / "known.json").write_text(json.dumps(known, indent=1), encoding="utf-8")
         ARCHIVES.mkdir(exist_ok=True)
@@ -70,4 +143,5 @@ if __name__ == "__main__":
     import released
 
     for each, number in released.VERSIONS.items():
-        make(each, number)
+        if number in sys.argv[1:]:
+            make(each, number)

@@ -1,8 +1,10 @@
 """A node of this version goes on with the disk of each released one."""
 
 import pytest
+import released
 import stored
 from fake_participant import FakeParticipant
+from plain_service import PlainService
 from stack import Cluster, call, register_participant, wait_until
 
 
@@ -24,5 +26,33 @@ def test_the_disk_of_a_released_version_is_opened_whole(version, tmp_path):
             assert call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"] > known["token"]
 
 
+@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.4.0"])
+def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
+    known = stored.unpack(version, tmp_path)["level_4"]
+    with PlainService() as cards, Cluster(1, tmp_path, stored.SETTINGS) as cluster:
+        cards.books.update({order: 1 for part in known.values() for order in part["unanswered"]})
+        cluster.start()
+        url = cluster.urls[0]
+
+        def read(path):
+            return call("GET", f"{url}/v1/{path}").json
+
+        moved = call("PUT", f"{url}/v1/participants/cards", {"base_url": cards.url, "plain": stored.CARDS})
+        assert moved.status == 200, moved
+        for suffix, part in known.items():
+            assert call("POST", url + part["hook"], {"done": True}).status == 200
+            for name, state in (("paying", "committed"), ("refunding", "aborted"), ("accepted", "committed")):
+                path = f"transactions/{name}{suffix}"
+                wait_until(lambda path=path, state=state: read(path)["state"] == state, f"{path} is {state}",
+                           explain=lambda path=path: str(read(path)))
+            asked = {question.target for question in cards.questions}
+            assert asked >= {f"/find?order={order}&key={key}" for order, key in part["unanswered"].items()}
+            assert read(f"transactions/delayed{suffix}")["state"] == "committing"
+            lock = read(f"locks/eu%2Fa{suffix}")
+            assert (lock["slots"], lock["holders"][0]["metadata"]) == (3, {"url": "http://moved"})
+            assert read(f"locks/report/done?name=monday{suffix}")["done"]
+        assert read("participants/tenants")["metadata"] == {"tenant": "X-Tenant"}
+
+
 def test_there_is_a_disk_of_each_released_version():
-    assert len(stored.VERSIONS) >= 3
+    assert sorted(released.VERSIONS.values()) == stored.VERSIONS
