@@ -6509,6 +6509,10 @@ components:
       properties:
         cluster:
           type: string
+        group_id:
+          type: string
+          pattern: ^[0-9a-f]{16}$
+          description: Drawn at random when the group was founded. Absent before its first leader, and in a group that a version before 0.5.0 has founded.
         node_id:
           type: integer
           minimum: 1

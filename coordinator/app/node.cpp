@@ -39,6 +39,7 @@ std::string_view name_of(log::Role role) {
 core::CoordinatorOptions with_seed(core::CoordinatorOptions options) {
     std::random_device device;
     options.seed = (static_cast<std::uint64_t>(device()) << 32) | device();
+    options.has_random_sequences = true;
     return options;
 }
 
@@ -108,6 +109,7 @@ http::ClusterView view_of(const Configuration& configuration, const log::Status&
     view.has_left = status.has_left;
     view.version = version;
     view.level = state.level();
+    view.group = state.group();
     view.nodes = nodes_of(configuration, status);
     view.newcomers = status.newcomers;
     return view;

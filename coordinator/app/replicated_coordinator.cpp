@@ -144,7 +144,7 @@ void ReplicatedCoordinator::restore(core::SnapshotContent&& content) {
 
 void ReplicatedCoordinator::role_changed(const log::RoleChange& change) {
     if (change.role == log::Role::leader && role_ != log::Role::leader) {
-        core_.became_leader();
+        core_.became_leader(change.draws_group_id);
     } else if (change.role != log::Role::leader && role_ == log::Role::leader) {
         core_.lost_leadership(change.leader);
     }

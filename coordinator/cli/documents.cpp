@@ -334,8 +334,8 @@ void print_cluster(const std::string& body, bool json,
         return;
     }
     for (const char* name :
-         {"cluster", "node_id", "role", "leader_id", "serving", "term", "epoch", "commit_index",
-          "applied_index", "draining", "refuses", "version", "level"}) {
+         {"cluster", "group_id", "node_id", "role", "leader_id", "serving", "term", "epoch",
+          "commit_index", "applied_index", "draining", "refuses", "version", "level"}) {
         print_fact(name, cell(*document, name));
     }
     std::vector<Row> rows{{"NODE", "VERSION", "LEVEL", "LEADER", "API", "PEER ADDRESS",

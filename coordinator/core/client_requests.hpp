@@ -36,7 +36,7 @@ struct BeginRequest {
     std::string idempotency_key;
     /// Follows from key, body and caller (make_key_xid), and names the transaction when `xid` does
     /// not: participants then know a repeated request even when the coordinators remember nothing
-    /// of it, and the coordinators whose it is.
+    /// of it, and the coordinators whose it is. The core adds the id of the group (key_xid_in).
     std::optional<Xid> key_xid;
     std::string traceparent;
     std::string tracestate;

@@ -149,10 +149,12 @@ template <>
 struct Declaration<LeaderEpoch> {
     static constexpr std::string_view name = "epoch";
     static constexpr Subject subject = Subject::log;
-    static constexpr Level level(const LeaderEpoch&) { return first_level; }
+    static constexpr Level level(const LeaderEpoch& command) {
+        return command.group == GroupId{} ? first_level : level_of_0_5;
+    }
     static std::size_t size(const LeaderEpoch& command) {
-        const auto& [leader, nonce] = command;
-        return entry_size::sum(leader, nonce);
+        const auto& [leader, nonce, group] = command;
+        return entry_size::sum(leader, nonce, group);
     }
 };
 

@@ -127,6 +127,7 @@ struct LeaderEpoch {
     /// Tells this leadership's entry from one that the same node appended in an earlier leadership
     /// and that was committed late; never 0.
     std::uint64_t nonce = 0;
+    GroupId group{}; ///< only in the first LeaderEpoch of a group
 };
 
 /// An entry without content, appended so that reads queued before it are linearizable.

@@ -107,11 +107,12 @@ void Coordinator::forget_request(RequestToken token) {
 
 // ----------------------------------------------------------------------------------- leadership
 
-void Coordinator::became_leader() {
+void Coordinator::became_leader(bool draws_group_id) {
     if (turn_.leads()) {
         lost_leadership(std::nullopt);
     }
-    turn_.become_leader(capabilities_.next_number());
+    const GroupId group{draws_group_id ? capabilities_.next_number() : 0};
+    turn_.become_leader(capabilities_.next_number(), group);
 }
 
 void Coordinator::lost_leadership(std::optional<NodeId> leader) {

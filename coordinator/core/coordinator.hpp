@@ -65,8 +65,8 @@ public:
     void forget_request(RequestToken token);
     void call_result(CallResult result) { transactions_.answered(result); }
     /// The node won an election: append LeaderEpoch; resume everything unfinished once it is
-    /// applied.
-    void became_leader();
+    /// applied. `draws_group_id`: the entry will be the first of the group, and gives it an id.
+    void became_leader(bool draws_group_id = false);
     /// Leadership is gone: all waiting requests whose effect is not yet applied get
     /// outcome_unknown (or no_leader if nothing was appended); volatile state is dropped.
     void lost_leadership(std::optional<NodeId> leader);

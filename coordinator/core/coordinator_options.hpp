@@ -14,8 +14,10 @@ struct PlainReading;
 
 struct CoordinatorOptions {
     NodeId node;
-    std::uint16_t group = 0; ///< part of server-made xids; one group today
-    std::uint64_t seed = 0;  ///< jitter and capabilities
+    std::uint64_t seed = 0; ///< jitter and capabilities
+    /// Each leadership begins the sequence of its xids at a random number, so that two groups make
+    /// different xids. False, for transcripts: at 1.
+    bool has_random_sequences = false;
     std::size_t max_branches = 64;
     std::size_t max_in_flight = 100'000; ///< unfinished transactions; beyond: overloaded
     /// Payloads of undecided and metadata of unfinished transactions together; beyond: overloaded.

@@ -7,6 +7,14 @@
 namespace concordat::core {
 namespace {
 
+constexpr std::string_view hex_digits = "0123456789abcdef";
+constexpr std::size_t group_id_digits = 16;
+
+/// Counted from the highest digit. After the last one they begin again.
+std::size_t digit_of(GroupId group, std::size_t place) noexcept {
+    return (group.value() >> (4 * (group_id_digits - 1 - place % group_id_digits))) & 0xfU;
+}
+
 bool is_digit(char c) noexcept {
     return c >= '0' && c <= '9';
 }
@@ -64,6 +72,14 @@ std::optional<ParticipantName> parse_participant_name(std::string_view text) {
     return ParticipantName{std::string{text}};
 }
 
+std::string to_text(GroupId group) {
+    std::string text;
+    for (std::size_t place = 0; place < group_id_digits; ++place) {
+        text += hex_digits[digit_of(group, place)];
+    }
+    return text;
+}
+
 Xid make_server_xid(std::uint16_t group, Epoch epoch, std::uint64_t sequence) {
     // 'g', three numbers and two dashes; 20 digits hold any 64-bit number.
     char buffer[48];
@@ -117,6 +133,19 @@ KeyXid split_key_xid(const Xid& xid) noexcept {
     }
     return {text.substr(0, request_bytes),
             has_caller ? text.substr(request_bytes + 1) : std::string_view{}};
+}
+
+/// The digits are a hash already, so an exclusive or with the id is enough.
+Xid key_xid_in(GroupId group, const Xid& key_xid) {
+    constexpr std::size_t prefix_bytes = 2;
+    const std::size_t end = split_key_xid(key_xid).request.size();
+    std::string text = key_xid.value();
+    for (std::size_t at = prefix_bytes; at < end; ++at) {
+        if (const std::size_t digit = hex_digits.find(text[at]); digit != std::string_view::npos) {
+            text[at] = hex_digits[digit ^ digit_of(group, at - prefix_bytes)];
+        }
+    }
+    return Xid{std::move(text)};
 }
 
 } // namespace concordat::core

@@ -50,6 +50,9 @@ using LogIndex = StrongNumber<struct LogIndexTag>;
 using Epoch = StrongNumber<struct EpochTag>;
 /// Identity of a coordinator node; never re-used.
 using NodeId = StrongNumber<struct NodeIdTag>;
+/// A random number that a group draws when it is founded. It tells the xids and keys of the group
+/// from those of other groups. 0 means "none": a version before 0.5.0 took part in the founding.
+using GroupId = StrongNumber<struct GroupIdTag>;
 /// Position of a branch within its transaction, from 0.
 using BranchNumber = StrongNumber<struct BranchNumberTag, std::uint16_t>;
 /// Correlates a client request with its reply; unique within one process.
@@ -74,11 +77,18 @@ inline constexpr std::size_t max_participant_name_bytes = 63;
 /// Nothing when `text` is not a valid participant name.
 [[nodiscard]] std::optional<ParticipantName> parse_participant_name(std::string_view text);
 
+/// 16 hexadecimal digits.
+[[nodiscard]] std::string to_text(GroupId group);
+/// The part of the id that server-made xids contain. Released nodes read no more than 16 bits.
+[[nodiscard]] constexpr std::uint16_t group_number(GroupId group) noexcept {
+    return static_cast<std::uint16_t>(group.value());
+}
+
 /// What a server-made xid `g<group>-<epoch>-<sequence>` consists of.
 struct ServerXid {
-    std::uint16_t group = 0;
+    std::uint16_t group = 0; ///< see group_number()
     Epoch epoch;
-    std::uint64_t sequence = 0; ///< from 1 within its epoch
+    std::uint64_t sequence = 0; ///< rises within its epoch
     bool operator==(const ServerXid&) const = default;
 };
 [[nodiscard]] Xid make_server_xid(std::uint16_t group, Epoch epoch, std::uint64_t sequence);
@@ -94,6 +104,10 @@ struct KeyXid {
     std::string_view caller;
 };
 [[nodiscard]] KeyXid split_key_xid(const Xid& xid) noexcept;
+/// The xid that a group uses for a result of make_key_xid: the same form, and other digits of the
+/// request in each group. A group without an id changes nothing. Participants store these xids, so
+/// the result must never change.
+[[nodiscard]] Xid key_xid_in(GroupId group, const Xid& key_xid);
 
 /// Monotonic time as told by events; the core never reads a clock. Its origin is the process's.
 using Duration = std::chrono::nanoseconds;

@@ -28,7 +28,8 @@ inline constexpr Level lock_level = 3; ///< sessions and locks
 /// sessions, new metadata of a session, what is done once, plain services, delays of steps, and
 /// metadata in headers.
 inline constexpr Level level_of_0_4 = 4;
-/// All that 0.5.0 adds: registrations of plain services with its new members, and where to poll.
+/// All that 0.5.0 adds: registrations of plain services with its new members, where to poll, and
+/// the id of a group.
 inline constexpr Level level_of_0_5 = 5;
 inline constexpr Level newest_level = level_of_0_5;
 

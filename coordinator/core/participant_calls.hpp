@@ -82,6 +82,7 @@ struct ParticipantCall {
     Duration timeout{};
     std::shared_ptr<const PlainInput> plain{}; ///< null: the participant keeps the contract
     Metadata metadata{};                       ///< only where the participant may want it
+    GroupId group{};
 };
 
 /// What came back, as the sender understood it.

@@ -24,6 +24,10 @@ Applied ReplicatedState::apply(LogIndex index, Command&& command) {
         locks_.follow_lost_group(); // which may have had locks after its state was saved
     }
     level_ = std::max(level_, level);
+    if (const auto* first = std::get_if<LeaderEpoch>(&command);
+        first != nullptr && epoch() == Epoch{}) {
+        group_ = first->group;
+    }
     if (auto* locked = std::get_if<LockedBegin>(&command)) {
         return take(index, std::move(*locked));
     }
@@ -91,6 +95,7 @@ SnapshotContent ReplicatedState::capture() const {
     content.applied_index = applied_index_;
     content.restored = restored_;
     content.level = level_;
+    content.group = group_;
     transactions_.capture(content);
     registry_.capture(content);
     locks_.capture(content);
@@ -101,6 +106,7 @@ void ReplicatedState::restore(SnapshotContent content) {
     applied_index_ = content.applied_index;
     restored_ = content.restored;
     level_ = content.level;
+    group_ = content.group;
     registry_.restore(content);
     locks_.restore(content);
     transactions_.restore(content);

@@ -38,6 +38,7 @@ struct SnapshotContent {
     /// See ReplicatedState::is_restored().
     bool restored = false;
     Level level = first_level;
+    GroupId group{};
 };
 
 /// The state with which a group begins anew from what another one had saved. It goes on at `index`,
@@ -61,6 +62,9 @@ public:
 
     [[nodiscard]] LogIndex applied_index() const noexcept { return applied_index_; }
     [[nodiscard]] Epoch epoch() const noexcept { return transactions_.epoch(); }
+    /// From the first LeaderEpoch. It never changes afterwards, not even by a restore, because
+    /// repeated requests and calls need the xids and keys that follow from it.
+    [[nodiscard]] GroupId group() const noexcept { return group_; }
     /// The group has lost what happened after a snapshot was saved. A transaction that it does not
     /// know may have committed: its participants know.
     [[nodiscard]] bool is_restored() const noexcept { return restored_; }
@@ -86,6 +90,7 @@ private:
     TransactionTable transactions_;
     RegistryTable registry_;
     LockTable locks_;
+    GroupId group_;
     bool restored_ = false;
     Level level_ = first_level;
 };

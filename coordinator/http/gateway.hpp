@@ -53,6 +53,7 @@ struct ClusterView {
     std::vector<core::NodeId> newcomers; ///< have empty disks and wait to be taken in
     std::string version;
     core::Level level = core::first_level; ///< that a node needs to take this state over
+    core::GroupId group{};
 };
 
 /// Threading: every member may be called from any thread.

@@ -82,6 +82,8 @@ struct OpenError {
 struct RoleChange {
     Role role = Role::follower;
     std::optional<core::NodeId> leader; ///< known leader, if any
+    /// Of a leader: its first command will be the group's first, and all founders know group ids.
+    bool draws_group_id = false;
 };
 
 enum class AppendError : std::uint8_t {

@@ -296,8 +296,8 @@ std::expected<std::unique_ptr<NodeLog>, OpenError> open_node_log(Options options
     };
     auto opened = Storage::open(*environment.files,
                                 {options.data_directory, options.node.value(), options.cluster_name,
-                                 options.segment_bytes, random_number(), options.members.size() > 1,
-                                 load_snapshot},
+                                 options.segment_bytes, marked_incarnation(random_number()),
+                                 options.members.size() > 1, load_snapshot},
                                 {first.hard_state, std::move(first.entries)});
     if (!opened) {
         const OpenError::Cause cause = cause_of(opened.error());

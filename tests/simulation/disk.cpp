@@ -26,7 +26,8 @@ Disk::Disk(Timeline& timeline, const Weather& weather, Bug bug, log::Peer node, 
 }
 
 log::StorageOptions Disk::options() const {
-    return {directory, node_, "simulation", segment_bytes, 1 + (timeline_.now() << 16U) + life_};
+    return {directory, node_, "simulation", segment_bytes,
+            log::marked_incarnation(1 + (timeline_.now() << 16U) + life_)};
 }
 
 Milliseconds Disk::delay() const {

@@ -52,6 +52,7 @@ std::expected<void, std::string> Node::start() {
     core::CoordinatorOptions options;
     options.node = core::NodeId{id_};
     options.seed = host_.timeline().pick(UINT64_MAX);
+    options.has_random_sequences = true;
     options.max_append_bytes = 3'000; // small, so that turns are split
     options.retention = retention;
     options.plain_reading = &http::plain::reading;

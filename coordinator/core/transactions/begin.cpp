@@ -35,6 +35,9 @@ std::string in_words(Duration duration) {
 } // namespace
 
 void Transactions::serve(RequestToken token, BeginRequest&& request) {
+    if (request.key_xid) {
+        request.key_xid = key_xid_in(state_.group(), *request.key_xid);
+    }
     if (answer_known_key(token, request)) {
         return;
     }
@@ -357,7 +360,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
 
 Xid Transactions::next_server_xid() {
     for (;;) {
-        Xid xid = make_server_xid(options_.group, state_.epoch(), ++sequence_);
+        Xid xid = make_server_xid(group_number(state_.group()), state_.epoch(), ++sequence_);
         // An inquiry about a number not given out yet may have left a tombstone.
         if (state_.find(xid) == nullptr && live_.find_known(xid) == nullptr) {
             return xid;

@@ -121,6 +121,7 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
                 ((generation_ - 1) << generation_shift) | branch.attempt};
     call.participant = branch.spec.participant;
     call.target = *definition;
+    call.group = state_.group();
     call.epoch = state_.epoch();
     call.protocol = transaction.begin.protocol;
     call.traceparent = transaction.begin.traceparent;

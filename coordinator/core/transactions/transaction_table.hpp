@@ -159,7 +159,7 @@ public:
     [[nodiscard]] const ForgottenAborts& forgotten_aborts() const noexcept { return aborts_; }
     /// A server-made xid (`g<group>-<epoch>-<sequence>`, see make_server_xid) of an epoch below the
     /// current one, or one whose sequence was already given out, that is not in the table was
-    /// forgotten: it is closed, never new.
+    /// forgotten: it is closed, never new. So is one that another group has made with such numbers.
     [[nodiscard]] bool is_closed(const Xid& xid) const;
     [[nodiscard]] Epoch epoch() const noexcept { return epoch_; }
     /// Xids of transactions in order; for listing.

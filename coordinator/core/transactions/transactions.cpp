@@ -6,6 +6,16 @@
 #include <tuple>
 
 namespace concordat::core {
+namespace {
+
+/// 43 random bits. The next 10^12 numbers have 13 digits too, so the xids of an epoch sort in the
+/// order in which they were made.
+std::uint64_t random_sequence(CapabilitySource& source) {
+    constexpr std::uint64_t lowest = 1'000'000'000'000;
+    return lowest + source.next_number() % (8 * lowest);
+}
+
+} // namespace
 
 Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState& state,
                            const CoordinatorOptions& options, CapabilitySource& capabilities)
@@ -133,7 +143,7 @@ void Transactions::answered(CallResult& result) {
 
 void Transactions::begin_leadership() {
     in_office_since_ = turn_.now();
-    sequence_ = 0;
+    sequence_ = options_.has_random_sequences ? random_sequence(capabilities_) : 0;
     calls_.begin_leadership();
     std::vector<const TransactionRecord*> unfinished;
     unfinished.reserve(state_.transactions().unfinished().size());

@@ -66,6 +66,9 @@ transport::Response render_cluster(const ClusterView& view, int status) {
     std::string& out = response.body;
     wire::ObjectWriter writer(out);
     writer.text("cluster", view.cluster_name);
+    if (view.group != core::GroupId{}) {
+        writer.text("group_id", core::to_text(view.group));
+    }
     writer.number("node_id", view.self.value());
     writer.text("role", view.role);
     if (view.leader) {

@@ -25,8 +25,9 @@ std::string json_string(std::string_view text) {
     return out;
 }
 
-/// A UUID of version 8 (RFC 9562), because some services take no other key. The xids that a server
-/// makes begin anew in a group that is founded again, so there the step's secret tells them apart.
+/// A UUID of version 8 (RFC 9562), because some services take no other key. Every version must make
+/// the same key for a call. Groups without an id differ only by their names and, where the server
+/// has made the xid, by the step's secret.
 std::string key_of(const core::ParticipantCall& call, std::string_view cluster_name) {
     std::string content;
     append_field(content, cluster_name);
@@ -34,6 +35,9 @@ std::string key_of(const core::ParticipantCall& call, std::string_view cluster_n
     append_field(content, std::to_string(call.key.branch.value()));
     append_field(content,
                  core::parse_server_xid(call.key.xid) ? call.plain->secret : std::string());
+    if (call.group != core::GroupId{}) {
+        append_field(content, core::to_text(call.group));
+    }
     std::string hex = wire::to_hex(transport::sha256(content));
     hex[12] = '8';
     hex[16] = '8';

@@ -68,6 +68,7 @@ struct CommandWriter {
     void operator()(const core::LeaderEpoch& epoch) const {
         out.mutable_leader_epoch()->set_leader(epoch.leader.value());
         out.mutable_leader_epoch()->set_nonce(epoch.nonce);
+        out.mutable_leader_epoch()->set_group(epoch.group.value());
     }
     void operator()(const core::ReadBarrier&) const { out.mutable_read_barrier(); }
     void operator()(const core::PutParticipant& participant) const {
@@ -129,7 +130,8 @@ core::Command get(const wire::Command& command, Checked& check) {
         return core::End{core::Xid{command.end().xid()}, wall_time(command.end().at_ms())};
     case wire::Command::kLeaderEpoch:
         return core::LeaderEpoch{core::NodeId{command.leader_epoch().leader()},
-                                 command.leader_epoch().nonce()};
+                                 command.leader_epoch().nonce(),
+                                 core::GroupId{command.leader_epoch().group()}};
     case wire::Command::kReadBarrier:
         return core::ReadBarrier{};
     case wire::Command::kPutParticipant:

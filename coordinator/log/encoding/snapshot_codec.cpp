@@ -205,6 +205,9 @@ public:
         case wire::Snapshot::kRestoredFieldNumber:
             content_.restored = value != 0;
             break;
+        case wire::Snapshot::kGroupFieldNumber:
+            content_.group = core::GroupId{value};
+            break;
         case wire::Snapshot::kLastClaimFieldNumber:
             content_.last_claim = value;
             break;
@@ -293,6 +296,7 @@ void for_each_part(const core::SnapshotContent& content, const Take& take) {
     part.set_leader(content.leader.value());
     part.set_closed_below(content.closed_below.value());
     part.set_restored(content.restored);
+    part.set_group(content.group.value());
     part.set_last_claim(content.last_claim);
     part.set_last_token(content.last_token);
     hand_over();

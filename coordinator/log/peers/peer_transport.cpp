@@ -110,9 +110,10 @@ PeerHealth TcpPeerTransport::health(Peer peer) const {
     if (!way) {
         return {};
     }
-    PeerHealth health = way->record.health();
     const SendQueue& queue = way->queue;
-    health.connected = queue.is_open();
+    const bool connected = queue.is_open(); // first: the level is recorded before the queue opens
+    PeerHealth health = way->record.health();
+    health.connected = connected;
     health.connections = queue.openings();
     health.gets_snapshot = queue.holds_snapshot();
     if (health.connected) {

@@ -121,6 +121,7 @@ private:
     void begin_group();
     void join_group(Peer member);
     void enter_group(std::expected<Recovered, std::string> begun);
+    [[nodiscard]] bool may_draw_group_id() const;
 
     [[nodiscard]] bool syncs_may_wait() const;
     /// Of the step that has appended entries which nobody waits for.

@@ -103,12 +103,15 @@ void Replica::fulfil_one(RoleChanged& obligation) {
         ++leader_changes_;
     }
     sent_snapshots_.clear();
+    RoleChange change{obligation.role, std::nullopt};
+    if (obligation.leader) {
+        change.leader = core::NodeId{node_of(*obligation.leader)};
+    }
     if (obligation.role == Role::leader) {
         membership_->leads_since(time());
+        change.draws_group_id = may_draw_group_id();
     }
-    machine_.role_changed({obligation.role, obligation.leader ? std::optional{core::NodeId{
-                                                                    node_of(*obligation.leader)}}
-                                                              : std::nullopt});
+    machine_.role_changed(change);
 }
 
 void Replica::fulfil_one(StopProcess& obligation) {

@@ -57,6 +57,7 @@ def test_what_is_new_waits_for_the_last_node(tmp_path, rng, round_):
     with FakeParticipant() as orders, Cluster(3, tmp_path, {"log.snapshot_after": "64KiB"}) as group:
         group.start()
         register_participant(group, "orders", orders.url)
+        at_first = wait_until(lambda: level(group), "cluster status knows the leader", explain=group.log_tails)
         later = []
         for number in order:
             refuse_what_is_new(group, later, f"early-{len(later)}")
@@ -68,11 +69,11 @@ def test_what_is_new_waits_for_the_last_node(tmp_path, rng, round_):
         change(group, first, "concordatd")  # nothing new was used: it may go back
         refuse_what_is_new(group, later, "back")
         change(group, first, "concordatd-next")
-        assert wait_until(lambda: level(group), "cluster status knows the leader", explain=group.log_tails) == 1
+        assert wait_until(lambda: level(group), "cluster status knows the leader", explain=group.log_tails) == at_first
 
         wait_until(lambda: submit(first, "new", next="yes").member("outcome") == "committed",
                    "all nodes are known to understand it", explain=group.log_tails)
-        wait_until(lambda: (level(group) or 1) > 1, "cluster status tells it", explain=group.log_tails)
+        wait_until(lambda: (level(group) or 1) > at_first, "cluster status tells it", explain=group.log_tails)
         assert first.terminate() == 0, first.log_tail()
         first.command[0] = str(program("concordatd"))
         first.start()

@@ -220,9 +220,9 @@ LEADING = [
     Mutant(
         "serves_before_epoch", "C10", "a new leader serves before its own epoch entry is applied",
         "world", ("I", "assertion: !for_entries_.empty()"),
-        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number());", """
+        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number(), group);", """
             const std::uint64_t nonce = capabilities_.next_number();
-            turn_.become_leader(nonce);
+            turn_.become_leader(nonce, group);
             static_cast<void>(turn_.applied(LeaderEpoch{options_.node, nonce}));
             transactions_.begin_leadership();"""),)),
     Mutant(

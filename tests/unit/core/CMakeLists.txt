@@ -9,6 +9,7 @@ concordat_add_test(
         commit_property_test.cpp
         coordinator_test.cpp
         finished_names_test.cpp
+        group_id_test.cpp
         history_test.cpp
         ids_test.cpp
         lock_history.cpp

@@ -16,9 +16,10 @@ using namespace std::chrono_literals;
 /// One node whose log commits an entry when told to.
 class OneNode : public ::testing::Test {
 protected:
-    explicit OneNode(CoordinatorOptions options = defaults()) : core(options) {
+    explicit OneNode(CoordinatorOptions options = defaults(), bool draws_group_id = false)
+        : core(options) {
         core.advance(now, {});
-        core.became_leader();
+        core.became_leader(draws_group_id);
         turn();
         for (const char* name : {"a", "b"}) {
             core.request(

@@ -180,6 +180,23 @@ TEST(CommandCodec, marks_entries_for_nodes_that_know_what_they_hold) {
     }
 }
 
+TEST(CommandCodec, keeps_the_id_of_a_group_from_released_versions) {
+    const core::GroupId group{0xfedc'ba98'7654'3210U};
+    core::ReplicatedState state{{}};
+    const std::string entry =
+        encode_commands(std::vector<core::Command>{core::LeaderEpoch{core::NodeId{1}, 9, group}});
+    EXPECT_EQ(entry.substr(0, 4), "CCE5");
+    auto commands = decode_commands(entry);
+    ASSERT_TRUE(commands) << commands.error();
+    state.apply(core::LogIndex{2}, std::move(commands->front()));
+
+    const std::string snapshot = encode_snapshot(state.capture());
+    EXPECT_EQ(snapshot.substr(0, 4), "CCS5");
+    const auto content = decode_snapshot(snapshot);
+    ASSERT_TRUE(content) << content.error();
+    EXPECT_EQ(content->group, group);
+}
+
 TEST(CommandCodec, refuses_a_command_it_does_not_know) {
     // A newer node's command must stop an older one before it applies anything (C18).
     std::string bytes = encode_commands(std::vector<core::Command>{core::ReadBarrier{}});

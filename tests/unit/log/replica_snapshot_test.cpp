@@ -1,5 +1,6 @@
 // A replica that leads, over a disk and ways to its peers that the test makes up.
 
+#include "coordinator/core/levels.hpp"
 #include "coordinator/log/replica/replica.hpp"
 #include "tests/unit/log/consensus_rig.hpp"
 #include "tests/unit/log/node_harness.hpp"
@@ -12,8 +13,8 @@ namespace {
 /// Does at once what it is asked for, as soon as the test lets it.
 class PromptDisk final : public ReplicaDisk {
 public:
-    const Identity& identity() const override { return identity_; }
-    KnownPeers known_peers() override { return {}; }
+    const Identity& identity() const override { return self; }
+    KnownPeers known_peers() override { return peers; }
     IoResult<void> agree(const std::vector<Founder>&) override { return {}; }
     std::expected<Recovered, std::string> begin(const FirstState&, std::optional<Peer>) override {
         return Recovered{};
@@ -35,14 +36,13 @@ public:
 
     std::vector<DiskThread::Completion> done;
     std::optional<SnapshotMetadata> own;
-
-private:
-    Identity identity_{"test", 1, 7};
+    Identity self{"test", 1, 7};
+    KnownPeers peers;
 };
 
 class OpenWays final : public ReplicaPeers {
 public:
-    PeerHealth health(Peer) const override { return {.connected = true, .connections = 1}; }
+    PeerHealth health(Peer) const override { return way; }
     bool has_waiting_messages() const override { return false; }
     void tell(const LogStanding&) override {}
     void send(Message) override {}
@@ -52,6 +52,7 @@ public:
     void set_others(std::vector<VotingMember>) override {}
 
     std::vector<Message> snapshots;
+    PeerHealth way{.connected = true, .connections = 1};
 };
 
 class LeadingReplica {
@@ -151,6 +152,76 @@ TEST(ReplicaReadiness, does_not_wait_for_entries_that_a_leader_has_dropped) {
     EXPECT_FALSE(replica.is_replayed()) << "it does not know yet that this entry is committed";
     replica.receive({2, 1, AppendEntries{3, 2, 3, 2, {}}});
     EXPECT_TRUE(replica.is_replayed());
+}
+
+/// A founder that wins an election. By default all founders have this version, and are down.
+struct ElectedFounder {
+    ElectedFounder() {
+        disk.self.incarnation = marked_incarnation(1);
+        disk.peers = {{2, marked_incarnation(2)}, {3, marked_incarnation(3)}};
+        ways.way = {};
+        recovered.hard_state = {2, 1};
+        recovered.entries = bootstrap_state(three_members()).entries;
+        recovered.entries.push_back({2, 2, EntryType::barrier, bytes_of("")});
+    }
+    bool draws_group_id() {
+        Milliseconds now = 1;
+        RecordingMachine machine;
+        Replica replica{{.node = 1, .list = three_members()},
+                        disk,
+                        ways,
+                        machine,
+                        {[&now] { return now; }, [](const std::string&) {}},
+                        recovered,
+                        {}};
+        for (int i = 0; i < 100 && replica.engine().role() != Role::leader; ++i) {
+            now += 50;
+            replica.tick({});
+            replica.disk_done(std::exchange(disk.done, {}));
+            const Term next = replica.engine().hard_state().term + 1;
+            replica.receive({2, 1, RequestVoteResult{next, true, true}});
+            replica.receive({2, 1, RequestVoteResult{next, true, false}});
+        }
+        EXPECT_EQ(machine.role().role, Role::leader);
+        return machine.role().draws_group_id;
+    }
+
+    PromptDisk disk;
+    OpenWays ways;
+    Recovered recovered;
+};
+
+TEST(ReplicaGroupId, is_drawn_while_founders_are_down) {
+    EXPECT_TRUE(ElectedFounder{}.draws_group_id());
+}
+
+TEST(ReplicaGroupId, is_not_drawn_if_a_released_version_has_made_a_directory) {
+    ElectedFounder other;
+    other.disk.peers[3] = 3;
+    EXPECT_FALSE(other.draws_group_id());
+    ElectedFounder own;
+    own.disk.self.incarnation = 1;
+    EXPECT_FALSE(own.draws_group_id());
+}
+
+TEST(ReplicaGroupId, is_not_drawn_if_a_founder_has_gone_back_to_a_released_version) {
+    ElectedFounder founder;
+    founder.ways.way = {.connected = true, .level = core::level_of_0_5};
+    EXPECT_TRUE(founder.draws_group_id());
+    founder.ways.way.level = core::level_of_0_4;
+    EXPECT_FALSE(founder.draws_group_id());
+}
+
+// The leader has applied nothing yet, and all members may have new disks by now.
+TEST(ReplicaGroupId, is_not_drawn_after_a_command_or_a_snapshot) {
+    ElectedFounder with_command;
+    with_command.recovered.entries.push_back(command(3, 2));
+    EXPECT_FALSE(with_command.draws_group_id());
+    ElectedFounder with_snapshot;
+    with_snapshot.recovered.entries.clear();
+    with_snapshot.recovered.snapshot =
+        Snapshot{{10, 2, 1, encode_configuration(three_members())}, nullptr};
+    EXPECT_FALSE(with_snapshot.draws_group_id());
 }
 
 } // namespace

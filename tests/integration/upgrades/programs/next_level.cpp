@@ -2,6 +2,7 @@
 // replicated state. It stands for a later version in tests of upgrades: a transaction whose
 // metadata names "next" is what earlier nodes would overlook.
 
+#include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/levels.hpp"
 
 namespace concordat::core {
@@ -20,6 +21,9 @@ Level known_level() noexcept {
 }
 
 Level level_of(const Command& command) noexcept {
+    if (const auto* epoch = std::get_if<LeaderEpoch>(&command)) {
+        return Declaration<LeaderEpoch>::level(*epoch);
+    }
     const auto* begin = std::get_if<Begin>(&command);
     return begin == nullptr ? first_level : level_by(begin->metadata);
 }
