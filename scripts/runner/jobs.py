@@ -93,7 +93,7 @@ JOBS = (
     Job(
         "faults",
         Pytest(("fault",), without=("fault/crash_points",), workers=2),
-        ("pytest", "postgres", "networks", "http"),
+        ("pytest", "postgres", "networks", "http", "proxies"),
         _PROGRAMS,
         wants=(needs.namespaces,),
         seeded=True,

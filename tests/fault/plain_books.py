@@ -3,7 +3,7 @@
     plain_books.py PORT FILE SEED
 
 /keys honours Idempotency-Key, /asks can be asked at /asks/find, /mute can do neither; each has /do and /undo. They refuse the orders
-that ask for it, and now and then they lose a request or its answer.
+that ask for it, and now and then they lose a request or its answer. /keys answers a repeated undo with 404, as for a DELETE.
 """
 
 import json
@@ -46,10 +46,11 @@ class Handler(BaseHTTPRequestHandler):
             return
         if luck > 0.01:
             with self.server.lock:
-                self.server.books.execute("INSERT OR IGNORE INTO booked VALUES (?, ?, ?, ?)", (service, function, order["xid"], self.headers["Idempotency-Key"]))
+                is_new = self.server.books.execute(
+                    "INSERT OR IGNORE INTO booked VALUES (?, ?, ?, ?)", (service, function, order["xid"], self.headers["Idempotency-Key"])).rowcount
                 row = find(self.server.books, service, function, order["xid"])[0]
         if luck > 0.03:
-            self.answer(201, {"id": row})
+            self.answer(201 if is_new or function == "do" else 404, {"id": row})
         else:
             self.close_connection = True
 
