@@ -139,7 +139,7 @@ private:
                                     const SagaProgress& now) const;
     void abort_restored(VolatileTransaction& transaction);
     void refused_by_plain_service(VolatileBranch& branch, std::string reason);
-    static void leave_to_undo(VolatileTransaction& transaction, std::size_t step);
+    void leave_to_undo(VolatileTransaction& transaction, std::size_t step);
     void log_answer(VolatileTransaction& transaction, StepEnded&& ended);
     /// No participant is called before all is committed that was proposed so far.
     void wait_for_log(VolatileTransaction& transaction);

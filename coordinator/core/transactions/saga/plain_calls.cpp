@@ -61,7 +61,10 @@ void SagaDriver::refused_by_plain_service(VolatileBranch& branch, std::string re
 /// The step was called, and is not known as done. An undo that seals cleans up whatever it has
 /// left.
 void SagaDriver::leave_to_undo(VolatileTransaction& transaction, std::size_t step) {
-    transaction.saga->sealed_by_undo |= has_sealing_undo(transaction, step) ? step_bit(step) : 0;
+    if (has_sealing_undo(transaction, step)) {
+        transaction.saga->sealed_by_undo |= step_bit(step);
+        plain_.expect_late_call(action_of(transaction, step));
+    }
 }
 
 /// Asked again, the service may answer otherwise. So no participant and no client hears of it

@@ -34,6 +34,12 @@ bool may_begin(const VolatileBranch& branch) {
                                           : !transaction.saga->turned_back);
 }
 
+std::string not_quiet_for(Duration time) {
+    const auto seconds = std::chrono::ceil<std::chrono::seconds>(time).count();
+    return "a call may still arrive at the service; look into its books again in " +
+           std::to_string(std::max<std::int64_t>(seconds, 1)) + " s, and say it then";
+}
+
 /// An announcement is good for so long. A node that has stood still may have been replaced.
 Duration lease_of(const PlainFunction& function) {
     return function.lingers / 2;
@@ -416,8 +422,19 @@ std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
     return Finding{};
 }
 
+void PlainSteps::expect_late_call(VolatileBranch& action) const {
+    action.plain->quiet_at = turn_.now() + reach(action);
+}
+
 std::string PlainSteps::wait_for_quiet(VolatileBranch& branch) {
     const PlainCalls& plain = *branch.plain;
+    VolatileTransaction& transaction = *branch.transaction;
+    if ((transaction.saga->sealed_by_undo & step_bit(step_of(branch))) != 0) {
+        const Instant quiet_at = action_of(transaction, step_of(branch)).plain->quiet_at;
+        if (turn_.now() < quiet_at) {
+            return not_quiet_for(quiet_at - turn_.now());
+        }
+    }
     const bool is_calling = branch.in_flight && branch.operation == Operation::commit_one_phase;
     const Instant quiet_at = is_calling ? plain.announced_at + reach(branch) : plain.quiet_at;
     if (!is_calling && (!plain.is_unanswered || turn_.now() >= quiet_at)) {
@@ -426,9 +443,7 @@ std::string PlainSteps::wait_for_quiet(VolatileBranch& branch) {
     if (plain.is_unanswered) {
         doubt(branch, "an operator looks into the service's books");
     }
-    const auto seconds = std::chrono::ceil<std::chrono::seconds>(quiet_at - turn_.now()).count();
-    return "a call may still arrive at the service; look into its books again in " +
-           std::to_string(std::max<std::int64_t>(seconds, 1)) + " s, and say it then";
+    return not_quiet_for(quiet_at - turn_.now());
 }
 
 /// A step on which the decision depends has until the deadline. Any other call has the saga's

@@ -77,6 +77,9 @@ public:
     /// made.
     [[nodiscard]] std::string wait_for_quiet(VolatileBranch& branch);
 
+    /// The step is closed without an answer, and its undo is to shut out what is on its way.
+    void expect_late_call(VolatileBranch& action) const;
+
     /// Asks a person about a call whose outcome has been missing for too long. If that time is
     /// still to come, it is returned.
     [[nodiscard]] std::optional<Instant> watch(VolatileBranch& branch);
