@@ -1,6 +1,7 @@
 #include "coordinator/http/plain/answers.hpp"
 
 #include "coordinator/http/calls/call_answers.hpp"
+#include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/bodies.hpp"
 #include "coordinator/http/plain/paths.hpp"
 #include "coordinator/http/plain/requests.hpp"
@@ -137,7 +138,7 @@ public:
     [[nodiscard]] Heard::Answer answer_to_call(const transport::BaseUrl& base) const {
         const Answers::Rule* rule = listed_rule();
         if (rule == nullptr) {
-            return unlisted();
+            return status_ / 100 == 2 ? unlisted_success(base) : unlisted_failure();
         }
         if (const auto* verdict = std::get_if<Verdict>(rule)) {
             return by_verdict(*verdict, base);
@@ -170,11 +171,13 @@ public:
             return Heard::Decided{core::Outcome::aborted, {}};
         }
         const Values answer = values_of_answer(200, *found);
-        if (!function_.waits()) {
+        const Verdict* of_call = function_.answers.verdict_of_success();
+        if (!function_.waits() && of_call == nullptr) {
             return done_with(function_, answer);
         }
-        const State state = state_in(verdict_of_poll(), *found);
-        if (state.meaning == Meaning::unknown && !state.is_there) {
+        // A service keeps a record of what it has refused, too.
+        const State state = state_in(function_.waits() ? verdict_of_poll() : *of_call, *found);
+        if (state.meaning == Meaning::unknown && !(state.is_there && function_.waits())) {
             return Heard::Unknown{"asked whether the call happened: " + state.text, retry_after_};
         }
         return of_job(state, answer);
@@ -269,13 +272,21 @@ private:
         return whole == answers.classes.end() || needs_own_entry ? nullptr : &whole->second;
     }
 
-    [[nodiscard]] Heard::Answer unlisted() const {
-        if (status_ / 100 == 2) {
-            return is_unexpected_page()
-                       ? Heard::Answer{unknown("an HTML page may come from a gateway" +
-                                               advice("done"))}
-                       : done_with(function_, values_with(json_));
+    /// A repetition may get another 2xx than the first call, with the same news in its body.
+    [[nodiscard]] Heard::Answer unlisted_success(const transport::BaseUrl& base) const {
+        if (const Verdict* verdict = function_.answers.verdict_of_success()) {
+            return by_verdict(*verdict, base);
         }
+        if (const Verdict of_job = verdict_of_poll();
+            function_.waits() && state_in(of_job, json_).is_there) {
+            return by_verdict(of_job, base);
+        }
+        return is_unexpected_page()
+                   ? Heard::Answer{unknown("an HTML page may come from a gateway" + advice("done"))}
+                   : done_with(function_, values_with(json_));
+    }
+
+    [[nodiscard]] Heard::Answer unlisted_failure() const {
         if (may_be_worked_on()) {
             return unknown("the service may still work on the call" +
                            (status_ == 409 ? std::string(R"(. If it refuses so, add )"
@@ -328,7 +339,12 @@ private:
 
     [[nodiscard]] Heard::Answer by_verdict(const Verdict& verdict,
                                            const transport::BaseUrl& base) const {
-        const State state = state_in(verdict, json_);
+        const bool is_empty =
+            json_ ? *json_ == "null" : response_.body.empty() && !has_unreadable_body(response_);
+        const bool null_is_listed = verdict.meaning_of("null") != Meaning::unknown;
+        const State state = is_empty && null_is_listed
+                                ? State{verdict.meaning_of("null"), true, "the body is empty"}
+                                : state_in(verdict, json_);
         if (state.meaning == Meaning::done) {
             return done_with(function_, values_with(json_));
         }

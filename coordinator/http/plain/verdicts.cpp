@@ -75,6 +75,16 @@ bool Answers::has_verdict() const {
     return has_rule(*this, [](const Rule& rule) { return std::holds_alternative<Verdict>(rule); });
 }
 
+const Verdict* Answers::verdict_of_success() const {
+    for (const auto& [status, rule] : statuses) {
+        if (status / 100 == 2 && std::holds_alternative<Verdict>(rule)) {
+            return &std::get<Verdict>(rule);
+        }
+    }
+    const auto whole = classes.find(2);
+    return whole == classes.end() ? nullptr : std::get_if<Verdict>(&whole->second);
+}
+
 std::string read_body_pointer(wire::JsonReader& reader) {
     std::string pointer = reader.string().value_or("");
     if (!is_pointer(pointer)) {

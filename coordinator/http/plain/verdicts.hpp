@@ -39,6 +39,8 @@ struct Answers {
     /// Some answer says that the service has accepted the call and tells the outcome later.
     [[nodiscard]] bool waits() const;
     [[nodiscard]] bool has_verdict() const;
+    /// That of the lowest 2xx status, or of the class; null if no 2xx has one.
+    [[nodiscard]] const Verdict* verdict_of_success() const;
 };
 
 /// 401, 408, 425 and 429 say nothing about what the request asks for.

@@ -183,6 +183,29 @@ TEST(PlainAnswers, a_verdict_in_the_body_decides) {
          {Sent::first, 404, R"({"message":"no route"})", "unknown"}});
 }
 
+TEST(PlainAnswers, a_verdict_holds_for_other_successes_and_for_what_a_question_finds) {
+    expect_rows(R"(,"ask":{"path":"/{/xid}","found":"/0"},"result":{"$":"/status"},)"
+                R"("answers":{"200":{"at":"/code","done":["Paid",null],"refused":["Refused"]}})",
+                {{Sent::first, 201, R"({"code":"Refused"})", "refused"},
+                 {Sent::first, 201, R"({"code":"Paid"})", "done 201"},
+                 {Sent::first, 202, "{}", "unknown"},
+                 {Sent::first, 200, "null", "done 200"},
+                 {Sent::first, 200, "", "done 200"},
+                 {Sent::first, 200, "FAILURE", "unknown"},
+                 {Sent::question, 200, R"([{"code":"Paid"}])", "done 200"},
+                 {Sent::question, 200, R"([{"code":"Refused"}])", "refused"},
+                 {Sent::question, 200, R"([{"code":"Pending"}])", "unknown|Pending"},
+                 {Sent::question, 200, R"([{"id":7}])", "unknown|nothing at /code"}});
+    expect_rows(
+        R"(,"answers":{"202":"wait"},"result":{"$":"/status"},"poll":{"path":"/{/body/id}",)"
+        R"("at":"/state","done":["ok"],"refused":["bad"],"wait":["busy"]})",
+        {{Sent::repeated, 200, R"({"id":7,"state":"bad"})", "refused"},
+         {Sent::repeated, 200, R"({"id":7,"state":"busy"})", "waits at /7"},
+         {Sent::repeated, 200, R"({"id":7,"state":"new"})", "unknown"},
+         {Sent::repeated, 200, R"({"id":7,"state":"ok"})", "done 200"},
+         {Sent::first, 201, R"({"id":7})", "done 201"}});
+}
+
 TEST(PlainAnswers, a_redirect_is_named_without_its_secrets) {
     const transport::Header moved{"location", "https://me:hush@new.example/do?token=hush"};
     expect_rows("", {{Sent::first, 301, "", "unknown|to https://new.example/do", {moved}},
@@ -209,7 +232,7 @@ TEST(PlainAnswers, a_bad_character_does_not_hide_the_outcome) {
         return R"({"ok":1,"name":")" + name + "\"}";
     };
     expect_rows(
-        R"(,"answers":{"200":{"at":"/ok","done":[1]}},"result":{"$":"/body/name"})",
+        R"(,"answers":{"200":{"at":"/ok","done":[1]},"201":"done"},"result":{"$":"/body/name"})",
         {{Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\u00EB\"", {latin1}},
          {Sent::first, 200, paid_by("Zo\u00EB"), "done \"Zo\u00EB\"", {latin1}},
          {Sent::first, 200, paid_by("Zo\xEB"), "done \"Zo\uFFFD\""},
