@@ -57,6 +57,7 @@ struct PlainInput {
     Instant not_after{};       ///< later than this, another leader may rely on its absence
     /// An earlier call of this run may have had an effect, so an answer proves less.
     bool follows_unanswered = false;
+    bool is_later_run = false; ///< an earlier run was refused, or a person has ended it
     bool polls = false;        ///< `learn`: the service has accepted the call
     SharedBytes poll_target{}; ///< `polls`: see CallResult::Done
 

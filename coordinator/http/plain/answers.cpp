@@ -256,6 +256,12 @@ private:
     /// Gateways answer so when a route is missing or closed, even after passing the call on.
     [[nodiscard]] bool is_usual_of_gateways() const { return status_ == 403 || status_ == 404; }
 
+    /// Gateways answer with HTML or with a line of text. Some answer with no body, but so do many
+    /// services.
+    [[nodiscard]] bool may_be_page_of_gateway() const {
+        return !json_ && (!response_.body.empty() || has_unreadable_body(response_));
+    }
+
     /// The service may still work on this request, or on the first one with its key.
     [[nodiscard]] bool may_be_worked_on() const {
         return function_.repeats && (status_ == 409 || status_ == 425);
@@ -293,10 +299,11 @@ private:
                                                          R"({"409": "refused"} to "answers")")
                                            : ""));
         }
-        if (status_ == 307 || status_ == 308 || (is_about_delivery(status_) && status_ != 408)) {
+        if (is_about_delivery(status_) && status_ != 408) {
             return later();
         }
-        if (status_ == 303) {
+        if (status_ == 303 || status_ == 307 ||
+            status_ == 308) { // a handler may act, then redirect
             return unknown("redirects are not followed" + advice("done"));
         }
         if (status_ / 100 != 4 || status_ == 408) {
@@ -320,8 +327,12 @@ private:
     }
 
     [[nodiscard]] Heard::Answer listed_as_done() const {
-        if (status_ == 404 && is_html_page(response_)) {
-            return unknown("an HTML page may come from a gateway, so it does not count as done");
+        if (status_ == 404 && may_be_page_of_gateway()) {
+            return unknown("such a body may come from a gateway, so it does not count as done");
+        }
+        if (status_ == 404 && input_.follows_unanswered && input_.is_later_run) {
+            return unknown(
+                "it does not count as done after a refusal, because the path may be wrong");
         }
         if (status_ == 404 && !input_.follows_unanswered) {
             return refused(", which counts as done only after a call without an answer");
@@ -330,8 +341,8 @@ private:
     }
 
     [[nodiscard]] Heard::Answer listed_as_refused() const {
-        if (input_.follows_unanswered && is_usual_of_gateways() && is_html_page(response_)) {
-            return unknown("an HTML page may come from a gateway, and an earlier call may have "
+        if (input_.follows_unanswered && is_usual_of_gateways() && may_be_page_of_gateway()) {
+            return unknown("such a body may come from a gateway, and an earlier call may have "
                            "had an effect");
         }
         return refused();
@@ -399,8 +410,8 @@ private:
         }
         const Question& ask = *function_.ask;
         if (std::ranges::find(ask.absent, status_) != ask.absent.end()) {
-            return is_html_page(response_)
-                       ? Found{std::unexpect, "an HTML page may come from a gateway"}
+            return may_be_page_of_gateway()
+                       ? Found{std::unexpect, "such a body may come from a gateway"}
                        : Found{};
         }
         if (status_ == 404 || status_ == 410) {

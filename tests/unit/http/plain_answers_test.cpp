@@ -94,7 +94,7 @@ constexpr transport::Header as_html{"Content-Type", "text/html; charset=UTF-8"};
 TEST(PlainAnswers, statuses_mean_what_the_manual_says) {
     const std::map<int, std::string> usual{
         {200, "done {}"}, {202, "done {}"}, {301, "unknown"}, {303, "unknown"},
-        {307, "later"},   {308, "later"},   {400, "refused"}, {401, "later"},
+        {307, "unknown"}, {308, "unknown"}, {400, "refused"}, {401, "later"},
         {403, "refused"}, {404, "refused"}, {408, "unknown"}, {409, "refused"},
         {425, "later"},   {429, "later"},   {500, "unknown"}, {503, "unknown"}};
     for (const auto& [status, meaning] : usual) {
@@ -124,7 +124,7 @@ TEST(PlainAnswers, a_refusal_that_a_gateway_may_have_sent_is_unknown) {
                  {Sent::first, 404, html_page, "refused"},
                  {Sent::repeated, 404, "", "refused"},
                  {Sent::repeated, 404, R"({"a":"<b>"})", "refused", {as_html}},
-                 {Sent::repeated, 404, "no such card", "refused", {as_html}},
+                 {Sent::repeated, 404, "404 page not found", "unknown|gateway"},
                  {Sent::repeated, 404, "<h1>Not Found</h1>", "unknown", {as_html}},
                  {Sent::repeated, 404, "\n<!DOCTYPE HTML>", "unknown|gateway"}});
 }
@@ -147,7 +147,12 @@ TEST(PlainAnswers, not_found_is_done_only_for_a_repetition) {
                 {{Sent::repeated, 404, "", "done"},
                  {Sent::repeated, 404, html_page, "unknown|gateway"},
                  {Sent::first, 404, html_page, "unknown"},
-                 {Sent::first, 404, "{}", "refused|only after a call without an answer"}});
+                 {Sent::first, 404, "{}", "refused|only after a call without an answer"},
+                 {Sent::repeated, 404, "404 page not found", "unknown|gateway"}});
+    core::PlainInput after_refusal;
+    after_refusal.is_later_run = true;
+    expect_rows(R"(,"repeats":true,"answers":{"404":"done"})",
+                {{Sent::repeated, 404, "{}", "unknown|the path may be wrong"}}, after_refusal);
 }
 
 TEST(PlainAnswers, a_page_is_no_success_of_a_service_that_speaks_json) {
@@ -209,7 +214,7 @@ TEST(PlainAnswers, a_verdict_holds_for_other_successes_and_for_what_a_question_f
 TEST(PlainAnswers, a_redirect_is_named_without_its_secrets) {
     const transport::Header moved{"location", "https://me:hush@new.example/do?token=hush"};
     expect_rows("", {{Sent::first, 301, "", "unknown|to https://new.example/do", {moved}},
-                     {Sent::first, 308, "", "later|to https://new.example/do", {moved}}});
+                     {Sent::first, 308, "", "unknown|to https://new.example/do", {moved}}});
     expect_rows(R"(,"answers":{"303":"done"},"result":{"$":"/headers/Location"})",
                 {{Sent::first, 303, "", R"(done "/v1/a/7")", {{"LOCATION", "/v1/a/7"}}},
                  {Sent::first, 303, "", "done without result|nothing at /headers/Location"}});
@@ -274,6 +279,7 @@ TEST(PlainAnswers, only_a_clear_answer_says_that_a_call_did_not_happen) {
                  {Sent::question, 200, R"({"data":{"items":{}}})", "unknown"},
                  {Sent::question, 200, R"({"data":null})", "unknown|nothing at /data/items:"},
                  {Sent::question, 410, "", "did not happen"},
+                 {Sent::question, 404, "404 page not found", "unknown|gateway"},
                  {Sent::question, 404, html_page, "unknown|gateway"}});
 }
 

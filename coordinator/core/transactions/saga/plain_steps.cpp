@@ -257,6 +257,7 @@ void PlainSteps::fill(const VolatileBranch& branch, ParticipantCall& call) const
                      .attempt = branch.tries,
                      .not_after =
                          asks ? Instant::max() : plain.announced_at + lease_of(*plain.function),
+                     .is_later_run = branch.run > 0,
                      .polls = plain.stage == CallStage::accepted,
                      .poll_target = plain.poll_target};
     input.follows_unanswered = plain.is_unanswered;
