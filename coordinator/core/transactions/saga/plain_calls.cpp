@@ -90,6 +90,13 @@ void SagaDriver::watch_plain_calls(VolatileTransaction& transaction) {
         if (const auto overdue_at = branch.plain ? plain_.watch(branch) : std::nullopt) {
             life_.wake_at(transaction, *overdue_at);
         }
+        // A revoked token, for example: no call has an effect, and the saga cannot turn back.
+        const bool is_turned_away = branch.plain && transaction.stage == Stage::delivering &&
+                                    is_wanted(branch) && !lacks_outcome(*branch.plain) &&
+                                    branch.retry != 0;
+        if (is_turned_away && turn_.now() - branch.since >= options_.attention_after) {
+            ask_for_help(branch, branch.last_error);
+        }
     }
 }
 
