@@ -253,7 +253,11 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
 Duration BranchCalls::plain_pause(const VolatileBranch& branch, Duration back_off,
                                   Duration retry_after) {
     Duration pause = back_off;
-    const Duration grown = std::min((turn_.now() - branch.since) / 2, longest_plain_pause);
+    Duration grown = std::min((turn_.now() - branch.since) / 2, longest_plain_pause);
+    const VolatileTransaction& transaction = *branch.transaction;
+    if (!transaction.decision_proposed && turn_.now() < transaction.deadline) {
+        grown = std::min(grown, (transaction.deadline - turn_.now()) / 4); // it may succeed in time
+    }
     if (branch.heard_nothing && grown > options_.retry_cap) {
         pause = grown / 2 + jitter_.up_to(grown / 2);
     }

@@ -28,9 +28,10 @@ protected:
     }
 
     /// A pivot is repeated for as long as it takes.
-    void begin_saga() {
+    void begin_saga(Duration timeout = 30s) {
         BeginRequest request;
         request.protocol = Protocol::saga;
+        request.timeout = timeout;
         request.branches.push_back(
             {ParticipantName{"p"}, std::make_shared<const std::string>("1"), std::nullopt,
              std::make_shared<const Step>(Step{.name = "p", .pivot = true})});
@@ -77,6 +78,12 @@ TEST_F(PlainPauses, pauses_grow_to_five_minutes) {
     const std::size_t count = calls_within(20min, CallResult::Unknown{"status 500"});
     EXPECT_GE(count, 4U);
     EXPECT_LE(count, 8U);
+}
+
+TEST_F(PlainPauses, pauses_shrink_again_before_the_deadline) {
+    begin_saga(10min);
+    (void)calls_within(10min - 20s, CallResult::Unknown{"status 425"});
+    EXPECT_GE(calls_within(20s, CallResult::Unknown{"status 425"}), 3U);
 }
 
 TEST_F(PlainPauses, answers_to_other_sagas_end_a_pause_only_once) {
