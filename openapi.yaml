@@ -4958,7 +4958,7 @@ components:
                 effect: none
                 retryable: true
     NothingToSettle:
-      description: The step does not wait for a person.
+      description: The step cannot be settled or answered so.
       content:
         application/problem+json:
           schema:
@@ -4967,7 +4967,7 @@ components:
             single:
               value:
                 type: urn:concordat:problem:nothing-to-settle
-                title: The step does not wait for a person
+                title: The step cannot be settled or answered so
                 status: 409
                 code: nothing-to-settle
                 effect: none

@@ -157,6 +157,8 @@ struct PlainReading {
     /// `Done`: the job still runs. `Later`: its state is one that the function does not list.
     /// `Unknown`: the body is not what the function's hook is to get.
     CallResult::Answer (*hook)(const PlainFunction& function, const std::string& body);
+    /// Why no request of this undo can be made of the step's result; or empty.
+    std::string (*objection_to_result)(const PlainFunction& undo, const std::string& result);
 };
 
 } // namespace concordat::core

@@ -31,7 +31,7 @@ constexpr std::array<ProblemKind, 37> kinds{{
      Effect::none, false},
     {participant_in_use, "participant-in-use", 409, "Unfinished transactions name the participant",
      Effect::none, true},
-    {nothing_to_settle, "nothing-to-settle", 409, "The step does not wait for a person",
+    {nothing_to_settle, "nothing-to-settle", 409, "The step cannot be settled or answered so",
      Effect::none, false},
     {steps_differ, "steps-differ", 409, "The saga has other steps than are named", Effect::none,
      false},

@@ -249,6 +249,28 @@ std::string objection_to_payload(const core::PlainFunction& registered, const st
     return form ? std::string() : form.error();
 }
 
+std::string objection_to_result(const core::PlainFunction& undo, const std::string& result) {
+    const Values values{{"result", result}};
+    for (const std::string& pointer : pointers_of_requests(function_of(undo))) {
+        if (root_of(pointer) == "result" && !find_value(values, pointer)) {
+            return "finds nothing at " + pointer;
+        }
+    }
+    return {};
+}
+
+std::vector<std::string> pointers_of_requests(const Function& function) {
+    std::vector<std::string> all = pointers_in_json(function.body.value_or("null"));
+    for (const std::string& path :
+         {function.path, function.ask ? function.ask->path : std::string()}) {
+        std::ranges::move(pointers_in_path(path), std::back_inserter(all));
+    }
+    for (const auto& [name, text] : function.headers) {
+        std::ranges::move(pointers_in_json(text), std::back_inserter(all));
+    }
+    return all;
+}
+
 std::optional<HookToken> parse_hook_token(std::string_view token) {
     const std::size_t dot = token.find('.');
     const auto branch = parse_number<std::uint16_t>(token.substr(0, dot));

@@ -26,6 +26,12 @@ request_of(const core::ParticipantCall& call, const Function& function,
                                                const std::string& payload,
                                                const core::Metadata& metadata);
 
+[[nodiscard]] std::string objection_to_result(const core::PlainFunction& undo,
+                                              const std::string& result);
+
+/// Those in its paths, headers and body.
+[[nodiscard]] std::vector<std::string> pointers_of_requests(const Function& function);
+
 /// What the token of a hook's address says; nothing when it is none.
 struct HookToken {
     core::BranchNumber branch;

@@ -21,7 +21,7 @@ protected:
     static CoordinatorOptions options() {
         static constexpr PlainReading reading{
             [](const PlainFunction&, const std::string&, const Metadata&) { return std::string(); },
-            nullptr};
+            nullptr, nullptr};
         CoordinatorOptions options = defaults();
         options.plain_reading = &reading;
         return options;

@@ -398,6 +398,14 @@ std::expected<Finding, std::string> PlainSteps::answered(VolatileBranch& branch,
             return std::unexpected("its function has a \"result\": say that too, as the function "
                                    "would have picked it");
         }
+        const VolatileBranch& undo = undo_of(*branch.transaction, step_of(branch));
+        if (result && !undoes(branch) && undo.plain && !plain.was_done) {
+            const std::string why =
+                options_.plain_reading->objection_to_result(*undo.plain->function, *result);
+            if (!why.empty()) {
+                return std::unexpected("its undo could not be called with this result: it " + why);
+            }
+        }
         finish(branch);
         return Finding{.kind = Finding::Kind::done, .result = undoes(branch) ? nullptr : result};
     }

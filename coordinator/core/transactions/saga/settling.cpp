@@ -78,6 +78,10 @@ std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequ
         return "no plain service carries out " + what;
     }
     if (request.is_done && (branch.step == StepState::done || branch.step == StepState::undone)) {
+        const SharedBytes& known = branch.transaction->saga->results[step_of(branch)];
+        if (!request.undo && request.result && known && *request.result != *known) {
+            return what + " is done already, with a result that cannot be changed";
+        }
         return std::nullopt; // by the same request, or another person
     }
     auto finding = plain_.answered(branch, request);
