@@ -485,6 +485,11 @@ void Node::aborted(const core::Abort& abort) {
     }
 }
 
+void Node::alarmed(const core::SagaAlarm& alarm) {
+    daemon::log_event(daemon::Severity::error, "saga_alarm",
+                      {{"xid", alarm.xid.value()}, {"step", alarm.step}, {"detail", alarm.detail}});
+}
+
 void Node::changed(const core::Change& change) {
     events_.publish(change);
 }

@@ -84,6 +84,7 @@ private:
     void publish(const log::Status& status, const core::CoordinatorFigures& figures,
                  const core::ReplicatedState& state, bool serving) override;
     void aborted(const core::Abort& abort) override;
+    void alarmed(const core::SagaAlarm& alarm) override;
     void changed(const core::Change& change) override;
     [[nodiscard]] bool wants_changes() const override;
 

@@ -96,6 +96,9 @@ void ReplicatedCoordinator::perform() {
     for (const core::Abort& abort : actions.aborts) {
         outlet_.aborted(abort);
     }
+    for (const core::SagaAlarm& alarm : actions.alarms) {
+        outlet_.alarmed(alarm);
+    }
     while (!actions.append.empty()) {
         CONCORDAT_FAILPOINT("leader.append.*.before", log::kinds_of(actions.append));
         const auto appended = log_->append(actions.append, actions.urgency);

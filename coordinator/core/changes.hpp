@@ -40,4 +40,11 @@ struct Abort {
     std::string detail;
 };
 
+/// A service has contradicted the log of a saga, which may be finished. Its books may be wrong.
+struct SagaAlarm {
+    Xid xid;
+    std::string step;
+    std::string detail;
+};
+
 } // namespace concordat::core

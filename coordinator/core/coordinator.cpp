@@ -276,6 +276,7 @@ Actions Coordinator::take_actions() {
     actions.replies = turn_.take_replies();
     actions.changes = std::exchange(changes_, {});
     actions.aborts = transactions_.take_aborts();
+    actions.alarms = transactions_.take_alarms();
     return actions;
 }
 

@@ -44,8 +44,9 @@ struct Actions {
     Urgency urgency = Urgency::awaited;
     std::vector<ParticipantCall> calls; ///< may be batched per participant
     std::vector<std::pair<RequestToken, Reply>> replies;
-    std::vector<Change> changes; ///< while somebody follows them
-    std::vector<Abort> aborts;   ///< for the log that people read
+    std::vector<Change> changes;   ///< while somebody follows them
+    std::vector<Abort> aborts;     ///< for the log that people read
+    std::vector<SagaAlarm> alarms; ///< the same
 };
 
 /// Threading: one thread, the core thread. Immovable.

@@ -193,6 +193,7 @@ private:
     // app::CoordinatorOutlet
     void send(std::vector<core::ParticipantCall> calls) override;
     void aborted(const core::Abort&) override {}
+    void alarmed(const core::SagaAlarm&) override {}
     void changed(const core::Change&) override {}
     [[nodiscard]] bool wants_changes() const override { return false; }
 

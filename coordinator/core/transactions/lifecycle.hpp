@@ -50,6 +50,12 @@ public:
     [[nodiscard]] std::optional<Instant> next_timer() const;
     void end_leadership() { late_ends_.clear(); }
     [[nodiscard]] std::vector<Abort> take_aborts() { return std::exchange(aborts_, {}); }
+    /// For the metric and the node's log.
+    void raise(SagaAlarm alarm) {
+        ++figures_.heuristic_alarms;
+        alarms_.push_back(std::move(alarm));
+    }
+    [[nodiscard]] std::vector<SagaAlarm> take_alarms() { return std::exchange(alarms_, {}); }
 
 private:
     [[nodiscard]] bool keeps_others_waiting(const VolatileTransaction& transaction) const;
@@ -59,6 +65,7 @@ private:
     std::vector<VolatileTransaction*> late_ends_;
     Instant late_ends_since_{};
     std::vector<Abort> aborts_;
+    std::vector<SagaAlarm> alarms_;
 };
 
 } // namespace concordat::core

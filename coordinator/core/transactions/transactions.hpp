@@ -74,6 +74,7 @@ public:
 
     void go_on_with_lists(bool beside_work) { lists_.go_on(beside_work); }
     [[nodiscard]] std::vector<Abort> take_aborts() { return life_.take_aborts(); }
+    [[nodiscard]] std::vector<SagaAlarm> take_alarms() { return life_.take_alarms(); }
 
     [[nodiscard]] std::optional<Instant> next_timer() const;
     [[nodiscard]] CoordinatorFigures figures() const;

@@ -8,8 +8,8 @@ from stack import wait_until
 
 
 @pytest.fixture
-def make_service(node):
-    with services(node) as make:
+def make_service(cluster):
+    with services(cluster) as make:
         yield make
 
 
@@ -31,3 +31,33 @@ def test_a_result_that_the_undo_cannot_use_is_refused(api, make_service, xid):
     in_doubt(api, xid)
     assert api("POST", path, {**answer, "step": "room"}).status == 200
     assert ended(api, xid)["outcome"] == "committed"
+
+
+def waiting_for_hook(api, cluster, make_service, xid, **members):
+    """Aborts a saga whose only step is accepted. Returns the path of its hook."""
+    approvals = make_service({"hooks_url": cluster.urls[0], **functions(NEITHER, answers={"202": "wait"})})
+    approvals.script(202)
+    begin(api, xid, step(approvals, "approve", **members))
+    until(api, xid, lambda saga: any(event["event"] == "step_accepted" for event in saga["timeline"]))
+    assert api("POST", f"/v1/transactions/{xid}/abort", {}).status == 200
+    return approvals.calls[0].headers["concordat-hook"].removeprefix(cluster.urls[0])
+
+
+def alarms_about(cluster, xid):
+    lines = cluster.nodes[0].log.read_text().splitlines()
+    return [json.loads(line) for line in lines if '"saga_alarm"' in line and f'"{xid}"' in line]
+
+
+def test_a_hook_that_contradicts_an_operator_is_logged(api, cluster, make_service, xid):
+    hook = waiting_for_hook(api, cluster, make_service, xid)
+    answer_when_quiet(api, xid, step="approve", done=False)
+    ended(api, xid)
+    api.problem("POST", hook, 409, "nothing-to-settle", {"done": True})
+    [alarm] = wait_until(lambda: alarms_about(cluster, xid), "the node logs the alarm")
+    assert alarm["step"] == "approve"
+
+
+def test_an_approval_without_an_undo_is_not_awaited_and_may_come_late(api, cluster, make_service, xid):
+    hook = waiting_for_hook(api, cluster, make_service, xid, compensation=None)
+    assert ended(api, xid)["outcome"] == "aborted"
+    assert api("POST", hook, {"done": True}).status == 200

@@ -76,6 +76,7 @@ public:
         }
     }
     void aborted(const core::Abort&) override {}
+    void alarmed(const core::SagaAlarm&) override {}
     void changed(const core::Change&) override {}
     [[nodiscard]] bool wants_changes() const override { return false; }
 

@@ -127,7 +127,10 @@ void Transactions::serve(RequestToken token, HookRequest&& request, bool confirm
             live_.note(*transaction, EventKind::alarm, branch,
                        "its hook says something that nobody waits for");
         }
-        ++figures_.heuristic_alarms;
+        life_.raise({request.xid, step->step->name,
+                     std::string(run.undo ? "the hook of its undo" : "its hook") + " says " +
+                         (is_done ? "done" : "refused") +
+                         ", and nobody waits for that: compare the books"});
         turn_.reject(token, RejectCode::nothing_to_settle,
                      "the saga does not wait for this answer; an operator must compare the books",
                      request.xid);

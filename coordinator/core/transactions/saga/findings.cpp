@@ -191,10 +191,12 @@ void SagaDriver::refused_after_decision(VolatileBranch& branch, std::string reas
     if (branch.refusal == RefusalKind::settled) { // an earlier leader has not logged it
         if (step_of(branch) >= branch.transaction->saga->steps_taken_over) {
             // There was none. A participant before 0.5.0 cannot tell its service's words from this.
-            ++figures_.heuristic_alarms;
-            live_.note(*branch.transaction, EventKind::alarm, &branch,
-                       "the participant says that an operator has settled the step, and this "
-                       "leader knows of none: compare the books");
+            const std::string detail = "the participant says that an operator has settled the "
+                                       "step, and this leader knows of none: compare the books";
+            VolatileTransaction& transaction = *branch.transaction;
+            live_.note(transaction, EventKind::alarm, &branch, detail);
+            life_.raise(
+                {transaction.xid, action_of(transaction, step_of(branch)).spec.step->name, detail});
         }
         settled(branch);
         return;
