@@ -113,6 +113,18 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
     return std::nullopt;
 }
 
+void mask_secrets_in(CallAnswer& answer, const plain::SecretWatch& secrets,
+                     const std::string& participant) {
+    auto* refused = std::get_if<core::CallResult::Refused>(&answer);
+    auto* unknown = std::get_if<core::CallResult::Unknown>(&answer);
+    if (refused == nullptr && unknown == nullptr) {
+        return;
+    }
+    if (const auto secret = secrets.of(participant)) {
+        plain::mask_secrets(refused != nullptr ? refused->reason : unknown->detail, *secret);
+    }
+}
+
 /// "prepare order".
 tracing::Span begin_span(core::ParticipantCall& call) {
     TraceContext trace{std::move(call.traceparent), std::move(call.tracestate)};
@@ -442,6 +454,9 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
                                                                 operation, *result, target->url)
                                            : answer_from(operation, *result);
         plain::name_cause(answer, unreadable);
+        if (asked.function) {
+            mask_secrets_in(answer, secret_headers_, asked.participant);
+        }
         results.push_back({std::move(keys.front()), std::move(answer)});
     }
     for (std::size_t i = 0; i < results.size(); ++i) {

@@ -93,6 +93,19 @@ std::string participant_meant_by(const std::string& file_name) {
 
 } // namespace
 
+void mask_secrets(std::string& text, const SecretHeaders& secret) {
+    constexpr std::size_t shortest_key = 8;
+    constexpr std::string_view mask = "***";
+    for (const auto& [name, value] : secret.headers) {
+        const std::string_view key = std::string_view(value).substr(value.rfind(' ') + 1);
+        std::size_t at = key.size() < shortest_key ? std::string::npos : text.find(key);
+        while (at != std::string::npos) {
+            text.replace(at, key.size(), mask);
+            at = text.find(key, at + mask.size());
+        }
+    }
+}
+
 std::expected<SecretDirectory, std::string> read_secret_headers(const std::string& directory) {
     SecretDirectory found{.path = directory, .files = {}, .problems = {}};
     std::error_code error;

@@ -42,6 +42,10 @@ struct SecretDirectory {
     std::set<std::string> problems; ///< of broken files, and of those with other names
 };
 
+/// A service may quote the key in its refusal. Replaces the last word of each header's value in
+/// `text`, unless that word is too short to be a key.
+void mask_secrets(std::string& text, const SecretHeaders& secret);
+
 /// Fails only if the directory itself cannot be read.
 [[nodiscard]] std::expected<SecretDirectory, std::string>
 read_secret_headers(const std::string& directory);

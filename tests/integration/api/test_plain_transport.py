@@ -39,7 +39,10 @@ def test_the_status_counts_although_the_body_is_too_large(api, make, xid):
 
 def test_a_compressed_answer_is_read_and_another_coding_is_named(api, make, xid):
     cards = make(functions(KEY, result={"$": "/body/id"}))
-    cards.script((200, gzip.compress(b'{"id": "ch_1"}'), {"Content-Encoding": "gzip"}), (200, b"\x0b\x03", {"Content-Encoding": "br"}))
+    cards.script(
+        (200, gzip.compress(b'{"id": "ch_1"}'), {"Content-Encoding": "gzip"}),
+        (200, b"\x0b\x03", {"Content-Encoding": "br"}),
+    )
     begin(api, xid, step(cards, "first"), step(cards))
     first, second = in_doubt(api, xid)["branches"]
     assert (first.get("result"), cards.calls[0].headers["accept-encoding"]) == ("ch_1", "gzip, deflate")
@@ -62,6 +65,7 @@ def mount(folder, version, **files):
 def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
     folder = tmp_path / "headers"
     with PlainService() as cards, Cluster(1, tmp_path, {"participants.headers_directory": str(folder)}) as group:
+
         def token(word):
             return f"{cards.url}\nAuthorization: Bearer sk-{word}"
 
@@ -91,13 +95,36 @@ def test_a_renewed_token_is_used_without_a_signal(tmp_path, specification):
 
 def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, make, xid):
     template = {"$": {"text": "Order {/xid}"}}
-    mail = make({"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"]}})
+    mail = make(
+        {"do": {"path": "/do", "content_type": "application/vnd.api+json", "body": [template, "{/not-a-root}"]}}
+    )
     assert "warnings" not in api("GET", f"/v1/participants/{mail.name}").json
     begin(api, xid, step(mail, pivot=True))
     ended(api, xid)
     (seen,) = mail.calls
     assert (json.loads(seen.body)[0], seen.headers["content-type"]) == (f"Order {xid}", "application/vnd.api+json")
-    done = command(api.url, "participant", "set", mail.name, "--url", mail.url, "--plain", "-",
-                   text=json.dumps({"do": {"path": "/do", "body": {"subject": "Order {/xid}"}}}))
+    done = command(
+        api.url,
+        "participant",
+        "set",
+        mail.name,
+        "--url",
+        mail.url,
+        "--plain",
+        "-",
+        text=json.dumps({"do": {"path": "/do", "body": {"subject": "Order {/xid}"}}}),
+    )
     assert (done.returncode, "/plain/do/body has {/xid} in a plain text" in done.stderr) == (0, True), done.stderr
     assert len(api("GET", f"/v1/participants/{mail.name}").json["warnings"]) == 1
+
+
+def test_a_key_that_a_refusal_quotes_is_masked(tmp_path, specification):
+    folder = tmp_path / "headers"
+    with PlainService() as cards, Cluster(1, tmp_path, {"participants.headers_directory": str(folder)}) as group:
+        mount(folder, "..1", cards=f"{cards.url}\nAuthorization: Bearer sk_live_4711\n")
+        group.start()
+        api, cards.name = Api(group.urls[0], specification), "cards"
+        register_participant(group, "cards", cards.url, plain=functions(NEITHER, reason="/body/error"))
+        cards.script((403, {"error": "sk_live_4711 may not charge"}, {}))
+        begin(api, "quoted", step(cards))
+        assert ended(api, "quoted")["detail"] == "cards: status 403: *** may not charge"
