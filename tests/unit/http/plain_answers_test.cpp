@@ -3,6 +3,7 @@
 #include "coordinator/http/plain/answers.hpp"
 #include "coordinator/http/plain/bodies.hpp"
 #include "coordinator/http/plain/templates.hpp"
+#include "coordinator/http/plain/warnings.hpp"
 
 #include <gtest/gtest.h>
 
@@ -349,6 +350,29 @@ TEST(PlainAnswers, a_poll_never_says_that_the_call_did_not_happen) {
                       {Sent::question, 200, R"([{"done":false}])", "waits"},
                       {Sent::poll_by_question, 200, R"([{"done":false}])", "unknown|is false"},
                       {Sent::poll_by_question, 200, R"([{"done":true,"id":7}])", "done 7"}});
+}
+
+TEST(PlainWarnings, name_what_is_valid_and_probably_a_mistake) {
+    const std::string verdict = R"("answers":{"200":{"at":"/ok","done":[1]}})";
+    const std::vector<std::array<std::string, 3>> cases{
+        {R"("repeats":"false")", R"("path":"/u")", "/plain/do/repeats"},
+        {R"("answers":{"504":"later"})", R"("path":"/u")", "/plain/do/answers/504"},
+        {R"("path":"/d")", R"("answers":{"200":{"at":"/body/ok","done":[1]}})",
+         "/plain/undo/answers"},
+        {R"("result":{"id":"/body/id"})", R"("path":"/u")", "/plain/do/result"},
+        {verdict, R"("path":"/u")", "/plain/undo has no verdict"},
+        {R"("result":{"id":{"$":"/body/id"}})", R"("path":"/{/result/ID}")",
+         "/plain/undo uses /result/ID"},
+        {R"("result":{"id":{"$":"/body"}})", R"("path":"/{/result/id/more}")", ""},
+        {verdict, verdict, ""}};
+    for (const auto& [action, undo, expected] : cases) {
+        core::PlainService service;
+        service.action.text = '{' + action + '}';
+        service.undo.emplace().text = '{' + undo + '}';
+        const std::vector<std::string> warnings = warnings_about(service);
+        ASSERT_EQ(warnings.size(), expected.empty() ? 0U : 1U) << action << undo;
+        EXPECT_TRUE(expected.empty() || warnings.front().starts_with(expected)) << warnings.front();
+    }
 }
 
 TEST(PlainHooks, a_state_that_is_not_listed_is_named) {
