@@ -138,6 +138,12 @@ void World::proceed(const std::string& name) {
     case Order::Step::done:
         return;
     case Order::Step::begin:
+        if (const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
+            plain_ && xid && ledger_.sagas().knows(xid->value()) && !plain_->was_restored() &&
+            ledger_.is_forgotten(*xid)) {
+            order.step = Order::Step::done; // plain services would do it again, as the manual says
+            return;
+        }
         request = order.begin;
         break;
     case Order::Step::enlist:
