@@ -174,7 +174,8 @@ LEARNING = [
             turn_.reply(token, InquiryReply{request.xid, Outcome::aborted});"""),)),
     Mutant(
         "late_answer_counted", "M1", "the answer to an earlier operation counts for the current one",
-        "world", ("C8", "I1", "I2", "assertion: !call.queued", "assertion: !transaction.decision_proposed"),
+        "world", ("C8", "I1", "I2", "assertion: !call.queued", "assertion: !transaction.decision_proposed",
+                  "assertion: may_follow(branch.step"),
         (expression(CALLS, """
             !branch.in_flight || attempt != branch.attempt ||
             result.key.operation != branch.operation || !transaction->is_live()""",

@@ -48,7 +48,8 @@ ACCEPTORS = [
         "refusal_of_a_ballot_not_stored", "Q2", "who refuses when peers ask may vote yes later",
         "world", (*_SPLIT, "S1", "S3", "S6"),
         (expression(STORED_ACCEPTORS, "before.state == BranchState::unknown && after.state == BranchState::aborted",
-                    "false"),)),
+                    "false"),),
+        others_ignored=True),
     Mutant(
         "answers_before_the_flush", "Q1", "what a participant stores may be lost when its database crashes",
         "world", ("I", "S1"),

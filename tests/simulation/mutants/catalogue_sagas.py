@@ -32,6 +32,7 @@ SAGAS: list[Mutant] = [
             const StepSet open = plan.open(now) | now.held;
             for_each(open, [&](std::size_t step) {
                 calls_.stop(action_of(transaction, step));
+                action_of(transaction, step).in_flight = false;
                 action_of(transaction, step).step = StepState::closed;
             });
             undo(transaction, plan.to_undo(progress_of(transaction)));
