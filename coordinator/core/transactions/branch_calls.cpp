@@ -241,7 +241,7 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
         full_jitter(jitter_, options_.retry_initial, options_.retry_cap, earlier_tries);
     if (branch.plain) {
         delay = plain_pause(branch, delay, retry_after.value_or(Duration::zero()));
-    } else if (retry_after > Duration::zero()) {
+    } else if (retry_after && *retry_after > Duration::zero()) {
         // Not before the participant wants it, and not all callers at that same moment.
         delay = std::min(*retry_after, max_retry_after) + jitter_.up_to(options_.retry_initial);
     }

@@ -64,7 +64,7 @@ TEST(PlainAnswerBody, of_type_html_counts_as_a_page_if_it_cannot_be_read) {
     page.headers.add("Content-Type", "text/html");
     page.headers.add("Content-Encoding", "br");
     EXPECT_FALSE(is_html_page(page));
-    transport::Client::Result too_large = std::unexpected(transport::TransportError{
+    const transport::Client::Result too_large = std::unexpected(transport::TransportError{
         transport::TransportError::Kind::response_too_large, Effect::unknown, "too large",
         std::make_shared<const transport::Response>(page)});
     page.body = "x";

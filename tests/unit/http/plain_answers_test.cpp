@@ -326,7 +326,7 @@ TEST(PlainAnswers, a_poll_never_says_that_the_call_did_not_happen) {
     const std::string job = R"(,"answers":{"202":"wait"},"result":{"$":"/body/id"},)";
     for (const char* place :
          {R"("poll":{"path":"/{/body/id}",)", R"("poll":{"path":"/{/body/id}"},"hook":{)"}) {
-        expect_rows(job + place + states,
+        expect_rows(std::string(job).append(place).append(states),
                     {{Sent::poll, 200, R"({"state":"ok","id":7})", "done 7"},
                      {Sent::poll, 200, R"({"state":"bad"})", R"(refused|/state is "bad")"},
                      {Sent::poll, 200, R"({"state":"busy"})", "waits at /jobs/7 for 3s", {in_3s}},
