@@ -120,7 +120,7 @@ constexpr std::size_t branches = 2;
 class Leader {
 public:
     Leader() : core_(options()) {
-        core_.became_leader();
+        core_.became_leader(true);
         go_on({});
         for (const char* name : {"orders", "inventory"}) {
             core_.request(core::RequestToken{},
@@ -146,6 +146,7 @@ private:
         core::CoordinatorOptions options;
         options.node = core::NodeId{1};
         options.seed = 1;
+        options.has_random_sequences = true;
         return options;
     }
 
