@@ -112,7 +112,7 @@ struct CallResult {
     /// Time-out, reset, nonsense, 5xx: the effect is unknown; ask again.
     struct Unknown {
         std::string detail;
-        std::optional<Duration> retry_after{}; ///< plain services only
+        std::optional<Duration> retry_after{}; ///< if the response names a pause
     };
     /// One-phase commit, seal, learn, or pre_commit that met an outcome: participants already
     /// decided.

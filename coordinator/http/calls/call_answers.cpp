@@ -152,6 +152,19 @@ bool is_later(std::uint16_t status, bool names_time) noexcept {
     return status == 401 || status == 425 || status == 429 || (status == 503 && names_time);
 }
 
+/// "Later" without an answer of the contract. A proxy may send its own page with 503 and
+/// Retry-After after it has passed the call on. A commit in one phase may then have happened.
+CallAnswer put_off(core::Operation operation, const transport::Response& response,
+                   std::optional<std::chrono::milliseconds> retry_after) {
+    wire::JsonReader reader(response.body);
+    const bool is_page = !response.body.empty() && !(reader.raw() && reader.finish());
+    if (operation == core::Operation::commit_one_phase && response.status == 503 && is_page) {
+        return Result::Unknown{status_text(response.status) + kind_of_body(response), retry_after};
+    }
+    return later(static_cast<std::uint16_t>(response.status), retry_after,
+                 reason_of_failure(response));
+}
+
 } // namespace
 
 std::string kind_of_body(const transport::Response& response) {
@@ -190,7 +203,7 @@ CallAnswer answer_from(core::Operation operation, const transport::Response& res
     auto answer = wire::decode_answer(status, response.body);
     if (!answer) {
         if (is_later(status, told.has_value())) {
-            return later(status, told, reason_of_failure(response));
+            return put_off(operation, response, told);
         }
         return unknown(status == 200 || status == 409 ? no_answer(response, answer.error())
                                                       : status_text(status) + cause_in(response));
@@ -224,7 +237,7 @@ std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& o
     const auto status = static_cast<std::uint16_t>(response.status);
     for (std::size_t i = 0; i < operations.size(); ++i) {
         if (is_later(status, told.has_value())) {
-            out.push_back(later(status, told, reason_of_failure(response)));
+            out.push_back(put_off(operations[i], response, told));
         } else {
             out.push_back(
                 unknown(status_text(response.status) + " to a batch" + cause_in(response)));

@@ -58,6 +58,22 @@ TEST(CallAnswers, takes_the_kind_of_a_refusal_from_the_member_or_from_a_whole_ma
     }
 }
 
+// Otherwise the deadline would abort a transaction that its only participant has committed.
+TEST(CallAnswers, the_page_of_a_proxy_does_not_prove_that_a_one_phase_commit_did_nothing) {
+    const transport::Response page = response(503, "<h1>Back soon</h1>", "2");
+    const auto batch = answers_from_batch({Operation::commit_one_phase, Operation::commit}, page);
+    EXPECT_TRUE(is<CallResult::Unknown>(batch.at(0)));
+    EXPECT_TRUE(is<CallResult::Later>(batch.at(1)));
+    EXPECT_EQ(
+        std::get<CallResult::Unknown>(answer_from(Operation::commit_one_phase, page)).retry_after,
+        2s);
+    for (const char* own : {"", R"({"title":"busy"})", R"({"status":503})"}) {
+        EXPECT_TRUE(is<CallResult::Later>(
+            answer_from(Operation::commit_one_phase, response(503, own, "2"))))
+            << own;
+    }
+}
+
 // A vote counts only when the answer says it in so many words.
 TEST(CallAnswers, reads_votes) {
     const auto yes =
