@@ -52,6 +52,11 @@ install(
     COMPONENT daemon
     FILES_MATCHING PATTERN "*.md")
 
+# The archive for any Linux (scripts/package programs) starts its programs through this launcher.
+concordat_add_executable(concordat_launcher SOURCES cmake/package/archive/launcher.cpp)
+target_link_options(concordat_launcher PRIVATE -static -Wl,--gc-sections)
+set_target_properties(concordat_launcher PROPERTIES EXCLUDE_FROM_ALL ON)
+
 # Packaging takes what is built; it does not build the tests first.
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 set(CPACK_GENERATOR DEB)

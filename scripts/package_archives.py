@@ -13,10 +13,8 @@ import hashlib
 import sys
 import tomllib
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
-
-WHEEL = "Wheel-Version: 1.0\nGenerator: concordat\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 
 
 def files_below(folder: Path) -> Iterator[Path]:
@@ -34,17 +32,37 @@ def contents_of(folder: Path, prefix: str) -> dict[str, bytes]:
     return {f"{prefix}/{file.relative_to(folder).as_posix()}": file.read_bytes() for file in files_below(folder)}
 
 
-def write_zip(archive: Path, contents: Mapping[str, bytes]) -> None:
+def write_zip(archive: Path, contents: Mapping[str, bytes], executables: Collection[str] = ()) -> None:
     with zipfile.ZipFile(archive, "w") as packed:
         for name, data in contents.items():
             entry = zipfile.ZipInfo(name)  # has a fixed date, so the same sources give the same archive
-            entry.external_attr = 0o100644 << 16
+            entry.external_attr = (0o100755 if name in executables else 0o100644) << 16
             packed.writestr(entry, data, zipfile.ZIP_DEFLATED)
 
 
 def record_line(name: str, data: bytes) -> str:
     digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
     return f"{name},sha256={digest},{len(data)}\n"
+
+
+def write_wheel_file(
+    folder: Path,
+    release: str,
+    metadata: str,
+    files: Mapping[str, bytes],
+    platforms: Sequence[str] = ("any",),
+    executables: Collection[str] = (),
+) -> None:
+    """Adds the records that every wheel has. `release` is NAME-VERSION."""
+    is_pure = "true" if "any" in platforms else "false"
+    tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
+    wheel = f"Wheel-Version: 1.0\nGenerator: concordat\nRoot-Is-Purelib: {is_pure}\n{tags}"
+    contents = dict(files)
+    contents[f"{release}.dist-info/METADATA"] = metadata.encode()
+    contents[f"{release}.dist-info/WHEEL"] = wheel.encode()
+    record = f"{release}.dist-info/RECORD"
+    contents[record] = ("".join(record_line(name, data) for name, data in contents.items()) + f"{record},,\n").encode()
+    write_zip(folder / f"{release}-py3-none-{'.'.join(platforms)}.whl", contents, executables)
 
 
 def write_wheel(library: Path, folder: Path) -> None:
@@ -60,12 +78,7 @@ def write_wheel(library: Path, folder: Path) -> None:
         f"Requires-Python: {project['requires-python']}\n"
         f"Import-Name: {module}\n"
     )
-    contents = contents_of(library / "src" / module, module)
-    contents[f"{release}.dist-info/METADATA"] = metadata.encode()
-    contents[f"{release}.dist-info/WHEEL"] = WHEEL.encode()
-    record = f"{release}.dist-info/RECORD"
-    contents[record] = ("".join(record_line(name, data) for name, data in contents.items()) + f"{record},,\n").encode()
-    write_zip(folder / f"{release}-py3-none-any.whl", contents)
+    write_wheel_file(folder, release, metadata, contents_of(library / "src" / module, module))
 
 
 def main() -> None:

@@ -51,7 +51,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades"),
     "scripts/story/": ("demo",),
     "scripts/demo": ("demo",),
-    "scripts/package": ("languages",),
+    "scripts/package": ("languages", "package"),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
     "tests/processor_time.py": ("costs", "models"),
     "tests/fault/conftest.py": ("faults", "crash-points"),

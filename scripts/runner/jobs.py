@@ -23,6 +23,7 @@ _PROGRAMS = Targets(
         "tests/fault/crash_points/all",
         "hot_paths",
         "concordat_relay_ceiling",
+        "concordat_launcher",
     ),
 )
 _SIMULATOR = Targets(_SEARCHES, ("concordat_layer_simulation", "simulation_trace", "simulation_story"))
@@ -128,9 +129,9 @@ JOBS = (
     Job(
         "package",
         Pytest(("package",)),
-        ("pytest", "packaging", "clang", "systemd", "postgres", "networks", "http"),
+        ("pytest", "packaging", "archive", "clang", "systemd", "postgres", "mysql", "spans", "networks", "http"),
         _PROGRAMS,
-        wants=(needs.systemd,),
+        wants=(needs.systemd, needs.mysql),
     ),
     Job("api-slow", Pytest(_SLOW_API), ("pytest",), Targets(_REST, _API_PROGRAMS)),
     Job(

@@ -51,7 +51,8 @@ TraceChoice choose_traces(const TraceOptions& options, const Variables& variable
     }
     if (variables("OTEL_EXPORTER_OTLP_CERTIFICATE").empty() &&
         variables("OTEL_EXPORTER_OTLP_TRACES_CERTIFICATE").empty()) {
-        choice.ca_file = options.ca_file;
+        // The exporter's libcurl does not read OpenSSL's variable, which all other clients obey.
+        choice.ca_file = options.ca_file.empty() ? variables("SSL_CERT_FILE") : options.ca_file;
     }
     const std::string_view sampler = variables("OTEL_TRACES_SAMPLER");
     choice.share = options.share;

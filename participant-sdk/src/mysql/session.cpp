@@ -3,14 +3,17 @@
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/src/mysql/address.hpp"
 
+#include <dlfcn.h>
 #include <errmsg.h>
 #include <fmt/format.h>
 #include <mysql.h>
 #include <poll.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstdlib>
 #include <utility>
 
 namespace concordat::mysql {
@@ -53,6 +56,23 @@ void set_tls(MYSQL* handle, const Address& address) {
     set_text(MYSQL_OPT_SSL_CA, files.ca_file);
     set_text(MYSQL_OPT_SSL_CERT, files.certificate_file);
     set_text(MYSQL_OPT_SSL_KEY, files.key_file.empty() ? files.certificate_file : files.key_file);
+}
+
+/// Returns the folder of login plug-ins beside the client library, or an empty text. The library
+/// knows only the folder of its build, which is wrong in an archive that is unpacked anywhere.
+std::string plugins_beside_library() {
+    Dl_info library{};
+    if (std::getenv("MARIADB_PLUGIN_DIR") != nullptr ||
+        ::dladdr(mysql_get_client_info(), &library) == 0) {
+        return {};
+    }
+    const std::string_view file = library.dli_fname;
+    if (!file.starts_with('/')) {
+        return {}; // never load code relative to the working directory
+    }
+    const std::string folder =
+        fmt::format("{}/libmariadb3/plugin", file.substr(0, file.rfind('/')));
+    return ::access(folder.c_str(), X_OK) == 0 ? folder : "";
 }
 
 /// What to add to the message of a failed connection.
@@ -173,6 +193,9 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
     set_seconds(handle_, MYSQL_OPT_READ_TIMEOUT, options.answer_timeout);
     set_seconds(handle_, MYSQL_OPT_WRITE_TIMEOUT, options.answer_timeout);
     set_tls(handle_, *address);
+    if (static const std::string plugins = plugins_beside_library(); !plugins.empty()) {
+        mysql_options(handle_, MYSQL_PLUGIN_DIR, plugins.c_str());
+    }
     // Without CLIENT_FOUND_ROWS an UPDATE that changes nothing would count as matching no row.
     if (mysql_real_connect(
             handle_, has_socket ? "localhost" : address->host.c_str(), address->user.c_str(),

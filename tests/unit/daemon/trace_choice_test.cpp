@@ -55,6 +55,8 @@ TEST(TraceChoice, trusts_whom_the_variable_names) {
     const TraceOptions options{.endpoint = "https://c", .ca_file = "group.pem"};
     EXPECT_EQ(choose({}, options).ca_file, "group.pem");
     EXPECT_EQ(choose({{"OTEL_EXPORTER_OTLP_CERTIFICATE", "own.pem"}}, options).ca_file, "");
+    EXPECT_EQ(choose({{"SSL_CERT_FILE", "system.pem"}}, options).ca_file, "group.pem");
+    EXPECT_EQ(choose({{"SSL_CERT_FILE", "system.pem"}}).ca_file, "system.pem");
 }
 
 } // namespace

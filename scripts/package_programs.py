@@ -1,0 +1,199 @@
+"""Writes the archive and the wheel with concordatd, concordat and concordat-relay for scripts/package.
+
+    package_programs.py BUILD FOLDER
+
+Both hold the same tree. It has every library that the programs load, glibc too, so it runs on any Linux:
+
+    bin/PROGRAM             the launcher, cmake/package/archive/launcher.cpp
+    libexec/PROGRAM         the program
+    libexec/loader/PROGRAM  glibc's loader
+    lib/                    libraries and their plug-ins
+    share/                  sample settings, systemd units, notices, and the list of libraries
+"""
+
+from __future__ import annotations
+
+import gzip
+import io
+import json
+import platform
+import re
+import subprocess
+import sys
+import tarfile
+import tempfile
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import quote
+
+from package_archives import write_wheel_file
+
+SOURCE = Path(__file__).resolve().parent.parent
+PROGRAMS = ("concordatd", "concordat", "concordat-relay")
+SUMMARY = "Concordat's coordinator node, command line and outbox relay"
+
+# Files that ldd does not list, because libraries load them by name. Paths are relative to the folder of libc.
+LOADED_LATER = (
+    *(f"libmariadb3/plugin/{name}.so" for name in ("caching_sha2_password", "sha256_password", "client_ed25519")),
+    "sasl2/libgssapiv2.so",
+    # A name service of an older system may ask for these. The system's own copies do not fit our glibc.
+    *("libdl.so.2", "libpthread.so.0", "libresolv.so.2", "librt.so.1"),
+)
+# The compiler copies code from these headers into the programs, so their notices belong to the archive too.
+COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp")
+# Debian's notices refer to the full texts in this folder.
+LICENCE_TEXTS = Path("/usr/share/common-licenses")
+
+Tree = dict[str, bytes]  # the content of each path
+
+
+@dataclass(frozen=True, order=True)
+class Package:
+    """A package of Debian."""
+
+    name: str
+    version: str
+    architecture: str
+    source: str
+
+
+def output_of(*command: str | Path) -> str:
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def is_executable(path: str) -> bool:
+    return path.startswith(("bin/", "libexec/"))
+
+
+def stripped(program: Path) -> bytes:
+    with tempfile.TemporaryDirectory() as folder:
+        output_of("strip", "-o", f"{folder}/program", program)
+        return Path(folder, "program").read_bytes()
+
+
+def loaded_by(files: Iterable[Path]) -> tuple[dict[str, Path], Path]:
+    """Returns the libraries by their names, and the loader."""
+    listing = output_of("ldd", *files)
+    if missing := re.findall(r"(\S+) => not found", listing):
+        sys.exit(f"package: {missing[0]} is missing. Run scripts/setup archive, and build again.")
+    libraries = {name: Path(path) for name, path in re.findall(r"^\t(\S+) => (/.*) \(0x", listing, re.MULTILINE)}
+    return libraries, Path(re.findall(r"^\t(/\S+) \(0x", listing, re.MULTILINE)[0])
+
+
+def packages_of(files: Iterable[Path]) -> list[Package]:
+    """Debian 12 lists some files of /usr/lib under /lib, so both spellings are searched."""
+    spellings = {file: (str(file.resolve()), str(file.resolve()).removeprefix("/usr")) for file in files}
+    search = ["dpkg-query", "--search", *(path for paths in spellings.values() for path in paths)]
+    found = subprocess.run(search, check=False, capture_output=True, text=True).stdout
+    owners = {path: name for name, path in re.findall(r"^(\S+): (/.*)$", found, re.MULTILINE)}
+    names = set()
+    for file, paths in spellings.items():
+        name = next((owners[path] for path in paths if path in owners), None)
+        if name is None:
+            sys.exit(f"package: {file} is from no package of Debian, so its notice is unknown. Use Debian's file.")
+        names.add(name)
+    fields = "${Package} ${Version} ${Architecture} ${source:Package}\n"
+    return sorted(Package(*line.split()) for line in output_of("dpkg-query", "-W", "-f", fields, *names).splitlines())
+
+
+def bill_of_materials(version: str, packages: Iterable[Package]) -> bytes:
+    """Returns a CycloneDX document. Scanners find Debian's advisories by the package URLs."""
+    release = platform.freedesktop_os_release()["VERSION_ID"]
+    components = [
+        {
+            "type": "library",
+            "name": package.name,
+            "version": package.version,
+            "purl": f"pkg:deb/debian/{quote(package.name)}@{quote(package.version)}"
+            f"?arch={package.architecture}&distro=debian-{release}&upstream={quote(package.source)}",
+        }
+        for package in packages
+    ]
+    document = {
+        "bomFormat": "CycloneDX",
+        "specVersion": "1.5",
+        "version": 1,
+        "metadata": {"component": {"type": "application", "name": "concordat", "version": version}},
+        "components": components,
+    }
+    return json.dumps(document, indent=2).encode() + b"\n"
+
+
+def notices(packages: Iterable[Package]) -> Tree:
+    texts = {package.name: Path("/usr/share/doc", package.name, "copyright").read_bytes() for package in packages}
+    texts["concordat"] = (SOURCE / "cmake/package/copyright").read_bytes()
+    tree = {f"share/notices/{name}.txt": text for name, text in texts.items()}
+    tree |= {f"share/notices/common-licenses/{file.name}": file.read_bytes() for file in LICENCE_TEXTS.iterdir()}
+    return tree
+
+
+def collect(build: Path, version: str) -> Tree:
+    programs = [build / "bin" / name for name in PROGRAMS]
+    system = loaded_by(programs)[0]["libc.so.6"].resolve().parent
+    later = {name: system / name for name in LOADED_LATER}
+    libraries, loader = loaded_by([*programs, *later.values()])
+    libraries |= later
+    packages = packages_of([*libraries.values(), *(Path("/usr/include", header) for header in COMPILED_IN)])
+
+    launcher = stripped(build / "bin/concordat_launcher")
+    tree = {f"lib/{name}": file.read_bytes() for name, file in libraries.items()}
+    for program in programs:
+        tree[f"bin/{program.name}"] = launcher
+        tree[f"libexec/{program.name}"] = stripped(program)
+        tree[f"libexec/loader/{program.name}"] = loader.read_bytes()
+    tree["share/concordatd.yaml"] = (SOURCE / "docs/reference/concordatd.yaml").read_bytes()
+    tree["share/relay.yaml"] = (SOURCE / "cmake/package/concordat-relay/relay.yaml").read_bytes()
+    for unit in SOURCE.glob("cmake/package/*/*.service"):
+        tree[f"share/{unit.name}"] = unit.read_bytes().replace(b"=/usr/bin/concordat", b"=/opt/concordat/bin/concordat")
+    tree["share/libraries.cdx.json"] = bill_of_materials(version, packages)
+    return dict(sorted((tree | notices(packages)).items()))
+
+
+def write_archive(archive: Path, top: str, tree: Mapping[str, bytes]) -> None:
+    """Files belong to root and have a fixed date, so the same programs give the same archive.
+
+    Files with equal content become hard links.
+    """
+    first_with: dict[tuple[bytes, int], str] = {}
+    with (
+        gzip.GzipFile(archive, "wb", compresslevel=6, mtime=0) as compressed,
+        tarfile.open(fileobj=compressed, mode="w") as packed,
+    ):
+        for path, data in tree.items():
+            entry = tarfile.TarInfo(f"{top}/{path}")
+            entry.size, entry.mode = len(data), 0o755 if is_executable(path) else 0o644
+            entry.mtime = 315532800  # 1980, as in the wheel; tar warns of 1970
+            original = first_with.setdefault((data, entry.mode), entry.name)
+            if original != entry.name:
+                entry.type, entry.linkname, entry.size = tarfile.LNKTYPE, original, 0
+            packed.addfile(entry, io.BytesIO(data))
+
+
+def write_wheel(folder: Path, version: str, tree: Mapping[str, bytes]) -> None:
+    module = "concordat_programs"
+    contents = {f"{module}/{path}": data for path, data in tree.items()}
+    contents[f"{module}/__init__.py"] = (SOURCE / f"cmake/package/archive/{module}.py").read_bytes()
+    commands = "".join(f"{name} = {module}:{name.replace('-', '_')}\n" for name in PROGRAMS)
+    contents[f"{module}-{version}.dist-info/entry_points.txt"] = f"[console_scripts]\n{commands}".encode()
+    metadata = f"Metadata-Version: 2.1\nName: concordat-programs\nVersion: {version}\nSummary: {SUMMARY}\n"
+    # The programs need no C library of the system, so the wheel has the oldest tags of both kinds.
+    platforms = [f"{kind}_{platform.machine()}" for kind in ("manylinux2014", "musllinux_1_1")]
+    executables = {f"{module}/{path}" for path in tree if is_executable(path)}
+    write_wheel_file(folder, f"{module}-{version}", metadata, contents, platforms, executables)
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case [build, folder]:
+            version = re.findall(r"^    VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text("utf-8"), re.MULTILINE)[0]
+            tree = collect(Path(build), version)
+            top = f"concordat-{version}"
+            write_archive(Path(folder, f"{top}-linux-{platform.machine()}.tar.gz"), top, tree)
+            write_wheel(Path(folder), version, tree)
+        case _:
+            sys.exit(__doc__)
+
+
+if __name__ == "__main__":
+    main()
