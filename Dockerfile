@@ -1,9 +1,11 @@
-# The image that the Helm chart runs: the three programs and the libraries that they load. No shell, no package manager.
+# The images that the Helm charts and compose.yaml run: programs and the libraries that they load. No shell, no package manager.
 #
-#   docker build --tag concordat .
+#   docker build --tag concordat .                               concordatd, concordat and concordat-relay
+#   docker build --tag concordat-examples --target examples .    the order, inventory and shipping services, and concordat
 #
 # Any Debian 12 or 13 does as the base of the build.
 ARG BASE=debian:12-slim
+ARG VERSION=0.5.0
 
 FROM ${BASE} AS build
 WORKDIR /source
@@ -12,11 +14,26 @@ COPY scripts/install scripts/install
 RUN scripts/setup programs packaging
 COPY . .
 RUN cmake --preset release -DCONCORDAT_BUILD_TESTS=OFF \
-    && cmake --build build/release --target concordatd concordat concordat-relay \
+    && cmake --build build/release --parallel "$(scripts/compile-jobs)" --target concordatd concordat concordat-relay \
     && scripts/image-files build/release /image
 
-FROM scratch
-ARG VERSION=0.5.0
+FROM build AS build-examples
+RUN cmake --build build/release --parallel "$(scripts/compile-jobs)" --target order_service inventory_service shipping_service \
+    && scripts/image-files --examples build/release /examples
+
+FROM scratch AS examples
+ARG VERSION
+LABEL org.opencontainers.image.title="Concordat examples" \
+    org.opencontainers.image.description="The order, inventory and shipping services of Concordat's example shop" \
+    org.opencontainers.image.version="${VERSION}"
+COPY --from=build-examples /examples /
+USER 10001:10001
+EXPOSE 8080
+CMD ["/usr/bin/order-service", "--help"]
+
+# The last stage is the default target.
+FROM scratch AS concordat
+ARG VERSION
 LABEL org.opencontainers.image.title="Concordat" \
     org.opencontainers.image.description="Distributed transaction coordinator with a replicated decision log" \
     org.opencontainers.image.version="${VERSION}"

@@ -19,14 +19,27 @@ VERSION = re.search(r"VERSION (\d+\.\d+\.\d+)", (SOURCE / "CMakeLists.txt").read
 USER = "10001:10001"  # as in the Helm chart
 
 
-@pytest.fixture(scope="module")
-def image(tmp_path_factory) -> Iterator[Path]:
+def written(tmp_path_factory, *options: str) -> Iterator[Path]:
     folder = tmp_path_factory.mktemp("image")
     for parent in (folder, *folder.parents[:2]):
         parent.chmod(0o755)  # the user of the image must reach it
-    subprocess.run([*ROOT, SOURCE / "scripts/image-files", BUILD, folder], check=True, timeout=100)
+    subprocess.run([*ROOT, SOURCE / "scripts/image-files", *options, BUILD, folder], check=True, timeout=100)
     yield folder
     subprocess.run([*ROOT, "rm", "-r", folder], check=True)
+
+
+@pytest.fixture(scope="module")
+def image(tmp_path_factory) -> Iterator[Path]:
+    yield from written(tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def examples(tmp_path_factory) -> Iterator[Path]:
+    yield from written(tmp_path_factory, "--examples")
+
+
+def executables(image: Path) -> set[str]:
+    return {path.name for path in image.rglob("*") if path.is_file() and os.access(path, os.X_OK) and ".so" not in path.name}
 
 
 def inside(image: Path, *command: str) -> list[str]:
@@ -42,9 +55,16 @@ def test_program_finds_its_libraries(image, program):
 
 
 def test_nothing_but_programs_and_libraries_can_be_executed(image):
-    programs = {path.name for path in image.rglob("*")
-                if path.is_file() and os.access(path, os.X_OK) and ".so" not in path.name}
-    assert programs == {"concordatd", "concordat", "concordat-relay"}
+    assert executables(image) == {"concordatd", "concordat", "concordat-relay"}
+
+
+def test_the_examples_find_their_libraries_and_come_without_a_node(examples):
+    assert executables(examples) == {"order-service", "inventory-service", "shipping-service", "concordat"}
+    assert not (examples / "etc/concordat").exists()
+    for program in executables(examples):
+        done = subprocess.run(inside(examples, f"/usr/bin/{program}", "--help"), capture_output=True, text=True, timeout=30,
+                              check=False)
+        assert done.returncode == 0, done.stderr
 
 
 def test_image_is_small(image):
