@@ -79,7 +79,8 @@ constexpr const char* sql_recognise =
     "(18, to_regprocedure(t || 'outcomes(text)') IS NOT NULL), "
     "(19, to_regprocedure(t || 'tally(text, integer, text, text)') IS NOT NULL), "
     "(20, to_regprocedure(t || 'reservations_in_doubt(text, integer, integer)') IS NOT NULL), "
-    "(21, to_regprocedure(t || 'vote(text, integer, text)') IS NOT NULL)"
+    "(21, to_regprocedure(t || 'vote(text, integer, text)') IS NOT NULL), "
+    "(22, to_regprocedure(t || 'enter_all(text)') IS NOT NULL)"
     ") AS m (version, is_there) "
     "WHERE is_there";
 

@@ -9,7 +9,7 @@ PERFORM pg_advisory_xact_lock(hashtextextended('concordat schema', 0));
 IF lock_timeout = '0' THEN
     PERFORM set_config('lock_timeout', '2s', true);
 END IF;
-installed := ARRAY(SELECT version FROM (SELECT quote_ident(current_schema()) || '.concordat_') AS s (t), LATERAL (VALUES (0, to_regclass(t || 'schema_version') IS NOT NULL), (1, to_regclass(t || 'alarm') IS NOT NULL), (2, to_regprocedure(t || 'outbox_skip_parked(text, bytea)') IS NOT NULL), (3, to_regprocedure(t || 'inbox_maintain(interval)') IS NOT NULL), (4, EXISTS (SELECT FROM pg_constraint WHERE conrelid = to_regclass(t || 'outcome') AND pg_get_constraintdef(oid) LIKE '%read_only%')), (5, EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass(t || 'outbox_dead') AND attname = 'row_id')), (6, EXISTS (SELECT FROM pg_class WHERE oid = to_regclass(t || 'outbox') AND 'vacuum_truncate=off' = ANY (reloptions))), (7, to_regprocedure(t || 'outbox_debezium_delete()') IS NOT NULL), (8, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'inbox_maintain(interval)') AND 'lock_timeout=100ms' = ANY (proconfig))), (9, to_regclass(t || 'outbox_identity') IS NOT NULL), (10, to_regclass(t || 'inbox_position') IS NOT NULL), (11, to_regprocedure(t || 'branch_check()') IS NOT NULL), (12, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'fenced(text, bigint)') AND proconfig IS NOT NULL)), (13, EXISTS (SELECT FROM pg_class c WHERE oid = to_regclass(t || 'outcome') AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND conname = 'concordat_outcome_xid_check'))), (14, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'publish(text, text, text, text, text)') AND proconfig IS NOT NULL)), (15, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'ready(integer)') AND proconfig IS NOT NULL)), (16, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'seen(text, text, integer, bigint, bigint, text, text, bigint, integer)') AND proconfig IS NOT NULL)), (17, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'outcome_answer(text, text)') AND strpos(prosrc, '''kind''') > 0)), (18, to_regprocedure(t || 'outcomes(text)') IS NOT NULL), (19, to_regprocedure(t || 'tally(text, integer, text, text)') IS NOT NULL), (20, to_regprocedure(t || 'reservations_in_doubt(text, integer, integer)') IS NOT NULL), (21, to_regprocedure(t || 'vote(text, integer, text)') IS NOT NULL)) AS m (version, is_there) WHERE is_there);
+installed := ARRAY(SELECT version FROM (SELECT quote_ident(current_schema()) || '.concordat_') AS s (t), LATERAL (VALUES (0, to_regclass(t || 'schema_version') IS NOT NULL), (1, to_regclass(t || 'alarm') IS NOT NULL), (2, to_regprocedure(t || 'outbox_skip_parked(text, bytea)') IS NOT NULL), (3, to_regprocedure(t || 'inbox_maintain(interval)') IS NOT NULL), (4, EXISTS (SELECT FROM pg_constraint WHERE conrelid = to_regclass(t || 'outcome') AND pg_get_constraintdef(oid) LIKE '%read_only%')), (5, EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass(t || 'outbox_dead') AND attname = 'row_id')), (6, EXISTS (SELECT FROM pg_class WHERE oid = to_regclass(t || 'outbox') AND 'vacuum_truncate=off' = ANY (reloptions))), (7, to_regprocedure(t || 'outbox_debezium_delete()') IS NOT NULL), (8, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'inbox_maintain(interval)') AND 'lock_timeout=100ms' = ANY (proconfig))), (9, to_regclass(t || 'outbox_identity') IS NOT NULL), (10, to_regclass(t || 'inbox_position') IS NOT NULL), (11, to_regprocedure(t || 'branch_check()') IS NOT NULL), (12, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'fenced(text, bigint)') AND proconfig IS NOT NULL)), (13, EXISTS (SELECT FROM pg_class c WHERE oid = to_regclass(t || 'outcome') AND NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND conname = 'concordat_outcome_xid_check'))), (14, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'publish(text, text, text, text, text)') AND proconfig IS NOT NULL)), (15, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'ready(integer)') AND proconfig IS NOT NULL)), (16, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'seen(text, text, integer, bigint, bigint, text, text, bigint, integer)') AND proconfig IS NOT NULL)), (17, EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure(t || 'outcome_answer(text, text)') AND strpos(prosrc, '''kind''') > 0)), (18, to_regprocedure(t || 'outcomes(text)') IS NOT NULL), (19, to_regprocedure(t || 'tally(text, integer, text, text)') IS NOT NULL), (20, to_regprocedure(t || 'reservations_in_doubt(text, integer, integer)') IS NOT NULL), (21, to_regprocedure(t || 'vote(text, integer, text)') IS NOT NULL), (22, to_regprocedure(t || 'enter_all(text)') IS NOT NULL)) AS m (version, is_there) WHERE is_there);
 IF 0 <> ALL (installed) THEN
     CREATE TABLE IF NOT EXISTS concordat_schema_version (version integer PRIMARY KEY, name text NOT NULL, applied_at timestamptz NOT NULL DEFAULT now());
 END IF;
@@ -1710,6 +1710,44 @@ BEGIN
 END $$;
 $migration$;
 INSERT INTO concordat_schema_version (version, name) VALUES (21, 'joining');
+END IF;
+
+IF 22 <> ALL (installed) THEN EXECUTE $migration$
+-- Prepares that wait in a service share one statement and one commit for their records.
+-- Tables and rights do not change.
+
+-- Does for several new branches what concordat_enter() does, in a transaction of its own. `calls` is a JSON array of
+-- arrays with the five arguments of that function. Returns the positions, from 0, of the calls whose work may begin.
+-- Each other call still needs concordat_enter().
+CREATE FUNCTION concordat_enter_all(calls text) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    ignored text := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+    entered text;
+BEGIN
+    WITH listed AS (
+        SELECT DISTINCT ON (1, 2) one ->> 0 AS xid, (one ->> 1)::integer AS branch, (one ->> 2)::jsonb AS call,
+               concordat_digest(one ->> 3) AS digest, one ->> 4 AS work, number
+          FROM jsonb_array_elements(calls::jsonb) WITH ORDINALITY AS given (one, number)
+         ORDER BY 1, 2, number
+    ), added AS (
+        -- All replicas insert in one order, so they cannot deadlock.
+        INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+        SELECT xid, branch, (call ->> 'epoch')::bigint, call || jsonb_build_object('digest', digest), coalesce(work, digest)
+          FROM listed
+        ON CONFLICT DO NOTHING RETURNING xid, branch
+    )
+    SELECT coalesce(json_agg(number - 1), '[]') INTO entered FROM listed JOIN added USING (xid, branch);
+    RETURN entered;
+END $$;
+
+-- The function means the tables and functions beside it, whatever search_path its callers have.
+DO $$
+BEGIN
+    EXECUTE format('ALTER FUNCTION concordat_enter_all(text) SET search_path = %s, pg_temp',
+                   (SELECT relnamespace::regnamespace FROM pg_class WHERE oid = 'concordat_outcome'::regclass));
+END $$;
+$migration$;
+INSERT INTO concordat_schema_version (version, name) VALUES (22, 'shared_entries');
 END IF;
 
 PERFORM set_config('lock_timeout', lock_timeout, true);

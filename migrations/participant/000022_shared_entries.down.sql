@@ -1,0 +1,1 @@
+DROP FUNCTION concordat_enter_all(text);
