@@ -1,5 +1,8 @@
-# Nodes of the group: 1, 3 or 5. The group follows this number, see `resize`.
+# Nodes of the group: 1, 3 or 5, or 0 to pause it. The group follows this number, see `resize`.
 replicas: 3
+group:
+  # False: the release has only relays.
+  enabled: true
 
 image:
   # An image with concordatd, concordat and concordat-relay in /usr/bin, e.g. made by the Dockerfile.
@@ -40,7 +43,7 @@ acceptUnencryptedTraffic: false
 access:
   # A secret whose key `access` is the access file of docs/reference/api.md.
   existingSecret: ""
-  # A secret whose key `token` is an operator's token. `helm test` uses it, and the jobs of `resize`.
+  # A secret whose key `token` is an operator's token. `helm test`, backups and the jobs of `resize` use it.
   operatorTokenSecret: ""
   # A secret whose key `token` is a viewer's token, without a line break at its end. Prometheus uses it.
   viewerTokenSecret: ""
@@ -103,6 +106,26 @@ storage:
     whenDeleted: Retain
     # Has no effect: volumes stay when the number of pods falls. It is accepted for the values of earlier charts.
     whenScaled: ""
+
+backup:
+  enabled: false
+  # In cron's syntax.
+  schedule: "17 * * * *"
+  # Empty: that of the cluster, usually UTC.
+  timeZone: ""
+  # How many dated backups stay.
+  keep: 24
+  # Empty: the chart makes the claim RELEASE-backups, and never deletes it.
+  existingClaim: ""
+  size: 10Gi
+  storageClassName: ""
+  # A shell, which deletes old backups.
+  image: busybox:1.37
+  # A backup is held in memory.
+  memoryLimit: 1Gi
+restore:
+  # A backup on that claim. No node runs while this is set.
+  file: ""
 
 # Who adds nodes to the group and removes them when the number of pods changes.
 resize:
@@ -174,7 +197,7 @@ extraVolumeMounts: []
 # More containers beside the chart's own.
 extraContainers: []
 
-# Pods that run one command: the jobs of `migrations` and `resize`, and `helm test`.
+# Pods that run one command: the jobs of `migrations`, `backup` and `resize`, and `helm test`.
 jobs:
   resources:
     requests:
@@ -238,7 +261,7 @@ metrics:
 # One relay for the outbox of one PostgreSQL, MySQL or MariaDB database.
 relay:
   enabled: false
-  # Instances, which share the keys of the outbox.
+  # Instances, which share the keys of the outbox. 0 pauses them.
   replicas: 2
   # Settings of concordat-relay by section (database, kafka, pipeline, lease, envelope, policy, http, tracing, log).
   config: {}
@@ -271,6 +294,8 @@ relay:
   extraVolumes: []
   extraVolumeMounts: []
   extraContainers: []
+# More relays by name. Each has the values of `relay`, which are its defaults.
+relays: {}
 
 # More objects of the release, e.g. an ExternalSecret. They may contain templates.
 extraObjects: []

@@ -64,7 +64,9 @@ def test_the_schema_names_every_value_and_no_other():
 
 @pytest.mark.parametrize("values", [
     pytest.param({"replicas": 2}, id="even number of replicas"),
-    pytest.param({"replicas": 0}, id="no replicas"),
+    pytest.param({"backup": {"keep": 0}}, id="no backup is kept"),
+    pytest.param({"relays": {"Orders": {}}}, id="relay whose name is no label"),
+    pytest.param({"relays": {"orders": {"replica": 1}}}, id="unknown value of a relay"),
     pytest.param({"replica": 3}, id="unknown value"),
     pytest.param({"config": {"node": {"id": 7}}}, id="node id by hand"),
     pytest.param({"config": {"log": {"fsync": False}}}, id="log without fsync"),
@@ -138,8 +140,10 @@ def test_grace_period_exceeds_the_drain_deadline():
     assert DEFAULTS["terminationGracePeriodSeconds"] > drain_seconds
 
 
-def test_chart_and_project_have_the_same_version():
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text(encoding="utf-8"))
+@pytest.mark.parametrize("name", ["concordat"])
+def test_chart_and_project_have_the_same_version(name):
+    chart = yaml.safe_load((SOURCE / "helm" / name / "Chart.yaml").read_text(encoding="utf-8"))
+    assert all(needed["version"] == chart["version"] for needed in chart.get("dependencies", []))
     project = re.search(r"^\s+VERSION (\S+)$", (SOURCE / "CMakeLists.txt").read_text(encoding="utf-8"), re.MULTILINE)
     assert chart["version"] == chart["appVersion"] == project[1]
 

@@ -67,6 +67,11 @@ relay:
   podLabels: {team: events}
   extraVolumes: [{name: authority, configMap: {name: authority}}]
   extraVolumeMounts: [{name: authority, mountPath: /authority}]
+relays:
+  payments:
+    replicas: 1
+    config: {database: {conninfo: host=db dbname=payments user=relay}}
+backup: {enabled: true, schedule: "@daily", timeZone: Europe/Berlin, keep: 7, storageClassName: elsewhere}
 extraObjects:
   - apiVersion: v1
     kind: ConfigMap

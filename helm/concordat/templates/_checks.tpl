@@ -1,21 +1,104 @@
 {{- /* Values that contradict each other: one sentence each, which names the value to change. */}}
 {{- define "concordat.checks" -}}
+{{- include "concordat.checkRelays" . -}}
+{{- if include "concordat.hasGroup" . }}{{ include "concordat.checkGroup" . }}{{ else }}{{ include "concordat.checkWithoutGroup" . }}{{ end -}}
+{{- end -}}
+
+{{- define "concordat.checkGroup" -}}
 {{- include "concordat.checkTls" . -}}
 {{- include "concordat.checkWaysIn" . -}}
 {{- if eq (int .Values.ports.api) (int .Values.ports.peer) -}}
 {{- fail "ports.peer is the port of the API: choose another one" -}}
 {{- end -}}
-{{- $relay := .Values.relay -}}
-{{- if and $relay.enabled (not (($relay.config).kafka).bootstrap_servers) (not $relay.extraEnv) (not $relay.extraEnvFrom) -}}
-{{- fail "relay.enabled is true, and relay.config.kafka.bootstrap_servers names no broker" -}}
-{{- end -}}
+{{- include "concordat.checkBackup" . -}}
+{{- include "concordat.checkRestore" . -}}
 {{- include "concordat.checkVersion" . -}}
 {{- if and .Values.resize.enabled .Values.access.existingSecret (not .Values.access.operatorTokenSecret) (include "concordat.usesJobs" .) (include "concordat.changesMembers" .) -}}
 {{- fail (printf "This upgrade changes the members of the group to %d, and nodes take that only from an operator: name the secret of an operator's token in access.operatorTokenSecret" (int .Values.replicas)) -}}
 {{- end -}}
 {{- $running := include "concordat.running" . | fromYaml -}}
+{{- if not (include "concordat.isStopped" .) -}}
 {{- if and $running.ready (gt (int $running.replicas) 1) }}{{ include "concordat.checkPhase" . }}{{ end -}}
 {{- include "concordat.checkReadiness" . -}}
+{{- if and (not $running.replicas) (le (mul 2 (int .Values.replicas)) (int $running.members)) -}}
+{{- fail (printf "The group paused with %d members, and %d would be no majority: set replicas to %[1]d, and lower it in the next upgrade" (int $running.members) (int .Values.replicas)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "concordat.checkWithoutGroup" -}}
+{{- $values := .Values -}}
+{{- range $path, $isSet := dict "backup.enabled" ($values.backup).enabled "restore.file" ($values.restore).file "ingress.enabled" $values.ingress.enabled "httpRoute.enabled" ($values.httpRoute).enabled -}}
+{{- if $isSet }}{{ fail (printf "%s needs a group: remove it, or set group.enabled to true" $path) }}{{ end -}}
+{{- end -}}
+{{- if not (include "concordat.relays" . | fromYamlArray) -}}
+{{- fail "group.enabled is false, and no relay is enabled: set relay.enabled to true, or add an entry to relays" -}}
+{{- end -}}
+{{- if (include "concordat.running" . | fromYaml).replicas -}}
+{{- fail "group.enabled is false, and this upgrade would delete a running group: if you mean that, upgrade with replicas set to 0 first" -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "concordat.checkRelays" -}}
+{{- $databases := dict -}}
+{{- range include "concordat.relays" . | fromYamlArray -}}
+{{- $config := .relay.config | default dict -}}
+{{- if and .relay.tls (not (include "concordat.tlsSecret" $)) -}}
+{{- fail (printf "%s.tls is true, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" .path) -}}
+{{- end -}}
+{{- /* Kubernetes would shorten the names of the pods, by which alerts tell relays apart. */ -}}
+{{- if gt (len .name) 46 -}}
+{{- fail (printf "%s has more than 46 characters: shorten the key of %s, or set fullnameOverride" .name .path) -}}
+{{- end -}}
+{{- if not (or .relay.extraEnv .relay.extraEnvFrom) -}}
+{{- if not ($config.kafka).bootstrap_servers -}}
+{{- fail (printf "%s has no broker: set %[1]s.config.kafka.bootstrap_servers" .path) -}}
+{{- end -}}
+{{- $database := list ($config.database).conninfo ($config.database).schema | toJson -}}
+{{- if and (ne .path "relay") (not ($config.database).conninfo) -}}
+{{- fail (printf "%s has no database: set %[1]s.config.database.conninfo" .path) -}}
+{{- else if hasKey $databases $database -}}
+{{- fail (printf "%s and %s read the same outbox: set %[2]s.config.database.conninfo to another database" (get $databases $database) .path) -}}
+{{- end -}}
+{{- $_ := set $databases $database .path -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "concordat.checkBackup" -}}
+{{- if (.Values.backup).enabled -}}
+{{- $tag := .Values.image.tag | default "" -}}
+{{- if not (and .Values.backup.schedule .Values.backup.keep .Values.backup.image) -}}
+{{- fail "backup.schedule, backup.keep or backup.image is empty: set it, or upgrade with --reset-then-reuse-values to get the defaults" -}}
+{{- else if and .Values.access.existingSecret (not .Values.access.operatorTokenSecret) -}}
+{{- fail "backup.enabled is true, and only an operator may save the group's state: name the secret of an operator's token in access.operatorTokenSecret" -}}
+{{- else if and .Values.backup.existingClaim .Values.backup.storageClassName -}}
+{{- fail "backup.existingClaim already has its storage class: remove backup.storageClassName" -}}
+{{- else if and (not .Values.image.digest) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $tag) (semverCompare "<0.5.0" $tag) -}}
+{{- fail (printf "image.tag is %q, and that version may replace a good backup by an empty one: set image.tag to %q" $tag .Chart.AppVersion) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A restore begins without volumes of the old group, and nodes start only after it has succeeded. */}}
+{{- define "concordat.checkRestore" -}}
+{{- $job := (include "concordat.running" . | fromYaml).restoreJob -}}
+{{- if (.Values.restore).file -}}
+{{- $claims := list -}}
+{{- range $ordinal := untilStep (ternary 2 1 (not (not $job))) 6 1 -}}
+{{- $name := printf "data-%s-%d" (include "concordat.name" $) $ordinal -}}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name }}{{ $claims = append $claims $name }}{{ end -}}
+{{- end -}}
+{{- if $claims -}}
+{{- fail (printf "restore.file is set, and the group still has volumes: remove restore.file, or give their data up by setting replicas to 0 and deleting the claims %s" (join " " $claims)) -}}
+{{- end -}}
+{{- else if $job -}}
+{{- with lookup "batch/v1" "Job" .Release.Namespace $job -}}
+{{- if not (.status).succeeded -}}
+{{- fail (printf "The job %s has not restored the group, so nodes could start empty: wait for it, correct restore.file, or delete the job to start without a restore" $job) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Kubernetes replaces pods from the highest ordinal down, and stops a ready one even if a lower one is down. Repairs are not held up: a
@@ -58,8 +141,6 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- fail "tls.existingSecret is empty: traffic between clients, nodes and participants would not be encrypted. Name a secret with certificates, or set acceptUnencryptedTraffic to true in a trusted network" -}}
 {{- else if $phase -}}
 {{- fail (printf "tls.phase is %q, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" $phase) -}}
-{{- else if .Values.relay.tls -}}
-{{- fail "relay.tls is true, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" -}}
 {{- end -}}
 {{- else if and (eq $phase "require") (.Values.config.tls).accept_plain -}}
 {{- fail "tls.phase is \"require\", and config.tls.accept_plain is true: remove config.tls.accept_plain" -}}

@@ -1,14 +1,29 @@
 {{- /* Parts of the StatefulSet. */}}
 
+{{/* "true" unless the release has only relays. Values that an upgrade reuses may lack `group`. */}}
+{{- define "concordat.hasGroup" -}}
+{{- if dig "enabled" true (.Values.group | default dict) }}true{{ end -}}
+{{- end -}}
+
+{{/* How many nodes run. None runs during a restore, because empty volumes would found a new group. */}}
+{{- define "concordat.pods" -}}
+{{- if or (.Values.restore).file (not (include "concordat.hasGroup" .)) }}0{{ else }}{{ int .Values.replicas }}{{ end -}}
+{{- end -}}
+
+{{/* "true" when no node runs. */}}
+{{- define "concordat.isStopped" -}}
+{{- if eq (include "concordat.pods" .) "0" }}true{{ end -}}
+{{- end -}}
+
 {{/* "true" when nodes ask Kubernetes how many of them there shall be. */}}
 {{- define "concordat.followsPods" -}}
-{{- if eq (.Values.resize.by | default "nodes") "nodes" }}true{{ end -}}
+{{- if and (include "concordat.hasGroup" .) (eq (.Values.resize.by | default "nodes") "nodes") }}true{{ end -}}
 {{- end -}}
 
 {{/* How many nodes have an address. Those that follow the pods know all that there may be, so another number changes no setting and
 restarts no pod. */}}
 {{- define "concordat.addresses" -}}
-{{- if include "concordat.followsPods" . }}5{{ else }}{{ int .Values.replicas }}{{ end -}}
+{{- if include "concordat.followsPods" . }}5{{ else }}{{ max 1 (int .Values.replicas) }}{{ end -}}
 {{- end -}}
 
 {{/* The account that the chart makes for the nodes. */}}
@@ -44,6 +59,18 @@ account may have the secrets that pull the image. */}}
 {{- end }}
 {{- with .Values.access.groupSecret }}
 - {name: group-secret, secret: {{ . }}, path: /etc/concordat/group}
+{{- end }}
+{{- end -}}
+
+{{/* What the next upgrade must know of this one (see concordat.running). */}}
+{{- define "concordat.setAnnotations" -}}
+checksum/pods: {{ include "concordat.podsChecksum" . | quote }}
+{{- $running := include "concordat.running" . | fromYaml }}
+{{- if (.Values.restore).file }}
+concordat/restore-job: {{ include "concordat.restoreJob" . }}
+concordat/members: "1"
+{{- else if and (include "concordat.isStopped" .) $running.members }}
+concordat/members: {{ int $running.members | quote }}
 {{- end }}
 {{- end -}}
 

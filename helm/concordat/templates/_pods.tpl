@@ -51,9 +51,9 @@ envFrom: {{- toYaml . | nindent 2 }}
   readOnly: true
 {{- end -}}
 
-{{/* A pod that runs `concordat` once: root, name, command, and `secrets`, a list of {name, secret, path}. */}}
+{{/* A pod that runs `concordat` once: root, name, command, `secrets`, a list of {name, secret, path}, and `pod` unless it is `jobs`. */}}
 {{- define "concordat.commandPod" -}}
-{{- $pod := .root.Values.jobs | default dict -}}
+{{- $pod := .pod | default .root.Values.jobs | default dict -}}
 {{- /* As process 1 the command ignores SIGTERM. The job of an earlier revision must not go on changing the group. */}}
 {{- $usual := dict "restartPolicy" "Never" "terminationGracePeriodSeconds" 1 -}}
 {{- include "concordat.podSpec" (dict "root" .root "pod" $pod "usual" $usual) }}
@@ -87,7 +87,7 @@ volumes:
 {{- end }}
 {{- end -}}
 
-{{/* A pod that asks the group something: root, name, arguments. Charts before this one had no service for each node. */}}
+{{/* A pod that asks the group something: root, name, arguments, pod. Charts before this one had no service for each node. */}}
 {{- define "concordat.askingPod" -}}
 {{- $scheme := include "concordat.scheme" .root -}}
 {{- $port := int .root.Values.ports.api -}}
@@ -104,5 +104,5 @@ volumes:
 {{- $command = concat $command (list "--token-file" "/etc/concordat/operator/token") -}}
 {{- $secrets = append $secrets (dict "name" "operator" "secret" . "path" "/etc/concordat/operator") -}}
 {{- end -}}
-{{- include "concordat.commandPod" (dict "root" .root "name" .name "command" (concat $command .arguments) "secrets" $secrets) -}}
+{{- include "concordat.commandPod" (dict "root" .root "name" .name "pod" .pod "command" (concat $command .arguments) "secrets" $secrets) -}}
 {{- end -}}

@@ -1,11 +1,30 @@
-{{- /* Settings of concordat-relay. */}}
+{{- /* Parts of the relays. All but the first template take an entry of its list, with `root`. */}}
+
+{{/* A list of the relays that are enabled. `relay` holds the values of one, and `path` says where they are. Each has its own
+`component`, because the selector of a Deployment cannot change, and must not match the pods of another one. */}}
+{{- define "concordat.relays" -}}
+{{- $name := include "concordat.name" . -}}
+{{- $all := list -}}
+{{- if .Values.relay.enabled -}}
+{{- $all = append $all (dict "path" "relay" "component" "relay" "name" (print $name "-relay") "relay" .Values.relay) -}}
+{{- end -}}
+{{- range $key, $own := .Values.relays -}}
+{{- if and (kindIs "map" $own) (dig "enabled" true $own) -}}
+{{- $relay := mergeOverwrite (deepCopy $.Values.relay) (deepCopy $own) -}}
+{{- $all = append $all (dict "path" (print "relays." $key) "component" (print "relay-" $key) "name" (print $name "-relay-" $key) "relay" $relay) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $all -}}
+{{- end -}}
+
+{{/* Settings of concordat-relay. */}}
 {{- define "concordat.relayConfig" -}}
-{{- $http := dict "address" (.Values.listenAddress | trimPrefix "[" | trimSuffix "]") "port" (int .Values.relay.port) -}}
-{{- if .Values.relay.tls -}}
+{{- $http := dict "address" (.root.Values.listenAddress | trimPrefix "[" | trimSuffix "]") "port" (int .relay.port) -}}
+{{- if .relay.tls -}}
 {{- $_ := set $http "certificate_file" "/etc/concordat/tls/tls.crt" -}}
 {{- $_ = set $http "key_file" "/etc/concordat/tls/tls.key" -}}
 {{- end -}}
-{{- toYaml (mergeOverwrite (deepCopy .Values.relay.config) (dict "http" $http)) -}}
+{{- toYaml (mergeOverwrite (deepCopy .relay.config) (dict "http" $http)) -}}
 {{- end -}}
 
 {{/* What the relay's endpoint speaks: TLS when it has a certificate, be it the chart's or one that the settings name. */}}
@@ -21,16 +40,16 @@ topologySpreadConstraints:
     whenUnsatisfiable: ScheduleAnyway
     labelSelector:
       matchLabels:
-        {{- include "concordat.selector" . | nindent 8 }}
-        app.kubernetes.io/component: relay
+        {{- include "concordat.selector" .root | nindent 8 }}
+        app.kubernetes.io/component: {{ .component }}
 {{- end -}}
 
 {{/* Secrets that a relay reads. */}}
 {{- define "concordat.relaySecrets" -}}
-{{- with .Values.relay.existingSecret }}
+{{- with .relay.existingSecret }}
 - {name: secrets, secret: {{ . }}, path: /etc/concordat/secrets}
 {{- end }}
-{{- if .Values.relay.tls }}
-- {name: tls, secret: {{ include "concordat.tlsSecret" . }}, path: /etc/concordat/tls}
+{{- if .relay.tls }}
+- {name: tls, secret: {{ include "concordat.tlsSecret" .root }}, path: /etc/concordat/tls}
 {{- end }}
 {{- end -}}

@@ -1,30 +1,34 @@
 {{- /* What an upgrade meets. Helm sees the cluster in an upgrade; `helm template`, and with it Argo CD, sees nothing of it. */}}
 
 {{/* Of the StatefulSet that is there: how many pods it wants, are ready, and are of its last version; the checksum and account of its pods; the
-template of its claim; the settings of its nodes, and how many members they list. Empty when none is seen. */}}
+template of its claim; the settings of its nodes, and how many members they list or had before a pause; the job that restores it.
+Empty when none is seen. */}}
 {{- define "concordat.running" -}}
 {{- if .Release.IsUpgrade -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "concordat.name" .) -}}
 {{- $claim := index .spec.volumeClaimTemplates 0 -}}
 {{- $map := lookup "v1" "ConfigMap" $.Release.Namespace (include "concordat.name" $) | default dict -}}
 {{- $settings := get ($map.data | default dict) "concordatd.yaml" | default "{}" | fromYaml -}}
+{{- $annotations := .metadata.annotations | default dict -}}
 replicas: {{ int .spec.replicas }}
 ready: {{ int (.status).readyReplicas }}
 updated: {{ int (.status).updatedReplicas }}
-checksum: {{ get (.metadata.annotations | default dict) "checksum/pods" | quote }}
+checksum: {{ get $annotations "checksum/pods" | quote }}
+restoreJob: {{ get $annotations "concordat/restore-job" | quote }}
 account: {{ .spec.template.spec.serviceAccountName | default "default" | quote }}
 claim: {{- dict "metadata" (pick $claim.metadata "name" "labels" "annotations") "spec" $claim.spec | toYaml | nindent 2 }}
 settings: {{- toYaml $settings | nindent 2 }}
-members: {{ if $settings.kubernetes }}{{ int .spec.replicas }}{{ else }}{{ ($settings.node).members | default (list dict) | len }}{{ end }}
+{{- $paused := and (not .spec.replicas) (get $annotations "concordat/members") }}
+members: {{ if $paused }}{{ int $paused }}{{ else if $settings.kubernetes }}{{ int .spec.replicas }}{{ else }}{{ ($settings.node).members | default (list dict) | len }}{{ end }}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* "true" when this upgrade finds another number of pods or members than it leaves. */}}
+{{/* "true" when this upgrade finds another number of pods or members than it leaves. A pause changes no members. */}}
 {{- define "concordat.changesMembers" -}}
 {{- $running := include "concordat.running" . | fromYaml -}}
-{{- $wanted := int .Values.replicas -}}
-{{- if and $running (or (ne (int $running.replicas) $wanted) (ne (int $running.members) $wanted)) }}true{{ end -}}
+{{- $wanted := include "concordat.pods" . | int -}}
+{{- if and $running $wanted (or (ne (int $running.replicas | default $wanted) $wanted) (ne (int $running.members) $wanted)) }}true{{ end -}}
 {{- end -}}
 
 {{/* "true" when jobs have to resize the group: because the values say so, or because this upgrade changes the members of nodes that do not
@@ -40,7 +44,7 @@ needs none. */}}
 {{- define "concordat.resizes" -}}
 {{- if and .Values.resize.enabled .Release.IsUpgrade (include "concordat.usesJobs" .) (or (not .Values.access.existingSecret) .Values.access.operatorTokenSecret) -}}
 {{- $isAlone := and (eq (int .Values.replicas) 1) (include "concordat.running" .) (not (include "concordat.changesMembers" .)) -}}
-{{- if not $isAlone }}true{{ end -}}
+{{- if not (or $isAlone (include "concordat.isStopped" .)) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
 

@@ -2,6 +2,7 @@
 {{- if .Values.metrics.dashboards.enabled }}
 {{- range $path, $_ := .Files.Glob "dashboards/*.yaml" }}
 {{- $name := base $path | trimSuffix ".yaml" }}
+{{- if or (eq $name "relay") (include "concordat.hasGroup" $) }}
 {{- $board := $.Files.Get $path | fromYaml }}
 {{- $source := dict "type" "prometheus" "uid" "${source}" }}
 {{- $panels := list }}
@@ -23,12 +24,8 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "concordat.metadata" (dict "root" $ "name" (printf "%s-dashboard-%s" (include "concordat.name" $) $name) "labels" $.Values.metrics.dashboards.labels) | nindent 2 }}
 data:
-  name: {{ include "concordat.name" $ }}-dashboard-{{ $name }}
-  labels:
-    {{- include "concordat.labels" $ | nindent 4 }}
-    {{- toYaml $.Values.metrics.dashboards.labels | nindent 4 }}
-data:
   concordat-{{ $name }}.json: |
     {{- dict "uid" (printf "concordat-%s" $name) "title" $board.title "tags" (list "concordat") "schemaVersion" 39 "refresh" "30s" "time" (dict "from" "now-1h" "to" "now") "templating" (dict "list" $variables) "panels" $panels | toPrettyJson | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- end }}

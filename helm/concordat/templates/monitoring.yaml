@@ -6,6 +6,7 @@ kind: PrometheusRule
 metadata: {{- include "concordat.metadata" (dict "root" . "name" (include "concordat.name" .) "labels" .Values.metrics.prometheusRule.labels) | nindent 2 }}
 spec:
   groups:
+{{- if include "concordat.hasGroup" . }}
     - name: concordat
       rules:
         - alert: ConcordatNobodyServes
@@ -138,10 +139,14 @@ spec:
           annotations:
             summary: The clock of a node and that of Prometheus are more than five seconds apart
             runbook_url: {{ $runbook }}#concordatclocksapart
-{{- if .Values.relay.enabled }}
-{{- $pod := printf "{namespace=%q,pod=~\"%s-relay-.+\"}" .Release.Namespace (include "concordat.name" .) }}
-{{- $runbook := .Values.metrics.prometheusRule.relayRunbookUrl }}
+{{- end }}
+{{- range include "concordat.relays" . | fromYamlArray }}
+{{- /* scripts/alert-rules knows the values of a relay as .Values.relay, and omits lines that begin with an action. */}}
+{{- $_ := set . "Values" (dict "relay" .relay) }}
+{{- $pod := printf "{namespace=%q,pod=~\"%s-[^-]+-[^-]+\"}" $.Release.Namespace .name }}
+{{- $runbook := $.Values.metrics.prometheusRule.relayRunbookUrl }}
     - name: concordat-relay
+      {{- trimPrefix "relay" .component }}
       rules:
         - alert: ConcordatRelayPublishesNothing
           expr: |-

@@ -13,6 +13,7 @@
 {{- with .Values.access.viewerTokenSecret }}
 {{- $_ := set $nodes "authorization" (dict "credentials" (dict "name" . "key" "token")) }}
 {{- end }}
+{{- if include "concordat.hasGroup" . }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {{- include "concordat.metadata" (dict "root" . "name" $name "labels" $monitor.labels) | nindent 2 }}
@@ -23,23 +24,25 @@ spec:
       app.kubernetes.io/component: coordinator
   endpoints:
     - {{- mergeOverwrite $nodes ($monitor.endpoint | default dict) | toYaml | nindent 6 }}
-{{- if .Values.relay.enabled }}
+{{- end }}
+{{- range include "concordat.relays" . | fromYamlArray }}
+{{- $_ := set . "root" $ }}
 {{- $relays := merge (dict "port" "http") $usual }}
 {{- if eq (include "concordat.relayScheme" .) "https" }}
 {{- $_ := set $relays "scheme" "https" }}
-{{- $_ = set $relays "tlsConfig" (dict "serverName" (printf "%s-relay.%s.svc" $name .Release.Namespace)) }}
-{{- if .Values.relay.tls }}{{ $_ = set $relays.tlsConfig "ca" $authority }}{{ end }}
+{{- $_ = set $relays "tlsConfig" (dict "serverName" (printf "%s.%s.svc" .name $.Release.Namespace)) }}
+{{- if .relay.tls }}{{ $_ = set $relays.tlsConfig "ca" $authority }}{{ end }}
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: {{- include "concordat.metadata" (dict "root" . "name" (printf "%s-relay" $name) "labels" $monitor.labels) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name "labels" $monitor.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
-      {{- include "concordat.selector" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      {{- include "concordat.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ .component }}
   podMetricsEndpoints:
-    - {{- mergeOverwrite $relays ($monitor.relayEndpoint | default dict) | toYaml | nindent 6 }}
+    - {{- mergeOverwrite $relays (deepCopy ($monitor.relayEndpoint | default dict)) | toYaml | nindent 6 }}
 {{- end }}
 {{- end }}

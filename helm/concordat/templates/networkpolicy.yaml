@@ -1,5 +1,6 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $name := include "concordat.name" . }}
+{{- if include "concordat.hasGroup" . }}
 # Only nodes of the group reach the peer port; nothing there is authenticated.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -31,25 +32,28 @@ spec:
     {{- with .Values.networkPolicy.extraIngress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
-{{- if and .Values.relay.enabled .Values.networkPolicy.relayClients }}
+{{- end }}
+{{- range include "concordat.relays" . | fromYamlArray }}
+{{- if $.Values.networkPolicy.relayClients }}
 ---
 # The relay's endpoint has no authentication.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {{- include "concordat.metadata" (dict "root" . "name" (printf "%s-relay" $name)) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "concordat.selector" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      {{- include "concordat.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ .component }}
   policyTypes: [Ingress]
   ingress:
     - ports:
         - port: http
-      from: {{- toYaml .Values.networkPolicy.relayClients | nindent 8 }}
-    {{- with .Values.networkPolicy.extraIngress }}
+      from: {{- toYaml $.Values.networkPolicy.relayClients | nindent 8 }}
+    {{- with $.Values.networkPolicy.extraIngress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- end }}
 {{- end }}
 {{- with .Values.networkPolicy.egress }}
 ---

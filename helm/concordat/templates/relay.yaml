@@ -1,9 +1,10 @@
-{{- if .Values.relay.enabled }}
-{{- $name := printf "%s-relay" (include "concordat.name" .) }}
+{{- range include "concordat.relays" . | fromYamlArray }}
+{{- $_ := set . "root" $ }}
 {{- $config := include "concordat.relayConfig" . }}
+---
 apiVersion: v1
 kind: ConfigMap
-metadata: {{- include "concordat.metadata" (dict "root" . "name" $name) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name) | nindent 2 }}
 data:
   relay.yaml: |
     {{- $config | nindent 4 }}
@@ -11,42 +12,42 @@ data:
 # For operators: `concordat outbox` asks any instance.
 apiVersion: v1
 kind: Service
-metadata: {{- include "concordat.metadata" (dict "root" . "name" $name) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name) | nindent 2 }}
 spec:
   selector:
-    {{- include "concordat.selector" . | nindent 4 }}
-    app.kubernetes.io/component: relay
+    {{- include "concordat.selector" $ | nindent 4 }}
+    app.kubernetes.io/component: {{ .component }}
   ports:
     - name: http
-      port: {{ .Values.relay.port }}
+      port: {{ .relay.port }}
       targetPort: http
 ---
 # Instances share the buckets of one database by leases; one that dies is replaced within the lease.
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{- include "concordat.metadata" (dict "root" . "name" $name) | nindent 2 }}
+metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name) | nindent 2 }}
 spec:
-  replicas: {{ .Values.relay.replicas }}
+  replicas: {{ .relay.replicas }}
   selector:
     matchLabels:
-      {{- include "concordat.selector" . | nindent 6 }}
-      app.kubernetes.io/component: relay
+      {{- include "concordat.selector" $ | nindent 6 }}
+      app.kubernetes.io/component: {{ .component }}
   template:
     {{- $checksum := dict "checksum/config" (sha256sum $config) }}
-    metadata: {{- include "concordat.podMetadata" (dict "root" . "pod" .Values.relay "component" "relay" "annotations" $checksum) | nindent 6 }}
+    metadata: {{- include "concordat.podMetadata" (dict "root" $ "pod" .relay "component" .component "annotations" $checksum) | nindent 6 }}
     spec:
       {{- $usual := set (include "concordat.relayPlacement" . | fromYaml) "terminationGracePeriodSeconds" 30 }}
-      {{- include "concordat.podSpec" (dict "root" . "pod" .Values.relay "usual" $usual) | nindent 6 }}
+      {{- include "concordat.podSpec" (dict "root" $ "pod" .relay "usual" $usual) | nindent 6 }}
       containers:
         - name: relay
-          {{- include "concordat.container" (dict "root" . "pod" .Values.relay) | nindent 10 }}
+          {{- include "concordat.container" (dict "root" $ "pod" .relay) | nindent 10 }}
           command: ["/usr/bin/concordat-relay", "--config", "/etc/concordat/relay.yaml"]
-          {{- with .Values.relay.extraEnv }}
+          {{- with .relay.extraEnv }}
           env: {{- toYaml . | nindent 12 }}
           {{- end }}
           ports:
             - name: http
-              containerPort: {{ .Values.relay.port }}
+              containerPort: {{ .relay.port }}
           {{- $scheme := include "concordat.relayScheme" . | upper }}
           livenessProbe:
             httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
@@ -64,20 +65,20 @@ spec:
             {{- range $secrets }}
             {{- include "concordat.secretMount" . | nindent 12 }}
             {{- end }}
-            {{- with .Values.relay.extraVolumeMounts }}
+            {{- with .relay.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-        {{- with .Values.relay.extraContainers }}
+        {{- with .relay.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       volumes:
         - name: config
           configMap:
-            name: {{ $name }}
+            name: {{ .name }}
         {{- range $secrets }}
         {{- include "concordat.secretVolume" . | nindent 8 }}
         {{- end }}
-        {{- with .Values.relay.extraVolumes }}
+        {{- with .relay.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
 {{- end }}

@@ -1,5 +1,5 @@
 {{- $name := include "concordat.ownAccount" . }}
-{{- if eq (include "concordat.account" .) $name }}
+{{- if and (include "concordat.hasGroup" .) (eq (include "concordat.account" .) $name) }}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "concordat.metadata" (dict "root" . "name" $name) | nindent 2 }}

@@ -1,3 +1,4 @@
+{{- if include "concordat.hasGroup" . }}
 {{- $name := include "concordat.name" . }}
 # The StatefulSet needs one. Nodes do not use its names: name servers would tell for half a minute that a pod is not there,
 # or where the one before it was.
@@ -43,3 +44,4 @@ spec:
     - name: api
       port: {{ .Values.ports.api }}
       targetPort: api
+{{- end }}

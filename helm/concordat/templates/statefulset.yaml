@@ -1,10 +1,11 @@
+{{- if include "concordat.hasGroup" . }}
 apiVersion: apps/v1
 kind: StatefulSet
-{{- $checksum := dict "checksum/pods" (include "concordat.podsChecksum" .) }}
-metadata: {{- include "concordat.metadata" (dict "root" . "name" (include "concordat.name" .) "annotations" $checksum) | nindent 2 }}
+{{- $annotations := include "concordat.setAnnotations" . | fromYaml }}
+metadata: {{- include "concordat.metadata" (dict "root" . "name" (include "concordat.name" .) "annotations" $annotations) | nindent 2 }}
 spec:
   serviceName: {{ include "concordat.name" . }}-peers
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "concordat.pods" . }}
   updateStrategy: {{- toYaml .Values.updateStrategy | nindent 4 }}
   # Delete would stay in force after a scale-down, and return with a rollback. Scaling to 0 would then delete every decision.
   persistentVolumeClaimRetentionPolicy:
@@ -23,3 +24,4 @@ spec:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       {{- include "concordat.claim" . | nindent 6 }}
+{{- end }}

@@ -12,9 +12,9 @@ import yaml
 from rendering import CHART, HELM, render, run
 
 KINDS = {
-    "v1": ("Service", "ConfigMap", "Pod", "ServiceAccount"),
+    "v1": ("Service", "ConfigMap", "Pod", "ServiceAccount", "PersistentVolumeClaim", "Secret"),
     "apps/v1": ("StatefulSet", "Deployment"),
-    "batch/v1": ("Job",),
+    "batch/v1": ("Job", "CronJob"),
     "networking.k8s.io/v1": ("NetworkPolicy", "Ingress"),
     "rbac.authorization.k8s.io/v1": ("Role", "RoleBinding"),
     "policy/v1": ("PodDisruptionBudget",),
@@ -79,7 +79,11 @@ class Cluster:
 
     def install(self, values: Path | dict, chart: Path = CHART) -> None:
         """What the chart makes of the values is there, and every pod is ready."""
-        for item in render(values, chart=chart):
+        self.hold(render(values, chart=chart))
+
+    def hold(self, items: list[dict]) -> None:
+        """These objects are there, and every pod is ready."""
+        for item in items:
             if item["kind"] == "StatefulSet":
                 item["status"] = dict.fromkeys(("readyReplicas", "updatedReplicas"), item["spec"]["replicas"])
             if item["apiVersion"] in KINDS:

@@ -11,6 +11,7 @@ import yaml
 
 SOURCE = Path(os.environ["CONCORDAT_SOURCE_DIR"])
 CHART = SOURCE / "helm/concordat"
+SHOP = SOURCE / "helm/shop"
 HELM = os.environ.get("CONCORDAT_HELM", "helm")
 OLDEST, NEWEST = "1.28.0", "1.37.0"
 
@@ -32,10 +33,10 @@ def render(values: Path | dict, *options: str, chart: Path = CHART, version: str
     return [item for item in yaml.safe_load_all(template(values, *options, chart=chart, version=version)) if item]
 
 
-def refusal(values: dict, *options: str) -> str:
+def refusal(values: dict, *options: str, chart: Path = CHART) -> str:
     """The sentence with which the chart refuses them."""
     try:
-        template(values, *options)
+        template(values, *options, chart=chart)
     except AssertionError as error:
         return str(error)
     raise AssertionError(f"the chart takes {values}")
@@ -56,6 +57,7 @@ def settings_of(items: list[dict], name: str = "shop", file: str = "concordatd.y
 def pods(items: list[dict]) -> Iterator[tuple[str, dict]]:
     """Every pod that these objects bring, by their names: metadata and spec."""
     for item in items:
-        pod = item if item["kind"] == "Pod" else item.get("spec", {}).get("template")
+        owner = item["spec"]["jobTemplate"] if item["kind"] == "CronJob" else item
+        pod = item if item["kind"] == "Pod" else owner.get("spec", {}).get("template")
         if pod:
             yield f"{item['kind']} {item['metadata']['name']}", pod

@@ -7,12 +7,15 @@ from rendering import refusal, render
 
 PLAIN = {"acceptUnencryptedTraffic": True}
 CERTIFICATES = {"existingSecret": "certificates"}
+BACKUP = {**PLAIN, "backup": {"enabled": True}}
+RELAY = {"enabled": True, "config": {"database": {"conninfo": "dbname=orders"}, "kafka": {"bootstrap_servers": "kafka:9092"}}}
+ALONE = {"group": {"enabled": False}, "relay": RELAY}
 
 
 @pytest.mark.parametrize(("values", "named"), [
     pytest.param({}, "acceptUnencryptedTraffic", id="nothing is encrypted"),
     pytest.param({**PLAIN, "tls": {"phase": "accept"}}, "tls.existingSecret", id="phase without certificates"),
-    pytest.param({**PLAIN, "relay": {"tls": True}}, "tls.existingSecret", id="relay without certificates"),
+    pytest.param({**PLAIN, "relay": {**RELAY, "tls": True}}, "tls.existingSecret", id="relay without certificates"),
     pytest.param({"tls": {**CERTIFICATES, "phase": "prefer"}}, "acceptUnencryptedTraffic", id="phase takes plain connections"),
     pytest.param({"tls": CERTIFICATES, "config": {"tls": {"accept_plain": True}}}, "acceptUnencryptedTraffic", id="settings take them"),
     pytest.param({**PLAIN, "tls": {**CERTIFICATES, "phase": "require"}, "config": {"tls": {"accept_plain": True}}},
@@ -22,6 +25,20 @@ CERTIFICATES = {"existingSecret": "certificates"}
     pytest.param({**PLAIN, "ports": {"peer": 8700}}, "ports.peer", id="one port for two"),
     pytest.param({**PLAIN, "image": {"tag": "0.3.0"}}, "image.tag", id="nodes that do not follow the pods"),
     pytest.param({**PLAIN, "relay": {"enabled": True}}, "relay.config.kafka.bootstrap_servers", id="relay without broker"),
+    pytest.param({**PLAIN, "relays": {"stock": {}}}, "relays.stock.config.kafka.bootstrap_servers", id="second relay without broker"),
+    pytest.param({**PLAIN, "relays": {"stock": {"config": {"kafka": RELAY["config"]["kafka"]}}}},
+                 "relays.stock.config.database.conninfo", id="second relay without database"),
+    pytest.param({**ALONE, "relays": {"stock": {"replicas": 1}}}, "relays.stock.config.database.conninfo", id="two relays, one outbox"),
+    pytest.param({**ALONE, "relays": {"x" * 40: RELAY}}, "fullnameOverride", id="relay with a long name"),
+    pytest.param({"group": {"enabled": False}}, "relay.enabled", id="neither group nor relay"),
+    pytest.param({**ALONE, "backup": {"enabled": True}}, "group.enabled", id="backup without group"),
+    pytest.param({**ALONE, "restore": {"file": "shop-latest.state"}}, "group.enabled", id="restore without group"),
+    pytest.param({**ALONE, "ingress": {"enabled": True}}, "group.enabled", id="ingress without group"),
+    pytest.param({**BACKUP, "access": {"existingSecret": "callers"}}, "access.operatorTokenSecret", id="backup without token"),
+    pytest.param({**BACKUP, "image": {"tag": "0.4.0"}}, "image.tag", id="backup by an old image"),
+    pytest.param({**PLAIN, "backup": {"enabled": True, "schedule": ""}}, "backup.schedule", id="backup without schedule"),
+    pytest.param({**PLAIN, "backup": {"enabled": True, "existingClaim": "own", "storageClassName": "fast"}},
+                 "backup.storageClassName", id="own claim with a class"),
 ])
 def test_a_contradiction_names_the_value(values, named):
     said = [line for line in refusal(values).splitlines() if "Error: " in line]

@@ -10,7 +10,7 @@ from pathlib import Path
 import kubernetes_validate
 import pytest
 import yaml
-from rendering import CHART, HELM, NEWEST, OLDEST, SOURCE, named, of_kind, render, run
+from rendering import CHART, HELM, NEWEST, OLDEST, SOURCE, named, of_kind, pods, render, run
 
 PROGRAMS = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin"
 EXAMPLES = sorted(path.stem for path in (CHART / "ci").glob("*.yaml"))
@@ -32,7 +32,7 @@ def test_lint_has_no_complaint(values):
 def test_kubernetes_knows_every_member(values, version, options):
     items = render(values, *options, version=version)
     known = [item for item in items if not item["apiVersion"].startswith(FOREIGN)]
-    assert of_kind(known, "StatefulSet")
+    assert list(pods(known))
     for item in known:
         kubernetes_validate.validate(item, version, strict=True)
 
@@ -102,7 +102,7 @@ def test_alerts_tell_groups_apart():
 
 def test_prometheus_understands_alerts_and_dashboards(tmp_path):
     items = render(CHART / "ci/everything.yaml")
-    check_rules(of_kind(items, "PrometheusRule")[0]["spec"]["groups"], tmp_path)
+    check_rules([group for rule in of_kind(items, "PrometheusRule") for group in rule["spec"]["groups"]], tmp_path)
     boards = [json.loads(text) for item in of_kind(items, "ConfigMap") for name, text in item["data"].items() if name.endswith(".json")]
     queries = [target["expr"].replace("$__rate_interval", "1m") for board in boards for panel in board["panels"] for target in panel["targets"]]
     assert len(boards) == 2

@@ -1,5 +1,5 @@
 {{- /* `helm test`: a transaction without branches through every node. With callers only an operator may see the whole group. */}}
-{{- if or (not .Values.access.existingSecret) .Values.access.operatorTokenSecret }}
+{{- if and (not (include "concordat.isStopped" .)) (or (not .Values.access.existingSecret) .Values.access.operatorTokenSecret) }}
 {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $pod := include "concordat.podMetadata" (dict "root" . "pod" (.Values.jobs | default dict) "component" "selftest" "annotations" $hook) | fromYaml }}
 apiVersion: v1
