@@ -140,7 +140,7 @@ def test_grace_period_exceeds_the_drain_deadline():
     assert DEFAULTS["terminationGracePeriodSeconds"] > drain_seconds
 
 
-@pytest.mark.parametrize("name", ["concordat"])
+@pytest.mark.parametrize("name", ["concordat", "shop"])
 def test_chart_and_project_have_the_same_version(name):
     chart = yaml.safe_load((SOURCE / "helm" / name / "Chart.yaml").read_text(encoding="utf-8"))
     assert all(needed["version"] == chart["version"] for needed in chart.get("dependencies", []))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from rendering import CHART, of_kind, pods, render
+from rendering import CHART, SHOP, of_kind, pods, render
 
 TEAM = {"example.com/team": "money"}
 EXTRAS = {
@@ -88,16 +88,16 @@ def test_a_quota_on_all_resources_admits_every_pod():
 VOLUMES = {"configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret"}
 
 
-@pytest.mark.parametrize("values", [ALL, CHART / "ci/everything.yaml"], ids=["all", "everything"])
+@pytest.mark.parametrize("values", [ALL, CHART / "ci/everything.yaml", CHART / "ci/restore.yaml", {}], ids=["all", "everything", "restore", "shop"])
 def test_pods_are_as_restricted_as_pod_security_wants(values):
     """The rules of the level `restricted`."""
-    for name, pod in pods(render(values, "--is-upgrade")):
+    for name, pod in pods(render(values, "--is-upgrade", chart=CHART if values else SHOP)):
         spec = pod["spec"]
         assert spec["securityContext"]["runAsNonRoot"], name
         assert spec["securityContext"]["seccompProfile"]["type"] == "RuntimeDefault", name
         assert not any(spec.get(shared) for shared in ("hostNetwork", "hostPID", "hostIPC")), name
         assert all((set(volume) - {"name"}) <= VOLUMES for volume in spec.get("volumes", [])), name
-        for container in spec["containers"]:
+        for container in spec["containers"] + spec.get("initContainers", []):
             security = container["securityContext"]
             assert security["allowPrivilegeEscalation"] is False, name
             assert security["capabilities"] == {"drop": ["ALL"]}, name

@@ -1,0 +1,80 @@
+# The target `examples` of the Dockerfile.
+image:
+  repository: concordat-examples
+  # Empty: the chart's appVersion.
+  tag: ""
+  # For all pods but those of `concordat`.
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Passwords and tokens are derived from this text. Empty: a random one, which upgrades keep.
+seed: ""
+
+# Each service has a libpq connection string or URL as `database`. The key `password` of its `existingSecret` holds the password.
+order:
+  replicas: 2
+  database: postgresql://orders@shop-postgres/orders
+  existingSecret: shop-orders-database
+  resources: &service
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {cpu: "1", memory: 256Mi}
+inventory:
+  replicas: 2
+  database: postgresql://inventory@shop-postgres/inventory
+  existingSecret: shop-inventory-database
+  resources: *service
+shipping:
+  replicas: 1
+  database: postgresql://shipping@shop-postgres/shipping
+  existingSecret: shop-shipping-database
+  # host:port of some brokers, by commas.
+  brokers: shop-kafka:9092
+  resources: *service
+
+# One server with the three databases, for trying out. `helm test` uses its image in any case.
+postgres:
+  enabled: true
+  image: postgres:17
+  size: 2Gi
+  storageClassName: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {cpu: "2", memory: 1Gi}
+
+# One broker, for trying out.
+kafka:
+  enabled: true
+  image: apache/kafka:3.9.1
+  size: 2Gi
+  storageClassName: ""
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+    limits: {cpu: "2", memory: 1Gi}
+
+# The group and the relay: docs/reference/chart.md.
+concordat:
+  # The shop makes the Secrets with these names.
+  tls:
+    existingSecret: shop-certificates
+  access:
+    existingSecret: shop-callers
+    operatorTokenSecret: shop-operator
+    viewerTokenSecret: shop-viewer
+    groupSecret: shop-group
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {cpu: "2"}
+  backup:
+    enabled: true
+  relay:
+    enabled: true
+    existingSecret: shop-orders-database
+    config:
+      database:
+        conninfo: postgresql://orders@shop-postgres/orders
+        password_file: /etc/concordat/secrets/password
+      kafka:
+        bootstrap_servers: shop-kafka:9092
+    resources:
+      requests: {cpu: 50m, memory: 64Mi}
+      limits: {cpu: "1"}

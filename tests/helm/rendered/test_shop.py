@@ -1,0 +1,145 @@
+"""The chart of the example shop. tests/kubernetes installs it."""
+
+from __future__ import annotations
+
+import base64
+import os
+from pathlib import Path
+
+import kubernetes_validate
+import pytest
+import yaml
+from rendering import HELM, OLDEST, SHOP, named, of_kind, pods, refusal, render, run
+
+CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
+OWN_SERVERS = yaml.safe_load((SHOP / "ci/own-servers.yaml").read_text(encoding="utf-8"))
+
+
+def secrets(items: list[dict]) -> dict[str, dict[str, str]]:
+    return {
+        item["metadata"]["name"]: {key: base64.b64decode(text).decode() for key, text in item["data"].items()}
+        for item in of_kind(items, "Secret")
+    }
+
+
+def needed_secrets(items: list[dict]) -> set[str]:
+    found = set()
+    for _, pod in pods(items):
+        spec = pod["spec"]
+        found |= {volume["secret"]["secretName"] for volume in spec.get("volumes", []) if "secret" in volume}
+        sources = [
+            variable.get("valueFrom", {}) for container in spec["containers"] for variable in container.get("env", [])
+        ]
+        found |= {source["secretKeyRef"]["name"] for source in sources if "secretKeyRef" in source}
+    return found
+
+
+@pytest.fixture(scope="module")
+def shop() -> list[dict]:
+    return render({}, chart=SHOP)
+
+
+def test_lint_and_kubernetes_have_no_complaint(shop):
+    run(HELM, "lint", "--strict", SHOP)
+    for item in shop:
+        kubernetes_validate.validate(item, OLDEST, strict=True)
+
+
+def test_it_makes_every_secret_that_it_needs(shop):
+    assert set(secrets(shop)) - needed_secrets(shop) == {"shop-seed", "shop-viewer"}
+    assert needed_secrets(shop) <= set(secrets(shop))
+
+
+def test_a_quota_on_all_resources_admits_every_pod(shop):
+    for name, pod in pods(shop):
+        for container in pod["spec"]["containers"] + pod["spec"].get("initContainers", []):
+            assert [set(container["resources"][part]) for part in ("requests", "limits")] == [{"cpu", "memory"}] * 2, (
+                name
+            )
+
+
+def test_no_hook_waits_for_the_servers_or_is_waited_for(shop):
+    assert {item["metadata"].get("annotations", {}).get("helm.sh/hook") for item in shop} == {None, "test"}
+
+
+@pytest.mark.parametrize("name", ["order", "inventory"])
+def test_credentials_are_those_that_the_command_would_make(shop, name, tmp_path):
+    made = secrets(shop)
+    own = made[f"shop-{name}"]
+    (tmp_path / "group").write_text(made["shop-group"]["secret"], encoding="utf-8")
+    (tmp_path / "token").write_text(own["token"], encoding="utf-8")
+    assert (
+        run(CONCORDAT, "participant", "secret", name, "--group-secret-file", tmp_path / "group").strip()
+        == own["secret"]
+    )
+    roles = ["--role", "client"] * (name == "order") + ["--role", "participant"]
+    assert (
+        run(CONCORDAT, "--token-file", tmp_path / "token", "access", "token", name, *roles)
+        in made["shop-callers"]["access"]
+    )
+
+
+def test_no_two_secrets_are_alike(shop):
+    texts = [
+        text
+        for items in (shop, render({}, chart=SHOP))
+        for secret in secrets(items).values()
+        for text in secret.values()
+    ]
+    assert len(set(texts)) == len(texts)
+
+
+def test_an_upgrade_keeps_secrets_and_pods(cluster, shop):
+    cluster.hold(of_kind(shop, "Secret"))
+    upgraded = cluster.upgrade({}, SHOP)
+    assert secrets(upgraded) == secrets(shop)
+    assert dict(pods(upgraded)) == dict(pods(shop))
+
+
+def test_with_a_seed_and_certificates_it_renders_alike_without_a_cluster():
+    """As Argo CD does it."""
+    values = {"seed": "sixteen-letters!", "concordat": {"tls": {"existingSecret": "own"}}}
+    assert render(values, chart=SHOP) == render(values, chart=SHOP)
+
+
+def test_new_passwords_reach_the_server_and_its_clients(shop):
+    other = render({}, chart=SHOP)
+    for kind, name in (
+        ("StatefulSet", "postgres"),
+        ("Deployment", "order"),
+        ("Deployment", "inventory"),
+        ("Deployment", "shipping"),
+    ):
+        assert (
+            named(shop, kind, f"shop-{name}")["spec"]["template"]
+            != named(other, kind, f"shop-{name}")["spec"]["template"]
+        )
+
+
+def test_with_servers_of_its_user_it_brings_none():
+    items = render(OWN_SERVERS, chart=SHOP)
+    assert not [word for word in ("shop-postgres", "shop-kafka") if word in yaml.safe_dump(items)]
+    assert needed_secrets(items) - set(secrets(items)) == {"orders-login", "inventory-login", "shipping-login"}
+
+
+@pytest.mark.parametrize(
+    ("values", "value"),
+    [
+        ({"postgres": {"enabled": False}}, "concordat.relay.config.database.conninfo"),
+        ({**OWN_SERVERS, "inventory": {}}, "inventory.database"),
+        ({"kafka": {"enabled": False}}, "concordat.relay.config.kafka.bootstrap_servers"),
+        ({"order": OWN_SERVERS["order"]}, "concordat.relay.config.database.conninfo"),
+        ({"shipping": OWN_SERVERS["shipping"]}, "concordat.relay.config.kafka.bootstrap_servers"),
+        ({"seed": "shop"}, "seed"),
+        ({"concordat": {"access": {"existingSecret": "own"}}}, "concordat.access.existingSecret"),
+        (
+            {"concordat": {"tls": {"existingSecret": ""}, "acceptUnencryptedTraffic": True}},
+            "concordat.tls.existingSecret",
+        ),
+        ({"concordat": {"group": {"enabled": False}, "backup": {"enabled": False}}}, "concordat.group.enabled"),
+    ],
+)
+def test_a_contradiction_names_the_value(values, value):
+    said = [line for line in refusal(values, chart=SHOP).splitlines() if "Error: " in line]
+    assert len(said) == 1
+    assert value in said[0]
