@@ -32,7 +32,8 @@ from witness import Witness  # noqa: E402
 
 LOADS = ((1, True), (64, True), (64, False))  # clients, participants take batches
 NODES = (1, 3)
-PROTOCOLS = ("2pc", "3pc", "saga")
+PLAIN_SAGA = ("--protocol", "saga", "--plain")
+PROTOCOLS = {**{name: ("--protocol", name) for name in ("2pc", "3pc", "saga")}, "plain": PLAIN_SAGA}
 HANDSHAKE_SECONDS = 8  # until all connections are open: with some curves a handshake costs as much as 60 transactions
 
 
@@ -147,10 +148,12 @@ def compare_builds(runs: Runs, before: Path) -> None:
         runs.build = build
         return runs.load(*load, "--warm-up", 0.5)["per_second"]
 
+    loads = {f"{clients} clients{'' if batch else ', no batches'}": (clients, batch) for clients, batch in LOADS}
+    loads["32 clients, sagas of two plain steps"] = (32, False, *PLAIN_SAGA)
     for count in NODES:
-        for clients, batch in LOADS:
-            pairs = [(rate(None, count, clients, batch), rate(before, count, clients, batch)) for _ in range(runs.rounds)]
-            print(f"{count} nodes, {clients} clients{'' if batch else ', no batches'}: {compared(pairs)}", flush=True)
+        for name, load in loads.items():
+            pairs = [(rate(None, count, *load), rate(before, count, *load)) for _ in range(runs.rounds)]
+            print(f"{count} nodes, {name}: {compared(pairs)}", flush=True)
 
 
 def overload(runs: Runs) -> None:
@@ -176,7 +179,7 @@ def compare_protocols(runs: Runs) -> None:
         loads = {protocol: [] for protocol in PROTOCOLS}
         for _ in range(runs.rounds):
             for protocol, done in loads.items():
-                done.append(runs.load(1, clients, True, "--protocol", protocol))
+                done.append(runs.load(1, clients, True, *PROTOCOLS[protocol]))
         for protocol, done in loads.items():
             load = sorted(done, key=lambda each: each["per_second"])[len(done) // 2]
             print(f"{clients:>7} {protocol:>8} {load['per_second']:>9.0f} {load['latency_ms']['p50']:>8.2f} "

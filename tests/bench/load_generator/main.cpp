@@ -31,14 +31,19 @@ constexpr std::chrono::seconds leader_deadline{20};
 std::expected<void, std::string> register_participant(transport::Client& client,
                                                       const std::vector<transport::Origin>& origins,
                                                       const std::string& name,
-                                                      const std::string& base_url) {
+                                                      const std::string& base_url, bool is_plain) {
+    const std::string functions =
+        is_plain ? R"("plain":{"do":{"path":"/do","repeats":"Idempotency-Key"},)"
+                   R"("undo":{"path":"/undo","repeats":"Idempotency-Key"}},)"
+                 : "";
     const auto deadline = std::chrono::steady_clock::now() + leader_deadline;
     std::string last = "no answer";
     for (std::size_t turn = 0; std::chrono::steady_clock::now() < deadline; ++turn) {
         transport::OutboundRequest request;
         request.method = "PUT";
         request.target = "/v1/participants/" + name;
-        request.body = R"({"base_url":")" + base_url + R"(","max_concurrent_calls":256})";
+        request.body = "{" + functions;
+        request.body += R"("base_url":")" + base_url + R"(","max_concurrent_calls":256})";
         const auto answer = exchange(client, origins[turn % origins.size()], std::move(request));
         if (answer && (answer->status == 200 || answer->status == 201 || answer->status == 204)) {
             return {};
@@ -53,13 +58,14 @@ std::expected<void, std::string> register_participant(transport::Client& client,
 }
 
 std::expected<void, std::string> start(NoopParticipants& participants, transport::Client& client,
-                                       const std::vector<transport::Origin>& origins) {
+                                       const std::vector<transport::Origin>& origins,
+                                       bool is_plain) {
     if (const auto started = participants.start(); !started) {
         return std::unexpected("participants cannot listen: " + started.error());
     }
     for (std::size_t index = 0; index < NoopParticipants::count; ++index) {
         auto registered = register_participant(client, origins, "bench-" + std::to_string(index),
-                                               participants.base_url(index));
+                                               participants.base_url(index), is_plain);
         if (!registered) {
             return registered;
         }
@@ -91,6 +97,7 @@ void add_flags(CLI::App& app, Options& options) {
     app.add_option("--rows", options.rows, "how many numbers {row} takes, in turn");
     app.add_option("--threads", options.threads, "io threads of this program");
     app.add_flag("!--no-batch", options.batch, "participants take single operations only");
+    app.add_flag("--plain", options.plain, "with --protocol saga: they are plain HTTP services");
     app.add_option("--certificate", options.tls.certificate_file,
                    "PEM file: participants are behind https");
     app.add_option("--key", options.tls.key_file, "PEM file with its key");
@@ -143,7 +150,7 @@ int run(const Options& options) {
     NoopParticipants participants(threads, options.batch, *tls);
     transport::Client client(threads, client_options(options, *tls));
     if (options.own_branches.empty() && options.own_request.empty()) {
-        if (const auto ready = start(participants, client, *origins); !ready) {
+        if (const auto ready = start(participants, client, *origins, options.plain); !ready) {
             std::cerr << "concordat_load: " << ready.error() << '\n';
             return 3;
         }

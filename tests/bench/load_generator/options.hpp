@@ -36,6 +36,7 @@ struct Options {
     std::size_t rows = 10'000; // as many numbers as that
     std::size_t threads = 1;   // io threads of this process, participants included
     bool batch = true;         // participants announce the batched exchange
+    bool plain = false;        // they are plain HTTP services, which only sagas can call
     transport::TlsFiles tls;   // with a certificate the participants are behind https
     std::chrono::milliseconds request_timeout{30000};
     std::string json_path;      // "-" = standard output instead of the table; "" = none

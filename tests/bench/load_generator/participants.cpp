@@ -79,6 +79,12 @@ ParticipantCounts NoopParticipants::counts() const noexcept {
 void NoopParticipants::answer(transport::Request&& request, transport::Responder respond) {
     requests_.fetch_add(1, std::memory_order_relaxed);
     transport::Response response;
+    if (request.path() == "/do" || request.path() == "/undo") { // as a plain service
+        operations_.fetch_add(1, std::memory_order_relaxed);
+        response.body = R"({"id":"17"})";
+        respond(std::move(response));
+        return;
+    }
     if (batch_) {
         response.headers.add("Concordat-Batch", "1");
     }
