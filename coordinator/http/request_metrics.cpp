@@ -1,11 +1,11 @@
 #include "coordinator/http/request_metrics.hpp"
 
 #include "coordinator/http/routes.hpp"
+#include "participant-sdk/base/wire/metric_text.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 
 namespace concordat::http {
 namespace {
@@ -19,10 +19,6 @@ constexpr std::array<std::string_view, core::limit_count> limit_names{
     "transactions", "payloads", "requests", "log",        "disk",
     "ballot",       "locks",    "queue",    "processors", "streams"};
 static_assert(!limit_names.back().empty());
-
-std::string heading(std::string_view name, std::string_view type, std::string_view help) {
-    return fmt::format("# HELP {0} {2}\n# TYPE {0} {1}\n", name, type, help);
-}
 
 } // namespace
 
@@ -56,41 +52,44 @@ std::uint64_t RequestMetrics::refusals() const noexcept {
 }
 
 std::string RequestMetrics::text() const {
-    std::string responses =
-        heading(responses_name, "counter", "Answers by route, method and status.");
-    std::string durations =
-        heading(duration_name, "summary", "Time from a complete request to its answer.");
+    wire::MetricText responses;
+    responses.describe(responses_name, "Answers by route, method and status.", "counter");
+    wire::MetricText durations;
+    durations.describe(duration_name, "Time from a complete request to its answer.", "summary");
     const auto table = routes();
     for (std::size_t index = 0; index < max_routes; ++index) {
         const Counters& counters = counters_[index];
         const bool has_route = index < table.size();
-        const std::string labels =
-            fmt::format("route=\"{}\",method=\"{}\"", has_route ? table[index].pattern : "other",
-                        has_route ? table[index].method : "other");
+        const std::string_view route = has_route ? table[index].pattern : "other";
+        const std::string_view method = has_route ? table[index].method : "other";
         std::uint64_t total = 0;
         for (std::size_t bucket = 0; bucket < statuses.size(); ++bucket) {
             const auto count = counters.answered[bucket].load(std::memory_order_relaxed);
             total += count;
             if (count != 0) {
-                fmt::format_to(std::back_inserter(responses), "{}{{{},code=\"{}\"}} {}\n",
-                               responses_name, labels, statuses[bucket], count);
+                const std::string code = std::to_string(statuses[bucket]);
+                responses.add(responses_name,
+                              {{"route", route}, {"method", method}, {"code", code}},
+                              std::to_string(count));
             }
         }
         if (total != 0) {
             const double seconds =
                 static_cast<double>(counters.nanoseconds.load(std::memory_order_relaxed)) / 1e9;
-            fmt::format_to(std::back_inserter(durations),
-                           "{0}_sum{{{1}}} {2:.6f}\n{0}_count{{{1}}} {3}\n", duration_name, labels,
-                           seconds, total);
+            durations.add(fmt::format("{}_sum", duration_name),
+                          {{"route", route}, {"method", method}}, fmt::format("{:.6f}", seconds));
+            durations.add(fmt::format("{}_count", duration_name),
+                          {{"route", route}, {"method", method}}, std::to_string(total));
         }
     }
-    std::string refusals =
-        heading(refused_name, "counter", "Requests answered 503 overloaded, by what was full.");
+    wire::MetricText refusals;
+    refusals.describe(refused_name, "Requests answered 503 overloaded, by what was full.",
+                      "counter");
     for (std::size_t limit = 0; limit < core::limit_count; ++limit) {
-        fmt::format_to(std::back_inserter(refusals), "{}{{reason=\"{}\"}} {}\n", refused_name,
-                       limit_names.at(limit), refused_.at(limit).load(std::memory_order_relaxed));
+        refusals.add(refused_name, {{"reason", limit_names.at(limit)}},
+                     std::to_string(refused_.at(limit).load(std::memory_order_relaxed)));
     }
-    return responses + durations + refusals;
+    return responses.take() + durations.take() + refusals.take();
 }
 
 } // namespace concordat::http

@@ -27,20 +27,20 @@ void MetricText::counters(std::string_view name, std::string_view help, std::str
                           Values values) {
     describe(name, help, "counter");
     for (const auto& [which, value] : values) {
-        add(name, label, which, std::to_string(value));
+        add(name, {{label, which}}, std::to_string(value));
     }
 }
 
 void MetricText::counter(std::string_view name, std::string_view help, std::uint64_t value) {
     describe(name, help, "counter");
-    add(name, {}, {}, std::to_string(value));
+    add(name, {}, std::to_string(value));
 }
 
 void MetricText::gauge(std::string_view name, std::string_view help, double value) {
     describe(name, help, "gauge");
     std::array<char, 32> digits{};
     const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
-    add(name, {}, {}, {digits.data(), end});
+    add(name, {}, {digits.data(), end});
 }
 
 void MetricText::describe(std::string_view name, std::string_view help, std::string_view type) {
@@ -48,16 +48,15 @@ void MetricText::describe(std::string_view name, std::string_view help, std::str
     text_.append("\n# TYPE ").append(name).append(" ").append(type).append("\n");
 }
 
-void MetricText::add(std::string_view name, std::string_view label, std::string_view value,
-                     std::string_view number) {
-    std::string labels = common_;
-    if (!label.empty()) {
-        labels += labels.empty() ? "" : ",";
-        labels += labelled(label, value);
+void MetricText::add(std::string_view name, Labels labels, std::string_view number) {
+    std::string all = common_;
+    for (const auto& [label, value] : labels) {
+        all += all.empty() ? "" : ",";
+        all += labelled(label, value);
     }
     text_.append(name);
-    if (!labels.empty()) {
-        text_.append("{").append(labels).append("}");
+    if (!all.empty()) {
+        text_.append("{").append(all).append("}");
     }
     text_.append(" ").append(number).append("\n");
 }

@@ -22,13 +22,14 @@ public:
     void counter(std::string_view name, std::string_view help, std::uint64_t value);
     void gauge(std::string_view name, std::string_view help, double value);
 
+    using Labels = std::initializer_list<std::pair<std::string_view, std::string_view>>;
+    /// Begins a family whose samples are known only at run time. add() writes each sample.
+    void describe(std::string_view name, std::string_view help, std::string_view type);
+    void add(std::string_view name, Labels labels, std::string_view number);
+
     [[nodiscard]] std::string take() { return std::exchange(text_, {}); }
 
 private:
-    void describe(std::string_view name, std::string_view help, std::string_view type);
-    void add(std::string_view name, std::string_view label, std::string_view value,
-             std::string_view number);
-
     std::string common_; ///< `consumer="shipping"`, or empty
     std::string text_;
 };
