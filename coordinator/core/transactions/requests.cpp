@@ -3,6 +3,7 @@
 #include "coordinator/core/memory_weights.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/unknown_xid.hpp"
 
 #include <set>
 #include <string_view>
@@ -50,11 +51,9 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
         if (find_or_remember(request.xid) != nullptr) {
             turn_.reject(token, RejectCode::registration_closed, "the transaction is finished",
                          request.xid);
-        } else if (confirmed) {
-            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
-                         request.xid);
         } else {
-            confirm(token, std::move(request));
+            reject_unknown_xid(turn_, token, request.xid, confirmed,
+                               [&] { confirm(token, std::move(request)); });
         }
         return;
     }
@@ -178,11 +177,9 @@ void Transactions::serve(RequestToken token, RetryRequest&& request, bool confir
     if (transaction == nullptr) {
         if (const TransactionRecord* record = find_or_remember(request.xid)) {
             clients_.reply(token, *record);
-        } else if (confirmed) {
-            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
-                         request.xid);
         } else {
-            confirm(token, std::move(request));
+            reject_unknown_xid(turn_, token, request.xid, confirmed,
+                               [&] { confirm(token, std::move(request)); });
         }
         return;
     }

@@ -4,6 +4,7 @@
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/unknown_xid.hpp"
 #include "participant-sdk/base/wire/equal_secrets.hpp"
 
 namespace concordat::core {
@@ -59,11 +60,9 @@ void Transactions::serve(RequestToken token, AnswerRequest&& request, bool confi
         if (find_or_remember(request.xid) != nullptr) {
             turn_.reject(token, RejectCode::nothing_to_settle, "the transaction is finished",
                          request.xid);
-        } else if (confirmed) {
-            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
-                         request.xid);
         } else {
-            confirm(token, std::move(request));
+            reject_unknown_xid(turn_, token, request.xid, confirmed,
+                               [&] { confirm(token, std::move(request)); });
         }
         return;
     }

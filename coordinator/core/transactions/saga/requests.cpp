@@ -5,6 +5,7 @@
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/unknown_xid.hpp"
 
 #include <algorithm>
 
@@ -171,11 +172,9 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
     if (transaction == nullptr) {
         if (const TransactionRecord* record = find_or_remember(request.xid)) {
             answer_ended_step(token, request, *record);
-        } else if (confirmed) {
-            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
-                         request.xid);
         } else {
-            confirm(token, std::move(request));
+            reject_unknown_xid(turn_, token, request.xid, confirmed,
+                               [&] { confirm(token, std::move(request)); });
         }
         return;
     }
@@ -267,11 +266,9 @@ void Transactions::serve(RequestToken token, SettleRequest&& request, bool confi
                 turn_.reject(token, RejectCode::nothing_to_settle, "the transaction is finished",
                              request.xid);
             }
-        } else if (confirmed) {
-            turn_.reject(token, RejectCode::transaction_not_found, "no such transaction",
-                         request.xid);
         } else {
-            confirm(token, std::move(request));
+            reject_unknown_xid(turn_, token, request.xid, confirmed,
+                               [&] { confirm(token, std::move(request)); });
         }
         return;
     }
