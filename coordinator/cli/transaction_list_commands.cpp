@@ -92,7 +92,7 @@ void print_at_once(const std::string& line) {
 ExitCode watch_one(Session& session, const std::string& xid) {
     const std::string path = "/v1/transactions/" + transport::percent_encode(xid);
     std::string index;
-    std::string said;
+    std::string printed;
     while (true) {
         const std::string query = index.empty() ? "" : "?wait=2s&wait_index=" + index;
         const auto answer = session.send({.target = path + query});
@@ -107,19 +107,20 @@ ExitCode watch_one(Session& session, const std::string& xid) {
         std::string seen = answer->etag;
         std::erase(seen, '"');
         std::string line = progress_line(*facts);
-        if (seen != index || line != said) {
+        if (seen != index || line != printed) {
             print_at_once(session.settings().json ? answer->body : line);
         }
         if (facts->finished()) {
             return report_outcome(answer->body, true);
         }
         index = std::move(seen);
-        said = std::move(line);
+        printed = std::move(line);
     }
 }
 
 /// Prints what differs between two pages of waiting transactions. `said`: the lines by xid.
-void print_changes(Session& session, const Json& page, std::map<std::string, std::string>& said) {
+void print_changes(Session& session, const Json& page,
+                   std::map<std::string, std::string>& printed) {
     const auto print = [&session](const std::string& line, const std::string& document) {
         const std::time_t now = std::time(nullptr);
         std::tm utc{};
@@ -130,12 +131,12 @@ void print_changes(Session& session, const Json& page, std::map<std::string, std
     for (const Json& item : items(page, "transactions")) {
         if (const auto facts = transaction_facts(item.dump())) {
             const std::string& line = waiting[facts->xid] = progress_line(*facts);
-            if (said[facts->xid] != line) {
+            if (printed[facts->xid] != line) {
                 print(line, item.dump());
             }
         }
     }
-    for (const auto& [xid, line] : said) {
+    for (const auto& [xid, line] : printed) {
         if (waiting.contains(xid)) {
             continue;
         }
@@ -145,7 +146,7 @@ void print_changes(Session& session, const Json& page, std::map<std::string, std
             print(progress_line(*facts), answer->body);
         }
     }
-    said = std::move(waiting);
+    printed = std::move(waiting);
 }
 
 /// Runs until it is interrupted, or its reader is gone. Only a failure of the first request ends
@@ -157,7 +158,7 @@ ExitCode watch_all(Session& session) {
     if (!first) {
         return first.error();
     }
-    std::map<std::string, std::string> said;
+    std::map<std::string, std::string> printed;
     std::string last_note;
     for (std::expected<ApiAnswer, std::string> answer = *first; std::ferror(stdout) == 0;
          answer = ask_any(session, request)) {
@@ -166,9 +167,9 @@ ExitCode watch_all(Session& session) {
         if (page && is_stale_list(answer->body)) {
             note = no_leader_answers;
         } else if (page) {
-            print_changes(session, *page, said);
+            print_changes(session, *page, printed);
             note = page->contains("next_cursor") ? "more than 200 wait; these are the newest"
-                   : said.empty()                ? "no transaction has waited for 5 s or longer"
+                   : printed.empty()             ? "no transaction has waited for 5 s or longer"
                                                  : "";
         }
         if (note != last_note && !note.empty()) {

@@ -197,19 +197,19 @@ std::optional<ToldProblem> read_problem(const transport::Response& response) {
     if (response.status < 400) {
         return std::nullopt;
     }
-    ToldProblem told;
+    ToldProblem parsed;
     wire::JsonReader reader(response.body);
     reader.lenient_object([&](std::string_view name) {
         if (name == "code") {
-            told.code = reader.string().value_or("");
+            parsed.code = reader.string().value_or("");
         } else if (name == "effect") {
-            told.effect = vocabulary::word_from<Effect>(reader.string().value_or(""))
-                              .value_or(Effect::unknown);
+            parsed.effect = vocabulary::word_from<Effect>(reader.string().value_or(""))
+                                .value_or(Effect::unknown);
         } else {
             reader.raw();
         }
     });
-    return reader.finish() && !told.code.empty() ? std::optional(told) : std::nullopt;
+    return reader.finish() && !parsed.code.empty() ? std::optional(parsed) : std::nullopt;
 }
 
 transport::Response problem_for(const transport::ProtocolError& error) {

@@ -210,13 +210,14 @@ Status NodeLogImpl::status() const {
         if (health.trouble.empty()) {
             health.trouble = replica_.trouble_with(peer);
         }
-        const std::string said = transport_->health(peer).condition;
+        const std::string peer_condition = transport_->health(peer).condition;
         if (health.trouble.empty() && watched.takes_nothing) {
             health.trouble =
-                "takes no entries: " +
-                (said.empty() ? "its disk is full or slow, or it gets a snapshot" : said);
-        } else if (health.trouble.empty() && !said.empty()) {
-            health.trouble = "is not ready: " + said;
+                "takes no entries: " + (peer_condition.empty()
+                                            ? "its disk is full or slow, or it gets a snapshot"
+                                            : peer_condition);
+        } else if (health.trouble.empty() && !peer_condition.empty()) {
+            health.trouble = "is not ready: " + peer_condition;
         } else if (health.trouble.empty() && transport_->health(peer).leaves) {
             health.trouble = "stops for good, and waits until the group has let it go";
         }

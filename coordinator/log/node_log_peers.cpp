@@ -46,7 +46,7 @@ void NodeLogImpl::make_transport() {
     PeerTransportCallbacks callbacks;
     callbacks.received = [this](Message message) { message_arrived(std::move(message)); };
     callbacks.objection = [this](Peer peer, std::uint64_t incarnation) {
-        return registry_.objection(peer, incarnation);
+        return registry_.validation_error(peer, incarnation);
     };
     callbacks.refused = [this](Peer peer, const std::string& reason) {
         post([this, peer, reason] {
@@ -200,9 +200,9 @@ std::string NodeLogImpl::refusal() const {
     std::size_t refusing = 0;
     std::string reason;
     for (const auto& [peer, watched] : watched_) {
-        if (std::string said = transport_->health(peer).refusal; !said.empty()) {
+        if (std::string peer_refusal = transport_->health(peer).refusal; !peer_refusal.empty()) {
             ++refusing;
-            reason = std::move(said);
+            reason = std::move(peer_refusal);
         }
     }
     const std::size_t all = watched_.size() + 1;

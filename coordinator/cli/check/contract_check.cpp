@@ -286,12 +286,12 @@ private:
     }
 
     static void check_result(Case& one, const Json& step, const ContractAnswer& answer) {
-        Json told = answer.body.value("result", Json());
+        Json returned = answer.body.value("result", Json());
         if (step.at("result") == "first") {
-            one.result = std::move(told);
-        } else if (told != one.result) {
+            one.result = std::move(returned);
+        } else if (returned != one.result) {
             throw Wrong(fmt::format("{} told the result {}; right is {}, as before",
-                                    contract::words_of(step), told.dump(), one.result.dump()));
+                                    contract::words_of(step), returned.dump(), one.result.dump()));
         }
     }
 
@@ -333,10 +333,10 @@ private:
         if (options_.count.empty()) {
             return;
         }
-        const auto told = contract::output_of(options_.count, one.xid);
+        const auto printed = contract::output_of(options_.count, one.xid);
         int found = -1;
-        if (told) {
-            std::from_chars(told->data(), told->data() + told->size(), found);
+        if (printed) {
+            std::from_chars(printed->data(), printed->data() + printed->size(), found);
         }
         if (found != wanted) {
             throw Wrong(fmt::format("{} has {} effects; right are {}", one.xid, found, wanted));

@@ -86,11 +86,11 @@ std::vector<Json> ContractPeers::ballots(const std::string& xid, const std::stri
 transport::Response ContractPeers::answer(const transport::Request& request) {
     const std::lock_guard lock(mutex_);
     questions_.push_back(request);
-    const auto told = std::ranges::find_if(
+    const auto scripted = std::ranges::find_if(
         told_, [&request](const auto& one) { return request.target.starts_with(one.first); });
     transport::Response response;
-    response.status = told == told_.end() ? 503 : told->second.at("status").get<int>();
-    response.body = told == told_.end() ? "{}" : with_promise(told->second, request).dump();
+    response.status = scripted == told_.end() ? 503 : scripted->second.at("status").get<int>();
+    response.body = scripted == told_.end() ? "{}" : with_promise(scripted->second, request).dump();
     return response;
 }
 

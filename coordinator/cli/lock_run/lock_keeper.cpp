@@ -109,8 +109,8 @@ public:
 private:
     static int report(const ClientError& error) {
         fmt::print(stderr, "concordat: {}: {}\n", error.code, error.detail);
-        const bool is_taken = error.code == "lock-taken" || error.code == "lock-deadlock";
-        return is_taken ? exit_not_obtained : exit_lost;
+        const bool is_contended = error.code == "lock-taken" || error.code == "lock-deadlock";
+        return is_contended ? exit_not_obtained : exit_lost;
     }
     void say_if_asked(const std::string& text) const {
         if (run_.verbose) {
@@ -132,7 +132,7 @@ private:
         while (sources[0].revents == 0 && !signal) {
             ::poll(sources.data(), sources.size(), -1);
             if (sources[0].revents == 0 && sources[1].revents != 0) {
-                signal = heard();
+                signal = read_signal();
             }
         }
         if (signal) {
@@ -196,7 +196,7 @@ private:
                                           {front_, POLLIN, 0}};
             const milliseconds next = std::min(left - reserve, longest_look_away);
             ::poll(sources.data(), sources.size(), static_cast<int>(next.count()) + 1);
-            if (sources[1].revents != 0 && !pass_on(heard())) {
+            if (sources[1].revents != 0 && !pass_on(read_signal())) {
                 end_descendants();
                 return exit_lost;
             }
@@ -237,7 +237,7 @@ private:
     // ------------------------------------------------------------------------------ the front
 
     /// SIGKILL: the front has ended.
-    [[nodiscard]] PassedSignal heard() const {
+    [[nodiscard]] PassedSignal read_signal() const {
         PassedSignal signal;
         const ssize_t bytes = ::read(front_, &signal, sizeof signal);
         return bytes == sizeof signal ? signal : PassedSignal{SIGKILL, false};

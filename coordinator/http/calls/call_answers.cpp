@@ -199,17 +199,17 @@ CallAnswer answer_from(core::Operation operation, const transport::Response& res
     if (is_not_known(operation, response.status)) {
         return Result::NotKnown{};
     }
-    const auto told = transport::retry_after(response.headers);
+    const auto requested_delay = transport::retry_after(response.headers);
     auto answer = wire::decode_answer(status, response.body);
     if (!answer) {
-        if (is_later(status, told.has_value())) {
-            return put_off(operation, response, told);
+        if (is_later(status, requested_delay.has_value())) {
+            return put_off(operation, response, requested_delay);
         }
         return unknown(status == 200 || status == 409 ? no_answer(response, answer.error())
                                                       : status_text(status) + cause_in(response));
     }
     if (!answer->retry_after) {
-        answer->retry_after = told;
+        answer->retry_after = requested_delay;
     }
     if (answer->reason.empty()) {
         answer->reason = reason_of_failure(response);
@@ -233,11 +233,11 @@ std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& o
         return out;
     }
     // The batch as a whole was put off or failed; a refusal can only be told per operation.
-    const auto told = transport::retry_after(response.headers);
+    const auto requested_delay = transport::retry_after(response.headers);
     const auto status = static_cast<std::uint16_t>(response.status);
     for (std::size_t i = 0; i < operations.size(); ++i) {
-        if (is_later(status, told.has_value())) {
-            out.push_back(put_off(operations[i], response, told));
+        if (is_later(status, requested_delay.has_value())) {
+            out.push_back(put_off(operations[i], response, requested_delay));
         } else {
             out.push_back(
                 unknown(status_text(response.status) + " to a batch" + cause_in(response)));

@@ -17,7 +17,7 @@
 namespace concordat::http::plain {
 namespace {
 
-using Heard = core::CallResult;
+using core::CallResult;
 
 constexpr std::size_t longest_refusal = 300;
 constexpr std::size_t longest_state = 64;
@@ -43,8 +43,8 @@ std::string headers_as_json(const transport::Headers& headers) {
     return json + '}';
 }
 
-Heard::Decided done_with(const Function& function, const Values& answer) {
-    Heard::Decided done{core::Outcome::committed, {}};
+CallResult::Decided done_with(const Function& function, const Values& answer) {
+    CallResult::Decided done{core::Outcome::committed, {}};
     const Filled result = fill_json(function.result.value_or(R"({"$":"/body"})"), answer);
     const bool fits = result && result->size() <= wire::max_result_bytes;
     if (fits) {
@@ -63,7 +63,7 @@ Heard::Decided done_with(const Function& function, const Values& answer) {
     return done;
 }
 
-Heard::Refused refusal_with(const Function& function, std::string what, const Values& answer) {
+CallResult::Refused refusal_with(const Function& function, std::string what, const Values& answer) {
     const auto found = function.reason.empty() ? std::nullopt : find_value(answer, function.reason);
     if (found) {
         what += ": " + wire::plain_text(text_of_value(*found).value_or(std::string(*found)),
@@ -135,7 +135,7 @@ public:
           json_(json_in(response.body, content_type_of(response))),
           retry_after_(transport::retry_after(response.headers)) {}
 
-    [[nodiscard]] Heard::Answer answer_to_call(const transport::BaseUrl& base) const {
+    [[nodiscard]] CallResult::Answer answer_to_call(const transport::BaseUrl& base) const {
         const Answers::Rule* rule = listed_rule();
         if (rule == nullptr) {
             return status_ / 100 == 2 ? unlisted_success(base) : unlisted_failure();
@@ -158,17 +158,17 @@ public:
         return unknown("");
     }
 
-    [[nodiscard]] Heard::Answer answer_to_question() const {
+    [[nodiscard]] CallResult::Answer answer_to_question() const {
         const auto found = found_by_question();
         if (!found) {
             const std::string detail =
                 "asked whether the call happened: " + detailed(found.error());
             return retry_after_ && status_ != 200
-                       ? Heard::Answer{Heard::Later{retry_after_, detail}}
-                       : Heard::Unknown{detail, retry_after_};
+                       ? CallResult::Answer{CallResult::Later{retry_after_, detail}}
+                       : CallResult::Unknown{detail, retry_after_};
         }
         if (!*found) {
-            return Heard::Decided{core::Outcome::aborted, {}};
+            return CallResult::Decided{core::Outcome::aborted, {}};
         }
         const Values answer = values_of_answer(200, *found);
         const Verdict* of_call = function_.answers.verdict_of_success();
@@ -178,15 +178,16 @@ public:
         // A service keeps a record of what it has refused, too.
         const State state = state_in(function_.waits() ? verdict_of_poll() : *of_call, *found);
         if (state.meaning == Meaning::unknown && !(state.is_there && function_.waits())) {
-            return Heard::Unknown{"asked whether the call happened: " + state.text, retry_after_};
+            return CallResult::Unknown{"asked whether the call happened: " + state.text,
+                                       retry_after_};
         }
         return of_job(state, answer);
     }
 
     /// The service has accepted the call, so no answer says that it did not happen.
-    [[nodiscard]] Heard::Answer answer_to_poll() const {
+    [[nodiscard]] CallResult::Answer answer_to_poll() const {
         const auto failed = [this](const std::string& why) {
-            return Heard::Unknown{"polled: " + detailed(why), retry_after_};
+            return CallResult::Unknown{"polled: " + detailed(why), retry_after_};
         };
         std::optional<std::string_view> job = json_;
         if (status_ / 100 != 2) {
@@ -232,11 +233,11 @@ private:
                R"(": ")" + std::string(meaning) + R"("} to "answers")";
     }
 
-    [[nodiscard]] Heard::Unknown unknown(const std::string& why) const {
+    [[nodiscard]] CallResult::Unknown unknown(const std::string& why) const {
         return {detailed(why), retry_after_};
     }
 
-    [[nodiscard]] Heard::Later later() const {
+    [[nodiscard]] CallResult::Later later() const {
         return {retry_after_,
                 status_text() +
                     (status_ == 401
@@ -244,7 +245,7 @@ private:
                          : "")};
     }
 
-    [[nodiscard]] Heard::Refused refused(const std::string& how = {}) const {
+    [[nodiscard]] CallResult::Refused refused(const std::string& how = {}) const {
         Values answer = values_with(json_);
         if (!json_ && !response_.body.empty() && !is_html_page(response_)) {
             wire::append_json_string(answer["body"],
@@ -279,7 +280,7 @@ private:
     }
 
     /// A repetition may get another 2xx than the first call, with the same news in its body.
-    [[nodiscard]] Heard::Answer unlisted_success(const transport::BaseUrl& base) const {
+    [[nodiscard]] CallResult::Answer unlisted_success(const transport::BaseUrl& base) const {
         if (const Verdict* verdict = function_.answers.verdict_of_success()) {
             return by_verdict(*verdict, base);
         }
@@ -287,12 +288,12 @@ private:
             function_.waits() && state_in(of_job, json_).is_there) {
             return by_verdict(of_job, base);
         }
-        return is_unexpected_page()
-                   ? Heard::Answer{unknown("an HTML page may come from a gateway" + advice("done"))}
-                   : done_with(function_, values_with(json_));
+        return is_unexpected_page() ? CallResult::Answer{unknown(
+                                          "an HTML page may come from a gateway" + advice("done"))}
+                                    : done_with(function_, values_with(json_));
     }
 
-    [[nodiscard]] Heard::Answer unlisted_failure() const {
+    [[nodiscard]] CallResult::Answer unlisted_failure() const {
         if (may_be_worked_on()) {
             return unknown("the service may still work on the call" +
                            (status_ == 409 ? std::string(R"(. If it refuses so, add )"
@@ -326,7 +327,7 @@ private:
                                             expects_json(function_of(input_.service->action))));
     }
 
-    [[nodiscard]] Heard::Answer listed_as_done() const {
+    [[nodiscard]] CallResult::Answer listed_as_done() const {
         if (status_ == 404 && may_be_page_of_gateway()) {
             return unknown("such a body may come from a gateway, so it does not count as done");
         }
@@ -340,7 +341,7 @@ private:
         return done_with(function_, values_with(json_));
     }
 
-    [[nodiscard]] Heard::Answer listed_as_refused() const {
+    [[nodiscard]] CallResult::Answer listed_as_refused() const {
         if (input_.follows_unanswered && is_usual_of_gateways() && may_be_page_of_gateway()) {
             return unknown("such a body may come from a gateway, and an earlier call may have "
                            "had an effect");
@@ -348,8 +349,8 @@ private:
         return refused();
     }
 
-    [[nodiscard]] Heard::Answer by_verdict(const Verdict& verdict,
-                                           const transport::BaseUrl& base) const {
+    [[nodiscard]] CallResult::Answer by_verdict(const Verdict& verdict,
+                                                const transport::BaseUrl& base) const {
         const bool is_empty =
             json_ ? *json_ == "null" : response_.body.empty() && !has_unreadable_body(response_);
         const bool null_is_listed = verdict.meaning_of("null") != Meaning::unknown;
@@ -366,9 +367,9 @@ private:
     }
 
     /// The target keeps {/xid}, {/step} and {/key}: the request of each poll fills them in.
-    [[nodiscard]] Heard::Answer accepted(const transport::BaseUrl& base) const {
+    [[nodiscard]] CallResult::Answer accepted(const transport::BaseUrl& base) const {
         if (function_.poll.path.empty()) {
-            return Heard::Done{nullptr, retry_after_};
+            return CallResult::Done{nullptr, retry_after_};
         }
         const Values answer = values_with(json_);
         Filled target = fill_address(function_.poll.path, answer, base);
@@ -381,7 +382,8 @@ private:
             return unknown(R"(the service has accepted the call, but "poll" )" +
                            (target ? "makes a path of more than 2 KiB" : target.error()));
         }
-        return Heard::Done{std::make_shared<const std::string>(std::move(*target)), retry_after_};
+        return CallResult::Done{std::make_shared<const std::string>(std::move(*target)),
+                                retry_after_};
     }
 
     /// Many services show "done": false while a job runs, so only a hook refuses by that default.
@@ -390,14 +392,14 @@ private:
             function_.hook.value_or(Verdict{.at = "/done", .done = {"true"}}));
     }
 
-    [[nodiscard]] Heard::Answer of_job(const State& state, const Values& answer) const {
+    [[nodiscard]] CallResult::Answer of_job(const State& state, const Values& answer) const {
         if (state.meaning == Meaning::done) {
             return done_with(function_, answer);
         }
         if (state.meaning == Meaning::refused) {
             return refusal_with(function_, state.text, answer);
         }
-        return Heard::Done{input_.poll_target, retry_after_};
+        return CallResult::Done{input_.poll_target, retry_after_};
     }
 
     /// A part of the body; nothing if the call did not happen. The error says why the answer proves
@@ -474,12 +476,12 @@ private:
     const std::optional<core::Duration> retry_after_;
 };
 
-Heard::Answer answer_of_hook(const core::PlainFunction& registered, const std::string& body) {
+CallResult::Answer answer_of_hook(const core::PlainFunction& registered, const std::string& body) {
     const Function function = function_of(registered);
     const auto json = json_in(body);
     const State state = state_in(verdict_of_hook(function), json);
     if (!state.is_there) {
-        return Heard::Unknown{state.text};
+        return CallResult::Unknown{state.text};
     }
     if (state.meaning == Meaning::done) {
         return done_with(function, values_of_answer(200, json));
@@ -488,16 +490,16 @@ Heard::Answer answer_of_hook(const core::PlainFunction& registered, const std::s
         return refusal_with(function, "refused by its hook", values_of_answer(200, json));
     }
     if (state.meaning == Meaning::wait) {
-        return Heard::Done{};
+        return CallResult::Done{};
     }
-    return Heard::Later{std::nullopt, "its hook says: " + state.text};
+    return CallResult::Later{std::nullopt, "its hook says: " + state.text};
 }
 
 } // namespace
 
-Heard::Answer answer_from(const Function& function, const core::PlainInput& input,
-                          core::Operation operation, const transport::Response& response,
-                          const transport::BaseUrl& base) {
+CallResult::Answer answer_from(const Function& function, const core::PlainInput& input,
+                               core::Operation operation, const transport::Response& response,
+                               const transport::BaseUrl& base) {
     const ResponseReader reader(function, input, response);
     if (operation != core::Operation::learn) {
         return reader.answer_to_call(base);

@@ -141,7 +141,7 @@ asio::awaitable<bool> TcpPeerTransport::meet(Way& way, const HostAndPort& addres
     }
     auto* meeting = answer ? std::get_if<Meeting>(&*answer) : nullptr;
     if (meeting == nullptr || node_of(meeting->introduction.id) != node_of(peer) ||
-        objection(*meeting)) {
+        validation_error(*meeting)) {
         co_return false;
     }
     welcomed(way, 1);
@@ -217,7 +217,7 @@ asio::awaitable<bool> TcpPeerTransport::talk_to(Way& way, const HostAndPort& add
         co_return false;
     }
     deadline.met();
-    std::erase_if(said_, [peer](const auto& said) { return said.first == peer; });
+    std::erase_if(said_, [peer](const auto& entry) { return entry.first == peer; });
     if (!way.is_open) {
         co_return true;
     }
@@ -267,7 +267,7 @@ asio::awaitable<bool> TcpPeerTransport::shake_hands_as_dialler(PeerConnection& c
         }
         co_return false;
     }
-    if (const auto reason = objection(*hello)) {
+    if (const auto reason = validation_error(*hello)) {
         refuse(peer, "is refused: " + *reason);
         co_return false;
     }

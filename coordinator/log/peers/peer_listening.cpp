@@ -82,8 +82,8 @@ asio::awaitable<bool> TcpPeerTransport::is_let_in(PeerConnection& connection) {
     co_return false;
 }
 
-std::optional<std::string> TcpPeerTransport::objection(const PeerConnection& connection,
-                                                       const std::string& address) {
+std::optional<std::string> TcpPeerTransport::validation_error(const PeerConnection& connection,
+                                                              const std::string& address) {
     const auto place = split_address(contact_of(address).peer_address);
     if (!place || connection.may_be_at(place->host)) {
         return std::nullopt;
@@ -124,9 +124,9 @@ void TcpPeerTransport::call_back(Peer peer) {
 asio::awaitable<void> TcpPeerTransport::answer(PeerConnection& connection, const Meeting& meeting) {
     const Peer peer = meeting.introduction.id;
     std::string bytes;
-    auto reason = objection(meeting);
+    auto reason = validation_error(meeting);
     if (!reason) {
-        reason = objection(connection, place_of(meeting.introduction));
+        reason = validation_error(connection, place_of(meeting.introduction));
     }
     if (reason) {
         refuse(peer, "is refused: " + *reason);
@@ -164,9 +164,9 @@ TcpPeerTransport::shake_hands_as_listener(PeerConnection& connection) {
         }
         co_return std::nullopt;
     }
-    auto reason = objection(*hello);
+    auto reason = validation_error(*hello);
     if (!reason) {
-        reason = objection(connection, way_to(hello->from)->peer.address);
+        reason = validation_error(connection, way_to(hello->from)->peer.address);
     }
     std::string bytes;
     if (reason) {

@@ -234,7 +234,8 @@ Meeting TcpPeerTransport::meeting_with(Peer peer, Introduction own) const {
     return {first_peer_protocol, options_.cluster_name, peer, std::move(own)};
 }
 
-std::optional<std::string> TcpPeerTransport::objection(const std::string& cluster_name) const {
+std::optional<std::string>
+TcpPeerTransport::validation_error(const std::string& cluster_name) const {
     if (cluster_name != options_.cluster_name) {
         return fmt::format("belongs to cluster \"{}\", not to \"{}\"", cluster_name,
                            options_.cluster_name);
@@ -242,8 +243,8 @@ std::optional<std::string> TcpPeerTransport::objection(const std::string& cluste
     return std::nullopt;
 }
 
-std::optional<std::string> TcpPeerTransport::objection(const Meeting& meeting) const {
-    if (auto reason = objection(meeting.cluster_name)) {
+std::optional<std::string> TcpPeerTransport::validation_error(const Meeting& meeting) const {
+    if (auto reason = validation_error(meeting.cluster_name)) {
         return reason;
     }
     if (node_of(meeting.to) != node_of(self_)) {
@@ -253,8 +254,8 @@ std::optional<std::string> TcpPeerTransport::objection(const Meeting& meeting) c
     return std::nullopt;
 }
 
-std::optional<std::string> TcpPeerTransport::objection(const Hello& hello) {
-    if (auto reason = objection(hello.cluster_name)) {
+std::optional<std::string> TcpPeerTransport::validation_error(const Hello& hello) {
+    if (auto reason = validation_error(hello.cluster_name)) {
         return reason;
     }
     if (hello.to != self_) {

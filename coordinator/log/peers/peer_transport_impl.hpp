@@ -83,10 +83,11 @@ private:
     void refuse(Peer peer, const std::string& reason);
     void refused_by(Way& way, const std::string& reason);
     [[nodiscard]] Meeting meeting_with(Peer peer, Introduction own) const;
-    [[nodiscard]] std::optional<std::string> objection(const std::string& cluster_name) const;
-    [[nodiscard]] std::optional<std::string> objection(const Meeting& meeting) const;
+    [[nodiscard]] std::optional<std::string>
+    validation_error(const std::string& cluster_name) const;
+    [[nodiscard]] std::optional<std::string> validation_error(const Meeting& meeting) const;
     /// Why a peer that says hello like this cannot be talked to.
-    std::optional<std::string> objection(const Hello& hello);
+    std::optional<std::string> validation_error(const Hello& hello);
 
     // Outgoing.
     asio::awaitable<void> dial(WayPtr way);
@@ -123,8 +124,8 @@ private:
     /// Whether it speaks TLS as it has to. Nothing that it sends is looked at before.
     asio::awaitable<bool> is_let_in(PeerConnection& connection);
     /// Nothing when the peer's certificate is for the host where the others find it.
-    static std::optional<std::string> objection(const PeerConnection& connection,
-                                                const std::string& address);
+    static std::optional<std::string> validation_error(const PeerConnection& connection,
+                                                       const std::string& address);
     /// Where a node is that introduces itself: newcomers say so, members are known. Empty for a
     /// member that joined after this node's list was written.
     [[nodiscard]] std::string place_of(const Introduction& introduction) const;

@@ -105,11 +105,11 @@ void DiskThread::run() {
 /// that may wait never has to wake the thread.
 bool DiskThread::wait_for_work(std::unique_lock<std::mutex>& lock) {
     Clock::time_point now = Clock::now();
-    const Clock::time_point quiet_at = now + idle_sync;
-    const Clock::time_point first_look = std::min(quiet_at, worked_at_ + longest_wait_);
-    for (; !stopping_ && now < (jobs_.empty() ? quiet_at : due_); now = Clock::now()) {
-        const Clock::time_point next_look = now < first_look ? first_look : quiet_at;
-        wakes_at_ = jobs_.empty() ? next_look : due_;
+    const Clock::time_point idle_at = now + idle_sync;
+    const Clock::time_point first_wakeup = std::min(idle_at, worked_at_ + longest_wait_);
+    for (; !stopping_ && now < (jobs_.empty() ? idle_at : due_); now = Clock::now()) {
+        const Clock::time_point next_wakeup = now < first_wakeup ? first_wakeup : idle_at;
+        wakes_at_ = jobs_.empty() ? next_wakeup : due_;
         changed_.wait_until(lock, wakes_at_);
     }
     wakes_at_ = {};

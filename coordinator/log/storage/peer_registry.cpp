@@ -9,7 +9,7 @@ KnownPeers PeerRegistry::known() const {
     return storage_.known_peers();
 }
 
-std::optional<std::string> PeerRegistry::objection(Peer peer, std::uint64_t incarnation) {
+std::optional<std::string> PeerRegistry::validation_error(Peer peer, std::uint64_t incarnation) {
     const std::lock_guard lock{mutex_};
     const KnownPeers& known = storage_.known_peers();
     const auto found = known.find(peer);

@@ -18,7 +18,7 @@ public:
     explicit PeerRegistry(Storage& storage) : storage_(storage) {}
 
     /// Nothing: welcome. Otherwise the reason why not, for both sides' logs.
-    [[nodiscard]] std::optional<std::string> objection(Peer peer, std::uint64_t incarnation);
+    [[nodiscard]] std::optional<std::string> validation_error(Peer peer, std::uint64_t incarnation);
 
     [[nodiscard]] KnownPeers known() const;
 

@@ -362,19 +362,19 @@ ClientError read_problem(int status, std::string_view body) {
                       .http_status = status,
                       .xid = {}};
     JsonReader reader(body);
-    ClientError told = error;
+    ClientError parsed = error;
     std::string effect;
     reader.lenient_object([&](std::string_view name) {
         if (name == "code") {
-            told.code = read_text(reader);
+            parsed.code = read_text(reader);
         } else if (name == "detail") {
-            told.detail = read_text(reader);
+            parsed.detail = read_text(reader);
         } else if (name == "effect") {
             effect = read_text(reader);
         } else if (name == "retryable") {
-            told.retryable = reader.boolean().value_or(false);
+            parsed.retryable = reader.boolean().value_or(false);
         } else if (name == "xid") {
-            told.xid = read_text(reader);
+            parsed.xid = read_text(reader);
         } else {
             reader.raw();
         }
@@ -382,8 +382,8 @@ ClientError read_problem(int status, std::string_view body) {
     if (!reader.finish() || effect.empty()) {
         return error;
     }
-    told.effect = vocabulary::word_from<Effect>(effect).value_or(Effect::unknown);
-    return told;
+    parsed.effect = vocabulary::word_from<Effect>(effect).value_or(Effect::unknown);
+    return parsed;
 }
 
 } // namespace concordat::client

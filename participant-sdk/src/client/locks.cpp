@@ -238,21 +238,22 @@ private:
             request.held = held;
             const auto answer =
                 exchange_->run(request, Clock::now() + held + patience(until, may_wait));
-            auto told = answer ? client::read_locks(answer->body)
-                               : ClientResult<client::LockAnswer>(std::unexpected(answer.error()));
-            if (told && told->is_held && !told->locks.empty()) {
-                auto hold = std::make_shared<Hold>(lease, id, std::move(told->locks));
+            auto parsed = answer
+                              ? client::read_locks(answer->body)
+                              : ClientResult<client::LockAnswer>(std::unexpected(answer.error()));
+            if (parsed && parsed->is_held && !parsed->locks.empty()) {
+                auto hold = std::make_shared<Hold>(lease, id, std::move(parsed->locks));
                 if (lease->add(hold)) {
                     return Lock(std::move(hold));
                 }
-                told = std::unexpected(ClientError{
+                parsed = std::unexpected(ClientError{
                     session_ended, "it was not renewed in time", Effect::none, true, 0, {}});
-            } else if (told && Clock::now() >= until) {
-                told = std::unexpected(not_in_time());
+            } else if (parsed && Clock::now() >= until) {
+                parsed = std::unexpected(not_in_time());
             }
-            if (!told) {
+            if (!parsed) {
                 lease->release(id);
-                return std::unexpected(told.error());
+                return std::unexpected(parsed.error());
             }
         }
     }
@@ -316,13 +317,13 @@ private:
         const Lease::Time sent = Lease::now();
         const std::vector<std::string> held = lease->held();
         const auto answer = exchange_->run(request, Clock::now() + left);
-        const auto told = answer
-                              ? client::read_locks(answer->body)
-                              : ClientResult<client::LockAnswer>(std::unexpected(answer.error()));
-        if (told) {
-            lease->renewed(sent, held, told->claims);
+        const auto parsed = answer
+                                ? client::read_locks(answer->body)
+                                : ClientResult<client::LockAnswer>(std::unexpected(answer.error()));
+        if (parsed) {
+            lease->renewed(sent, held, parsed->claims);
         }
-        if ((!told && told.error().code == session_ended) ||
+        if ((!parsed && parsed.error().code == session_ended) ||
             lease->time_left() == milliseconds{0}) {
             forget(lease);
         }

@@ -223,9 +223,10 @@ NotDone not_begun(const SqlError& error, Phases phases) {
     constexpr unsigned unknown_column = 1054;
     constexpr unsigned table_denied = 1142;
     constexpr unsigned unknown_table = 1146;
-    const bool is_taken = error.code == code::lock_timeout || error.code == code::deadlock ||
-                          error.code == code::duplicate_xid || error.code == code::duplicate_key;
-    if (error.is_lost || (phases == Phases::one && is_taken)) {
+    const bool is_contended = error.code == code::lock_timeout || error.code == code::deadlock ||
+                              error.code == code::duplicate_xid ||
+                              error.code == code::duplicate_key;
+    if (error.is_lost || (phases == Phases::one && is_contended)) {
         return effect_unknown(error);
     }
     NotDone answer = nothing_done(error);

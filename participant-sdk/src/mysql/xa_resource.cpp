@@ -91,7 +91,7 @@ public:
 
     /// Reads the branch. Unless it is prepared, the session has its XA id afterwards.
     /// code::duplicate_xid: another session kept the id.
-    [[nodiscard]] std::expected<Facts, SqlError> look() const {
+    [[nodiscard]] std::expected<Facts, SqlError> read_facts() const {
         // Its lock makes the read fail on a server that has become a replica.
         const Query locked{select().sql + " FOR UPDATE"};
         for (int attempt = 0; attempt < xa_attempts; ++attempt) {
@@ -284,7 +284,7 @@ private:
         const bool is_known =
             worked.error.code == code::duplicate_xid || worked.error.code == code::duplicate_key;
         if (worked.end == Worked::End::not_claimed && is_known) {
-            const auto facts = branch.look();
+            const auto facts = branch.read_facts();
             if (!facts || facts->state != State::fresh) {
                 return facts ? Found(*facts) : std::unexpected(not_begun(facts.error(), phases));
             }
@@ -345,7 +345,7 @@ private:
     /// since the rollback, and then its answer counts.
     static Found record(const XaBranch& branch, const PrepareOrder& order, Phases phases,
                         const VoteCast& vote) {
-        const auto found = branch.look();
+        const auto found = branch.read_facts();
         if (!found || found->state != State::fresh) {
             return found ? Found(*found) : std::unexpected(not_begun(found.error(), phases));
         }
@@ -446,7 +446,7 @@ private:
                                              : nothing_done(session.error()));
         }
         const XaBranch branch(**session, key);
-        const auto facts = branch.look();
+        const auto facts = branch.read_facts();
         if (!facts) {
             return std::unexpected(has_ended || facts.error().is_lost
                                        ? effect_unknown(facts.error())
@@ -481,7 +481,7 @@ private:
     /// concordat_branch those for a prepared one.
     static std::expected<AcceptorState, NotDone>
     apply_rule(const XaBranch& branch, const BranchKey& key, const AcceptorRule& rule) {
-        const auto facts = branch.look();
+        const auto facts = branch.read_facts();
         if (!facts) {
             return std::unexpected(nothing_done(facts.error()));
         }

@@ -284,30 +284,30 @@ std::expected<PGresult*, SqlError> LibpqConnection::next_result(Deadline deadlin
     return PQgetResult(handle_.get());
 }
 
-void LibpqConnection::take(PGresult* result, Heard& heard) {
+void LibpqConnection::take(PGresult* result, Responses& responses) {
     Rows rows(result);
     const ExecStatusType status = PQresultStatus(result);
     if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) {
-        heard.results.push_back(std::move(rows));
-    } else if (!heard.failure) {
+        responses.results.push_back(std::move(rows));
+    } else if (!responses.failure) {
         const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        heard.failure =
+        responses.failure =
             SqlError{state != nullptr ? state : "", PQresultErrorMessage(result), false};
-        if (is_about_guard(heard.failure->message)) {
-            heard.failure = {std::string(sqlstate::ended_by_work), work_has_ended_transaction};
+        if (is_about_guard(responses.failure->message)) {
+            responses.failure = {std::string(sqlstate::ended_by_work), work_has_ended_transaction};
         }
-        server_is_doubtful_ |= casts_doubt_on_server(heard.failure->sqlstate);
+        server_is_doubtful_ |= casts_doubt_on_server(responses.failure->sqlstate);
     }
 }
 
-std::optional<SqlError> LibpqConnection::end_of(Heard& heard) {
+std::optional<SqlError> LibpqConnection::end_of(Responses& responses) {
     if (PQstatus(handle_.get()) != CONNECTION_OK) {
-        return lost(heard.failure ? heard.failure->message : std::string{});
+        return lost(responses.failure ? responses.failure->message : std::string{});
     }
     if (standby_may_lack_it_) {
         return lost("the wait for the synchronous standby was cut off");
     }
-    return std::move(heard.failure);
+    return std::move(responses.failure);
 }
 
 std::optional<SqlError> LibpqConnection::exchange(const std::string& statements,
@@ -317,7 +317,7 @@ std::optional<SqlError> LibpqConnection::exchange(const std::string& statements,
     }
     const Deadline deadline = deadline_of(answer_limit(statements, statement_timeout_));
     standby_may_lack_it_ = false;
-    Heard heard;
+    Responses responses;
     for (;;) {
         const auto result = next_result(deadline);
         if (!result) {
@@ -326,10 +326,10 @@ std::optional<SqlError> LibpqConnection::exchange(const std::string& statements,
         if (*result == nullptr) {
             break;
         }
-        take(*result, heard);
+        take(*result, responses);
     }
-    results = std::move(heard.results);
-    return end_of(heard);
+    results = std::move(responses.results);
+    return end_of(responses);
 }
 
 bool LibpqConnection::reset() {

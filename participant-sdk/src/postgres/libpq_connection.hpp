@@ -101,7 +101,7 @@ private:
     [[nodiscard]] std::expected<void, SqlError> set_up(const ConnectionSettings& settings);
     void hear_notices();
     using Deadline = std::chrono::steady_clock::time_point;
-    struct Heard {
+    struct Responses {
         std::vector<Rows> results;
         std::optional<SqlError> failure;
     };
@@ -122,8 +122,8 @@ private:
     [[nodiscard]] Commands lift_guard();
     void end_branch();
     [[nodiscard]] std::expected<PGresult*, SqlError> next_result(Deadline deadline);
-    void take(PGresult* result, Heard& heard);
-    [[nodiscard]] std::optional<SqlError> end_of(Heard& heard);
+    void take(PGresult* result, Responses& responses);
+    [[nodiscard]] std::optional<SqlError> end_of(Responses& responses);
     [[nodiscard]] SqlError lost(std::string message);
     [[nodiscard]] bool wait_readable(Deadline deadline) const;
 

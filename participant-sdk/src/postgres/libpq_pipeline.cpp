@@ -101,11 +101,11 @@ std::optional<SqlError> LibpqConnection::exchange(Commands& commands, std::vecto
     }
     const Deadline deadline = deadline_of(answer_limit(commands.size(), statement_timeout_));
     standby_may_lack_it_ = false;
-    Heard heard;
+    Responses responses;
     for (std::size_t at = 0;;) {
         const auto result = next_result(deadline);
         if (!result) {
-            results = std::move(heard.results); // they show whether the lead has succeeded
+            results = std::move(responses.results); // they show whether the lead has succeeded
             return result.error();
         }
         if (*result == nullptr) { // behind the answer to each
@@ -124,21 +124,22 @@ std::optional<SqlError> LibpqConnection::exchange(Commands& commands, std::vecto
             }
             continue;
         }
-        if (!heard.failure && status == PGRES_FATAL_ERROR &&
-            heard.results.size() < commands.size()) {
-            look_at_error(commands[heard.results.size()], *result);
+        if (!responses.failure && status == PGRES_FATAL_ERROR &&
+            responses.results.size() < commands.size()) {
+            look_at_error(commands[responses.results.size()], *result);
         }
         if (is_preparation) {
             statements_.drop(sent[at]);
         }
-        take(*result, heard);
+        take(*result, responses);
     }
-    if (const std::size_t failed = heard.results.size();
-        heard.failure && failed < commands.size() && has_changed_no_row(heard.failure->message)) {
-        heard.failure->refusal = commands[failed].refusal;
+    if (const std::size_t failed = responses.results.size();
+        responses.failure && failed < commands.size() &&
+        has_changed_no_row(responses.failure->message)) {
+        responses.failure->refusal = commands[failed].refusal;
     }
-    results = std::move(heard.results);
-    auto failure = end_of(heard);
+    results = std::move(responses.results);
+    auto failure = end_of(responses);
     if (!lost_ && PQexitPipelineMode(raw) == 0) {
         return lost({});
     }

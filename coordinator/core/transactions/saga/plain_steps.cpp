@@ -374,14 +374,14 @@ StepResult PlainSteps::hooked(VolatileBranch& branch, CallResult::Answer&& answe
         finish(branch);
         return {.kind = StepResult::Kind::refused, .reason = std::move(refusal->reason)};
     }
-    auto& told = std::get<CallResult::Decided>(answer).result;
-    if (!told && !undoes(branch)) {
+    auto& returned = std::get<CallResult::Decided>(answer).result;
+    if (!returned && !undoes(branch)) {
         branch.plain->is_unanswered = true;
-        doubt(branch, std::move(told.error()));
+        doubt(branch, std::move(returned.error()));
         return {};
     }
     finish(branch);
-    return {.kind = StepResult::Kind::done, .result = told ? std::move(*told) : nullptr};
+    return {.kind = StepResult::Kind::done, .result = returned ? std::move(*returned) : nullptr};
 }
 
 // ---------------------------------------------------------------------------------------- people

@@ -88,11 +88,11 @@ std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequ
     if (!finding) {
         return what + ": " + finding.error();
     }
-    const std::string said = std::string(request.undo ? "undo " : "") +
-                             (request.is_done ? "done: " : "not done: ") + request.why;
-    live_.note(*branch.transaction, EventKind::step_answered, &branch, said);
+    const std::string description = std::string(request.undo ? "undo " : "") +
+                                    (request.is_done ? "done: " : "not done: ") + request.why;
+    live_.note(*branch.transaction, EventKind::step_answered, &branch, description);
     registry_.audit(std::move(request.who), "answer", request.xid.value(),
-                    request.step + ": " + said);
+                    request.step + ": " + description);
     found(branch, std::move(*finding));
     return std::nullopt;
 }
