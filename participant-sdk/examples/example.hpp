@@ -73,7 +73,7 @@ auto in_database(const concordat::Service& service, const Action& action) {
     // Spans go to where OTEL_EXPORTER_OTLP_ENDPOINT says. A service with an OpenTelemetry of its
     // own calls concordat::trace_with_opentelemetry() instead.
     const concordat::daemon::TraceExport traces({}, name, CONCORDAT_VERSION);
-    const int status = service.run();
+    const int status = service.run(argc, argv); // without them a variable would override a flag
     concordat::log_to({});
     return status;
 }

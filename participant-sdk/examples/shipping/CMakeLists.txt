@@ -2,6 +2,6 @@ concordat_add_executable(
     shipping_service
     OUTPUT shipping-service
     SOURCES main.cpp
-    PRIVATE concordat::inbox concordat::postgres concordat_command_line concordat_daemon
-            concordat_dep::fmt concordat_dep::json)
+    PRIVATE concordat::inbox concordat::service concordat_daemon concordat_dep::fmt
+            concordat_dep::json)
 target_compile_definitions(shipping_service PRIVATE CONCORDAT_VERSION="${PROJECT_VERSION}")

@@ -5,20 +5,18 @@
 // shipped, one that aborts never was an event. The event may arrive twice; the inbox makes its
 // effect happen once.
 
-#include "participant-sdk/base/command_line/command_line.hpp"
-#include "participant-sdk/base/daemon/event_log.hpp"
-#include "participant-sdk/base/daemon/signals.hpp"
-#include "participant-sdk/base/daemon/trace_export.hpp"
+#include "participant-sdk/examples/example.hpp"
 
 #include <concordat/inbox.hpp>
-#include <concordat/postgres.hpp>
 
 #include <fmt/format.h>
 #include <pqxx/pqxx>
 
-#include <cstdio>
-#include <cstdlib>
+#include <charconv>
 #include <expected>
+#include <sstream>
+#include <stdexcept>
+#include <stop_token>
 #include <string>
 
 namespace inbox = concordat::inbox;
@@ -71,81 +69,90 @@ void report(const inbox::Event& event) {
     }
 }
 
-inbox::Options read_options(int argc, char** argv) {
-    inbox::Options options;
-    options.consumer = "shipping"; // part of the identity of what was done
-    options.topics = {"outbox.event.order"};
-    options.on_event = report;
-    CLI::App app("Makes one shipment of every order that was placed.");
-    app.add_option("--database", options.conninfo, "PostgreSQL URL")
-        ->envname("SERVICE_DATABASE")
-        ->required();
-    app.add_option("--kafka", options.bootstrap_servers, "host:port of some brokers, by commas")
-        ->envname("SERVICE_KAFKA")
-        ->required();
-    app.add_option("--topic", options.topics, "Kafka topic of the events")
-        ->envname("SERVICE_TOPIC")
-        ->capture_default_str();
-    app.add_option("--name", options.consumer, "name of the consumer; never change it")
-        ->envname("SERVICE_NAME")
-        ->capture_default_str();
-    app.add_option("--batch", options.batch_records, "events handled in one transaction")
-        ->capture_default_str();
-    app.add_option("--dead-letter-topic", options.dead_letter_topic,
-                   "where events go that cannot be handled; without it they block their partition")
-        ->envname("SERVICE_DEAD_LETTER_TOPIC");
-    unsigned session = 6000;
-    app.add_option("--session-timeout-ms", session,
-                   "a replica that died is noticed after this long, and others take its partitions")
-        ->capture_default_str();
-    if (const auto parsed = concordat::command_line::parse(app, argc, argv); !parsed) {
-        std::exit(parsed.error());
+struct Settings {
+    std::string kafka;
+    std::string topics = "outbox.event.order";
+    std::string dead_letter_topic;
+    std::string batch = "500";
+    std::string session_timeout_ms = "6000";
+};
+
+unsigned number(const char* flag, const std::string& text) {
+    unsigned value = 0;
+    const char* const end = text.data() + text.size();
+    if (const auto read = std::from_chars(text.data(), end, value);
+        read.ec != std::errc{} || read.ptr != end) {
+        throw std::invalid_argument(fmt::format("{} needs a whole number, not '{}'", flag, text));
     }
-    if (!options.dead_letter_topic.empty()) {
+    return value;
+}
+
+inbox::Options inbox_options(const concordat::ServiceOptions& service, const Settings& settings) {
+    if (settings.kafka.empty()) {
+        throw std::invalid_argument("no broker is named: set SERVICE_KAFKA or --kafka");
+    }
+    inbox::Options options;
+    options.consumer = service.name; // part of the identity of what was done: never change it
+    options.conninfo = service.postgres.url;
+    options.password_file = service.postgres.password_file;
+    options.bootstrap_servers = settings.kafka;
+    std::istringstream topics(settings.topics);
+    for (std::string topic; std::getline(topics, topic, ',');) {
+        options.topics.push_back(topic);
+    }
+    options.batch_records = number("--batch", settings.batch);
+    options.on_event = report;
+    if (!settings.dead_letter_topic.empty()) {
+        options.dead_letter_topic = settings.dead_letter_topic;
         options.on_failure = inbox::OnFailure::dead_letter;
     }
+    const unsigned session = number("--session-timeout-ms", settings.session_timeout_ms);
     options.kafka_properties["session.timeout.ms"] = std::to_string(session);
     options.kafka_properties["heartbeat.interval.ms"] = std::to_string(session / 4);
+    // The topic may be created later than this service starts. The default notices it in 5 minutes.
+    options.kafka_properties["topic.metadata.refresh.interval.ms"] = "2000";
     return options;
 }
 
-int fail(const std::string& why) {
-    fmt::print(stderr, "shipping: {}\n", why);
-    return 1;
+void consume(const inbox::Options& options, const std::stop_token& stop) {
+    const auto consumer = inbox::Consumer::create(options, ship);
+    if (!consumer) {
+        throw std::runtime_error(consumer.error().detail);
+    }
+    say("waits for " + options.topics.front());
+    // run() commits what it has in hand and returns.
+    const std::stop_callback end(stop, [&consumer] { (*consumer)->stop(); });
+    const auto ended = (*consumer)->run();
+    const inbox::Statistics counts = (*consumer)->statistics();
+    say(fmt::format("{} shipments, {} events had been handled before", counts.handled,
+                    counts.duplicates));
+    if (!ended) {
+        throw std::runtime_error(ended.error().detail);
+    }
 }
 
 } // namespace
 
 int main(int argc, char** argv) {
-    const inbox::Options options = read_options(argc, argv);
-    concordat::daemon::block_signals();
-    concordat::daemon::set_up_log("info", "auto");
-    // Spans go to where OTEL_EXPORTER_OTLP_ENDPOINT says.
-    const concordat::daemon::TraceExport traces({}, options.consumer, CONCORDAT_VERSION);
-
-    if (auto applied = concordat::apply_participant_schema(options.conninfo); !applied) {
-        return fail(applied.error().detail);
+    Settings settings;
+    inbox::Options options;
+    concordat::Service service({.name = "shipping", .tables = schema});
+    service.setting("kafka", settings.kafka, "host:port of some brokers, by commas")
+        .setting("topic", settings.topics, "Kafka topics of the events, by commas")
+        .setting("dead-letter-topic", settings.dead_letter_topic,
+                 "where events go that cannot be handled; without it they block their partition")
+        .setting("batch", settings.batch, "events handled in one transaction")
+        .setting("session-timeout-ms", settings.session_timeout_ms,
+                 "time after which other replicas take the partitions of one that died")
+        .beside([&options](const std::stop_token& stop) { consume(options, stop); });
+    if (const auto status = service.configure(argc, argv)) {
+        return *status;
     }
     try {
-        pqxx::connection connection(options.conninfo);
-        pqxx::work transaction(connection);
-        transaction.exec(schema);
-        transaction.commit();
-    } catch (const std::exception& error) {
-        return fail(error.what());
+        options = inbox_options(service.options(), settings);
+    } catch (const std::invalid_argument& error) {
+        fmt::print(stderr, "{}\n", error.what());
+        return 2;
     }
-    auto consumer = inbox::Consumer::create(options, ship);
-    if (!consumer) {
-        return fail(consumer.error().detail);
-    }
-    say("waits for " + options.topics.front());
-
-    const concordat::daemon::SignalWatch watch(
-        [&consumer](int) { (*consumer)->stop(); }, // run() commits what it has in hand and returns
-        [] { say("SIGHUP: nothing to reload"); });
-    const auto ended = (*consumer)->run();
-    const inbox::Statistics counts = (*consumer)->statistics();
-    say(fmt::format("{} shipments, {} events had been handled before", counts.handled,
-                    counts.duplicates));
-    return ended ? 0 : fail(ended.error().detail);
+    return example::run(service, argc, argv);
 }
