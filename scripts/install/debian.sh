@@ -3,10 +3,10 @@
 
 # Sets $codename, and $boost to the package that is at least Boost 1.81 on this release.
 identify_release() {
-    [[ -r /etc/os-release ]] || fail "/etc/os-release is missing; Debian 12 or 13 is needed"
+    [[ -r /etc/os-release ]] || fail "/etc/os-release is missing; Debian 12 or 13 is needed, and scripts/container provides one"
     # shellcheck disable=SC1091
     source /etc/os-release
-    [[ "${ID:-}" == debian ]] || fail "this is ${ID:-an unknown system}; Debian 12 or 13 is needed"
+    [[ "${ID:-}" == debian ]] || fail "this is ${ID:-an unknown system}; Debian 12 or 13 is needed, and scripts/container provides one"
     codename="${VERSION_CODENAME:-}"
     case "$codename" in
         bookworm) boost=libboost1.81-dev ;; # plain libboost-dev is 1.74 there

@@ -29,6 +29,7 @@ from trip_chapter import TripChapter  # noqa: E402
 from kafka import KafkaFailure  # noqa: E402
 from language import LANGUAGES, Language  # noqa: E402
 from postgres import PostgresCluster, PostgresFailure  # noqa: E402
+from published_console import PublishedConsole  # noqa: E402
 from programs import FIRST, LATER, compile_programs, configure  # noqa: E402
 from shop import Order, Shop  # noqa: E402
 from stack import Cluster, StackFailure, call, trust, wait_until  # noqa: E402
@@ -190,7 +191,11 @@ class Story:
         leader = self.cluster.wait_for_leader()
         cli = f"{SOURCE / 'build' / 'release' / 'bin' / 'concordat'} --ca {self.shop.certificates.authority}"
         say("\nEverything keeps running. Look around:")
-        say(f"   open this in a browser: {leader.url}/console/ (its certificate is the demo's own)")
+        published = PublishedConsole.of_container()
+        url = published.open(leader.url) if published else leader.url
+        say(f"   open this in a browser: {url}/console/ (its certificate is the demo's own)")
+        if published:
+            say("   scripts/container opens a shell in the container, for these commands and files:")
         say(f"   {cli} --server {leader.url} txn list")
         say(f"   {cli} --server {leader.url} txn get order-cleo-1")
         say(f"   {cli} --server {leader.url} cluster status")
