@@ -25,6 +25,9 @@ type call struct {
 	operation string
 	body      map[string]json.RawMessage
 	header    http.Header
+
+	group  *entryGroup // guarded by the mutex of entries
+	ending string      // on PostgreSQL, the SQL that leave sends first
 }
 
 func (c *call) isWork() bool { return c.operation == prepare || c.operation == commitOnePhase }

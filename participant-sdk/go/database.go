@@ -39,8 +39,10 @@ type branchCalls interface {
 	// enter and enterReservation return "" if the work must run, and otherwise the answer.
 	enter(ctx context.Context, pool queryFunc, c *call) (string, error)
 	enterReservation(ctx context.Context, pool queryFunc, c *call, markBegun bool) (string, error)
+	// enterAll returns the positions of the calls whose work must run. The other calls still need enter.
+	enterAll(ctx context.Context, pool queryFunc, calls []*call) ([]int, error)
 	claim(ctx context.Context, tx txAccess, c *call) (workEnding, error)
-	leave(ctx context.Context, tx queryFunc, key branchKey, undoes *int, result *string) error
+	leave(ctx context.Context, tx queryFunc, c *call, undoes *int, result *string) error
 	// claimReservation also returns the stored payload, unless the operation is a prepare.
 	claimReservation(ctx context.Context, tx txAccess, operation string, c *call) (workEnding, string, error)
 	leaveReservation(ctx context.Context, tx queryFunc, operation string, key branchKey, payload *string) error

@@ -57,14 +57,12 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *part, work func(co
 
 // withSlot runs the function as one of Options.MaxPrepares.
 func (p *Participants[Tx]) withSlot(ctx context.Context, run func() error) error {
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
+	if p.places.take(ctx, slotTimeout) {
+		defer p.places.release()
 		if p.takesWork() {
 			return run()
 		}
-	case <-time.After(slotTimeout):
-	case <-ctx.Done():
+	} else if ctx.Err() != nil {
 		return partUnavailable(context.Cause(ctx))
 	}
 	p.protocol.metrics.count(notDoneMetric, "overloaded")

@@ -39,6 +39,9 @@ func (db *mysql) enter(ctx context.Context, _ queryFunc, c *call) (string, error
 	return answer, err
 }
 
+// enterAll has nothing to record, because the claim does that.
+func (db *mysql) enterAll(context.Context, queryFunc, []*call) ([]int, error) { return nil, nil }
+
 // begin readies the store's transaction for a branch. It returns false if another delivery of the call has the branch.
 func (db *mysql) begin(ctx context.Context, tx *mysqlTransaction, key branchKey, mustPrepare bool) (bool, error) {
 	var err error
@@ -71,8 +74,8 @@ func (db *mysql) claim(ctx context.Context, tx txAccess, c *call) (workEnding, e
 	return tx.mysql.check, nil
 }
 
-func (db *mysql) leave(ctx context.Context, tx queryFunc, key branchKey, undoes *int, result *string) error {
-	_, err := callProcedure(ctx, tx, "leave_1", key.XID, key.Branch, undoes, result)
+func (db *mysql) leave(ctx context.Context, tx queryFunc, c *call, undoes *int, result *string) error {
+	_, err := callProcedure(ctx, tx, "leave_1", c.XID, c.Branch, undoes, result)
 	return err
 }
 

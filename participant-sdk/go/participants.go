@@ -29,6 +29,9 @@ type Options struct {
 	// MaxPrepares limits the functions that run at the same time. The default is 8. The limit is at most the size of
 	// the pool less 2.
 	MaxPrepares int
+	// MaxQueued limits the calls that wait up to 500 ms for one of these places. The default is 64. With a negative
+	// value no call waits.
+	MaxQueued int
 	// Grace is the time after which the service asks for the outcome of a prepared branch. The default is 5 s.
 	Grace time.Duration
 	// Log receives warnings and errors. The default is slog.Default().
@@ -64,6 +67,7 @@ func (o Options) withDefaults(connections int) Options {
 	if connections > 0 {
 		o.MaxPrepares = max(1, min(o.MaxPrepares, connections-2))
 	}
+	o.MaxQueued = cmp.Or(o.MaxQueued, 64)
 	o.Grace = cmp.Or(o.Grace, 5*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())
 	o.PoolTimeout = cmp.Or(o.PoolTimeout, 3*time.Second)
@@ -82,7 +86,7 @@ type Participants[Tx any] struct {
 	lender         *lender
 	hasSecondPool  bool
 	registrations  []*registration
-	slots          chan struct{} // one for each function that is running
+	places         *places
 
 	background     context.Context // ends with Stop
 	stopBackground context.CancelFunc
@@ -102,7 +106,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	}
 	checkName(options.Name)
 	options = options.withDefaults(connectionsOf(store))
-	p := &Participants[Tx]{options: options, slots: make(chan struct{}, options.MaxPrepares)}
+	p := &Participants[Tx]{options: options, places: newPlaces(options)}
 	p.decisions = newDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*builtinStore[Tx]); isBuiltin {
 		p.lender = builtin.lender
@@ -236,13 +240,13 @@ func (p *Participants[Tx]) drain() {
 	defer cancel()
 	ticker := time.NewTicker(stopPollInterval)
 	defer ticker.Stop()
-	for len(p.slots) > 0 || p.protocol.tracker.size() > 0 {
+	for p.places.inUse() > 0 || p.protocol.tracker.size() > 0 {
 		select {
 		case <-ticker.C:
 			_ = p.protocol.settleEnded(ctx, 0) // recovery logs the errors of the database
 		case <-ctx.Done():
 			p.options.Log.Warn("concordat: the service stops with open branches, which recovery will end",
-				"branches", len(p.slots)+p.protocol.tracker.size())
+				"branches", p.places.inUse()+p.protocol.tracker.size())
 			return
 		}
 	}

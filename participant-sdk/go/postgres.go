@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -136,6 +137,18 @@ func (db *postgres) enter(ctx context.Context, pool queryFunc, c *call) (string,
 	return db.text(ctx, pool, "enter", c.XID, c.Branch, c.withoutPayload(), string(c.payload()), c.workDigest())
 }
 
+func (db *postgres) enterAll(ctx context.Context, pool queryFunc, calls []*call) (entered []int, err error) {
+	if !db.isCurrent() {
+		return nil, nil
+	}
+	arguments := make([][]any, len(calls))
+	for i, c := range calls {
+		arguments[i] = []any{c.XID, c.Branch, c.withoutPayload(), string(c.payload()), c.workDigest()}
+	}
+	err = db.decode(ctx, pool, &entered, "enter_all", mustJSON(arguments))
+	return entered, err
+}
+
 // endingOf sends the SQL that a function has returned. It is nil if there is none.
 func endingOf(tx txAccess, statement string) workEnding {
 	if statement == "" {
@@ -146,11 +159,24 @@ func endingOf(tx txAccess, statement string) workEnding {
 
 func (db *postgres) claim(ctx context.Context, tx txAccess, c *call) (workEnding, error) {
 	ending, err := db.text(ctx, tx.query, "claim", c.XID, c.Branch, c.operation == commitOnePhase)
-	return endingOf(tx, ending), err
+	if ending == "" || c.operation != commitOnePhase {
+		return endingOf(tx, ending), err
+	}
+	c.ending = ending
+	return func(context.Context) error { return nil }, err
 }
 
-func (db *postgres) leave(ctx context.Context, tx queryFunc, key branchKey, undoes *int, result *string) error {
-	return db.call(ctx, tx, new(bool), "leave", key.XID, key.Branch, undoes, result)
+// leave shares its message with the ending, so it can have no parameters.
+func (db *postgres) leave(ctx context.Context, tx queryFunc, c *call, undoes *int, result *string) error {
+	step, text := "NULL", "NULL"
+	if undoes != nil {
+		step = strconv.Itoa(*undoes)
+	}
+	if result != nil {
+		text = fmt.Sprintf("pg_catalog.convert_from(pg_catalog.decode('%x', 'hex'), 'UTF8')", *result)
+	}
+	leave := fmt.Sprintf("SELECT %s('%s', %d, %s, %s)", db.qualified("leave"), c.XID, c.Branch, step, text)
+	return tx(ctx, nil, c.ending+"; "+leave)
 }
 
 func (db *postgres) join(ctx context.Context, tx txAccess, xid, participant, access string) (workEnding, error) {

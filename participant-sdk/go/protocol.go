@@ -21,6 +21,7 @@ type protocol[Tx any] struct {
 	names   []string
 	tracker *tracker
 	metrics *metrics
+	entries entries
 }
 
 func (p *protocol[Tx]) answer(ctx context.Context, c *call) (answer string, err error) {
@@ -87,10 +88,22 @@ func (p *protocol[Tx]) beforeWork(c *call, err error) error {
 	return unavailable(err)
 }
 
+// canShareEntry is true for a prepare that enterAll can record.
+func (p *protocol[Tx]) canShareEntry(c *call) bool {
+	_, functions := p.participantOf(c)
+	return c.operation == prepare && functions.reservation == nil
+}
+
 // enter records a prepare. If the pool is full, it may be waiting for the rows of this very branch, whose first vote
 // was lost. So a connection for decisions then looks for that vote.
 func (p *protocol[Tx]) enter(ctx context.Context, c *call) (string, error) {
-	answer, err := p.db.enter(ctx, p.pool, c)
+	isEntered, err := p.entries.enter(c, func(calls []*call) ([]int, error) {
+		return p.db.enterAll(ctx, p.pool, calls)
+	})
+	var answer string
+	if !isEntered && !errors.Is(err, errPoolTimeout) { // any other error may be that of another call
+		answer, err = p.db.enter(ctx, p.pool, c)
+	}
 	if errors.Is(err, errPoolTimeout) {
 		if answer, _ := p.db.enter(ctx, withTimeout(p.decide, p.options.PoolTimeout), c); answer != "" {
 			return answer, nil
@@ -152,7 +165,7 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *call) (string, err
 			return err
 		},
 		leave: func(ctx context.Context, tx queryFunc) error {
-			return p.db.leave(ctx, tx, c.branchKey, undoes, result)
+			return p.db.leave(ctx, tx, c, undoes, result)
 		},
 	})
 	if err != nil {

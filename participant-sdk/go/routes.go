@@ -117,18 +117,20 @@ func isValidOrder(c *call) bool {
 	return c.member("operation") == c.operation && json.Unmarshal(c.body["epoch"], &epoch) == nil && epoch != nil
 }
 
-// admit puts new work off while the service is busy or stopping. It lets all other calls through.
+// admit lets new work wait for a place, or puts it off. It lets all other calls through.
 func (p *Participants[Tx]) admit(ctx context.Context, c *call) (string, error) {
 	if !c.isWork() || c.isJoined() {
 		return p.protocol.answer(ctx, c)
 	}
-	select {
-	case p.slots <- struct{}{}: // taken before the check, so that Stop sees all work that passes it
-		defer func() { <-p.slots }()
-		if p.takesWork() {
+	if p.protocol.canShareEntry(c) {
+		p.protocol.entries.announce(c)
+		defer p.protocol.entries.withdraw(c)
+	}
+	if p.takesWork() && p.places.takeSoon(ctx) {
+		defer p.places.release()
+		if p.takesWork() { // checked in the place, so that Stop sees all work that passes
 			return p.protocol.answer(ctx, c)
 		}
-	default:
 	}
 	busy := later(busyDelay, "the service is busy")
 	busy.isOverload = true

@@ -81,7 +81,7 @@ JOBS = (
     Job(
         "scenes",
         Pytest(("scenes",)),
-        ("pytest", "postgres", "mariadb", "mysql", *_ALL_LANGUAGES),
+        ("pytest", "postgres", "mariadb", "mysql", "networks", *_ALL_LANGUAGES),
         _PROGRAMS,
         behind=("languages",),
         wants=(needs.mysql,),

@@ -19,6 +19,7 @@ from postgres import UNSYNCED, PostgresCluster
 from replicas import create_template
 from stack import Cluster, free_ports
 
+SHARED_OPTIONS = ("--max-connections=500", "--innodb-monitor-enable=trx_rw_commits")
 # No scene crashes a server. With these options a commit costs MySQL half the processor time.
 OPTIONS = {
     "mysql": (
@@ -53,7 +54,7 @@ def server_of(request):
         def server(kind):
             if kind == "postgresql":
                 return request.getfixturevalue("postgres")
-            return stack.enter_context(MysqlServer(kind, "--skip-log-bin", "--max-connections=500", *OPTIONS[kind]))
+            return stack.enter_context(MysqlServer(kind, "--skip-log-bin", *SHARED_OPTIONS, *OPTIONS[kind]))
 
         yield server
 

@@ -52,6 +52,14 @@ class Postgres(Dialect):
         waits = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"
         return self.sql(waits)[0][0]
 
+    def client_ports(self):
+        sessions = "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()"
+        return [port for (port,) in self.sql(f"SELECT client_port {sessions}")]
+
+    def commits(self):
+        """Counts the server's transactions that have written."""
+        return int(self.sql("SELECT pg_snapshot_xmax(pg_current_snapshot())::text")[0][0])
+
     def end_sessions(self):
         self.sql(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
@@ -123,6 +131,14 @@ class Mysql(Dialect):
     def lock_waits(self):
         """InnoDB's own list stays stale while it is polled."""
         return len(self._sessions("info LIKE '%UPDATE item%'"))
+
+    def client_ports(self):
+        hosts = self.sql("SELECT host FROM information_schema.processlist WHERE db = DATABASE() AND host LIKE '%:%'")
+        return [int(host.rpartition(":")[2]) for (host,) in hosts]
+
+    def commits(self):
+        count = "SELECT count FROM information_schema.innodb_metrics WHERE name = 'trx_rw_commits'"
+        return self.sql(count)[0][0]
 
     def end_sessions(self):
         self.server.end_sessions(self._sessions("TRUE"))

@@ -54,6 +54,8 @@ export interface ParticipantOptions {
   tls?: SecureContextOptions | undefined;
   /** How many functions run at the same time. Default: 8. The limit is the size of the pool less 2. */
   maxPrepares?: number | undefined;
+  /** How many calls wait up to 500 ms for one of these places. Default: 64. */
+  maxQueued?: number | undefined;
   /** Milliseconds until the service asks for the outcome of a prepared branch. Default: 5000. */
   grace?: number | undefined;
   /** Milliseconds for which `stop()` waits for prepared branches. Default: 10,000. */

@@ -153,6 +153,11 @@ class MysqlDatabase {
     return JSON.parse(entry.body).attempt > 1 ? this.knownVote(entry) : null;
   }
 
+  /** Has nothing to record, because the claim does that. @returns {Promise<number[]>} */
+  async enterAll() {
+    return [];
+  }
+
   /** @param {Entry} entry */
   async knownVote(entry) {
     const answer = await this.answer(entry);

@@ -8,6 +8,7 @@ const { JoinedWork } = require("./joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining.cjs");
 const { validate } = require("./json.cjs");
 const { prometheusText } = require("./metrics.cjs");
+const { Places } = require("./places.cjs");
 const { nameOf } = require("./prepared_branches.cjs");
 const { Protocol } = require("./protocol.cjs");
 const { Recovery } = require("./recovery.cjs");
@@ -47,7 +48,7 @@ function typed(first, second) {
 class Participants {
   #options;
   #secretFile;
-  #maxPrepares;
+  #places;
   #protocol;
   #reservations;
   #recovery;
@@ -60,8 +61,9 @@ class Participants {
     const available = (store.connections ?? Infinity) - SPARE_CONNECTIONS;
     this.#options = { ...options, coordinators: [...(options.coordinators ?? [])] };
     this.#secretFile = options.secretFile ?? undefined;
-    this.#maxPrepares = Math.max(1, Math.min(options.maxPrepares ?? 8, available));
-    this.#protocol = new Protocol(store, options, this.#maxPrepares);
+    const maxPrepares = Math.max(1, Math.min(options.maxPrepares ?? 8, available));
+    this.#places = new Places(maxPrepares, options.maxQueued ?? 64);
+    this.#protocol = new Protocol(store, options, maxPrepares);
     this.#reservations = new Reservations(this.#protocol);
     this.#recovery = new Recovery(this.#protocol, this.#options);
   }
@@ -101,12 +103,19 @@ class Participants {
 
   /** Runs joined work in one of the `maxPrepares` places. @template T @param {() => Promise<T>} task */
   async #inPlace(task) {
-    const end = performance.now() + PLACE_WAIT;
-    while (this.#works.size >= this.#maxPrepares && performance.now() < end)
-      await settlesWithin(this.#works.next(), end - performance.now());
-    const overload = this.#overload();
-    if (overload) throw new Unavailable(overload);
-    const result = task();
+    if (!this.#keepsPlace(await this.#places.take(PLACE_WAIT))) throw new Unavailable(this.#overload());
+    return this.#work(task);
+  }
+
+  /** Gives a place back if the service has begun to stop. @param {boolean} isTaken */
+  #keepsPlace(isTaken) {
+    if (isTaken && this.#recovery.isStopping) this.#places.release();
+    return isTaken && !this.#recovery.isStopping;
+  }
+
+  /** Runs a task in a place that is taken, and frees that. @template T @param {() => Promise<T>} task */
+  #work(task) {
+    const result = (async () => task())().finally(() => this.#places.release());
     this.#works.add(result);
     return result;
   }
@@ -114,7 +123,6 @@ class Participants {
   /** Returns why the service takes no work now, and counts that. */
   #overload() {
     const { isStopping } = this.#recovery;
-    if (!isStopping && this.#works.size < this.#maxPrepares) return undefined;
     this.#protocol.metrics.count("notDone", "overloaded");
     return `the service is ${isStopping ? "stopping" : "busy"}`;
   }
@@ -218,11 +226,14 @@ class Participants {
     // The branch of a vote may be prepared, so no error refuses it.
     if (isVote(call)) return this.#answer(call).catch((error) => this.#failed(call, error, false));
     if (!isWork(call)) return this.#answer(call);
-    const overload = this.#overload();
-    if (overload) return reply(503, overload, { retry_after_ms: 50 });
-    const answer = this.#answer(call);
-    this.#works.add(answer);
-    return answer;
+    this.#protocol.announce(call);
+    try {
+      const hasPlace = !this.#recovery.isStopping && this.#keepsPlace(await this.#places.takeSoon());
+      if (hasPlace) return await this.#work(() => this.#answer(call));
+      return reply(503, this.#overload(), { retry_after_ms: 50 });
+    } finally {
+      this.#protocol.entries.withdraw(call);
+    }
   }
 
   /** @param {Call} call @returns {Promise<Reply>} */

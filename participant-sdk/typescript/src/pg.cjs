@@ -2,9 +2,9 @@
 const { forbidInParts } = require("./ambient.cjs");
 const { DriverStore } = require("./driver_store.cjs");
 const { PG, leaseFrom, openBeside, outliveConnections, queryValue } = require("./pg_driver.cjs");
-const { BEGIN } = require("./statements.cjs");
 
 /** @import { Store } from "./index.cjs" */
+/** @import { PgControl } from "./pg_driver.cjs" */
 /** @import { Pool, PoolClient } from "pg" */
 
 /** @extends {DriverStore<PoolClient>} @implements {Store<PoolClient>} */
@@ -18,7 +18,7 @@ class PgStore extends DriverStore {
     super(PG, {
       lease: () => leaseFrom(pool),
       async begin(control) {
-        await control.query(BEGIN, []);
+        /** @type {PgControl} */ (control).owesBegin = true;
         return control.guarded;
       },
       queryIn: queryValue,

@@ -147,7 +147,7 @@ class PgDatabase {
 
   /**
    * Records a call through the application's pool. Rejects with Unavailable unless the server rejects the statement.
-   * @param {"enter" | "enter_reservation"} name
+   * @param {"enter" | "enter_all" | "enter_reservation"} name
    * @param {Value[]} values
    * @returns {Promise<string | null>}
    */
@@ -176,7 +176,18 @@ class PgDatabase {
     return this.#enter("enter", [xid, branch, body, payload, work]);
   }
 
-  /** Does the same without the application's pool. @param {Entry} entry @returns {Promise<string | null>} */
+  /**
+   * Records several prepares. Returns the positions of those whose work must run. The others still need enter().
+   * @param {Entry[]} entries
+   * @returns {Promise<number[]>}
+   */
+  async enterAll(entries) {
+    if ((await this.info()).version < 2) return [];
+    const listed = entries.map(({ xid, branch, body, payload, work }) => [xid, branch, body, payload, work]);
+    return JSON.parse(String(await this.#enter("enter_all", [JSON.stringify(listed)])));
+  }
+
+  /** Does enter() without the application's pool. @param {Entry} entry @returns {Promise<string | null>} */
   async knownVote({ xid, branch, body, payload, work }) {
     return this.sharesPool ? null : this.call("enter", [xid, branch, body, payload, work]);
   }

@@ -2,7 +2,7 @@
 const { promisify } = require("./builtins.cjs");
 const { Control } = require("./driver_store.cjs");
 const { isStalePlan, keepMessage, serverError } = require("./failures.cjs");
-const { COMMIT, ISOLATION_LEVEL, PING, ROLLBACK } = require("./statements.cjs");
+const { BEGIN, COMMIT, ISOLATION_LEVEL, PING, ROLLBACK } = require("./statements.cjs");
 const { ignore, settlesWithin } = require("./waiting.cjs");
 
 /** @import { Driver, Lease } from "./driver_store.cjs" */
@@ -99,6 +99,8 @@ async function openBeside(pool) {
 }
 
 class PgControl extends Control {
+  /** No transaction is open, and the next statement needs one. This saves the round trips of an empty transaction. */
+  owesBegin = false;
   #isBroken = false;
   #hasStalePlan = false;
   #client;
@@ -120,7 +122,7 @@ class PgControl extends Control {
     const [config] = args;
     this.nesting.noteStatement();
     const sql = typeof config === "string" ? config : (config?.text ?? config?.cursor?.text);
-    if (typeof config?.submit === "function") return this.guard.admit(sql) ? this.#client.query(...args) : config;
+    if (typeof config?.submit === "function") return this.guard.admit(sql) ? this.#begun().query(...args) : config;
     const callback = typeof args.at(-1) === "function" ? args.pop() : config?.callback;
     if (config?.callback) args[0] = { ...config, callback: undefined };
     const result = this.#send(sql, args);
@@ -136,7 +138,7 @@ class PgControl extends Control {
   async #send(sql, args) {
     if (!this.guard.admit(sql)) return { command: ROLLBACK, rowCount: null, rows: [], fields: [] };
     try {
-      return await this.guard.track(this.#client.query(...args));
+      return await this.guard.track(this.#begun().query(...args));
     } catch (error) {
       keepMessage(error);
       this.#hasStalePlan ||= isStalePlan(serverError(error)); // pg would use that plan for ever
@@ -144,9 +146,34 @@ class PgControl extends Control {
     }
   }
 
+  /** Returns the client for a statement in the transaction. The driver keeps statements in order. */
+  #begun() {
+    // A closed connection rejects the next statement, which would otherwise commit by itself.
+    if (this.owesBegin) this.#client.query(BEGIN, (/** @type {unknown} */ error) => error && this.#close());
+    this.owesBegin = false;
+    return this.#client;
+  }
+
+  #close() {
+    this.#break();
+    this.#client.end().catch(ignore);
+  }
+
   /** @param {string} sql @param {Value[]} values */
   query(sql, values) {
-    return queryValue(this.#client, sql, values);
+    return queryValue(this.#begun(), sql, values);
+  }
+
+  /** Sends the BEGIN that is owed and a query in one message. @param {string} sql @returns {Promise<any>} */
+  async beginWith(sql) {
+    this.owesBegin = false;
+    return firstValue((await this.#client.query(`${BEGIN}; ${sql}`))[1]);
+  }
+
+  /** Sends the ending of a prepare. Its last BEGIN follows only if another statement does. @param {string} ending */
+  async prepare(ending) {
+    await this.query(ending.replace(/; BEGIN$/, ""), []);
+    this.owesBegin = true;
   }
 
   isolationLevel() {
@@ -158,12 +185,12 @@ class PgControl extends Control {
   }
 
   async commit() {
-    const { command } = await this.#client.query(COMMIT);
+    const { command } = await this.#begun().query(COMMIT);
     if (command !== COMMIT) throw new Error("the transaction was rolled back, because a statement in it had failed");
   }
 
   async rollBack() {
-    await this.#client.query(ROLLBACK).catch(this.#break);
+    if (!this.owesBegin) await this.#client.query(ROLLBACK).catch(this.#break);
   }
 
   /** @param {Lease} lease */

@@ -1,5 +1,7 @@
 // The library's calls in one transaction of the work, on PostgreSQL. Each claim returns the SQL that ends the work.
 const { isUnavailable } = require("./failures.cjs");
+const { PgControl } = require("./pg_driver.cjs");
+const { literalCall } = require("./statements.cjs");
 
 /** @import { Entry } from "./database.cjs" */
 /** @import { Explanation, TransactionControl, Value } from "./index.cjs" */
@@ -23,8 +25,16 @@ class PgWork {
   }
 
   /** @param {string} name @param {Value[]} values */
+  async #literalCall(name, values) {
+    return literalCall(name, values, (await this.#database.info()).schema);
+  }
+
+  /** @param {string} name @param {Value[]} values */
   async #claim(name, values) {
-    this.#ending = await this.#call(name, values);
+    const control = this.#control;
+    this.#ending = await (control instanceof PgControl && control.owesBegin
+      ? control.beginWith(await this.#literalCall(name, values))
+      : this.#call(name, values));
     return this.#ending !== null;
   }
 
@@ -50,13 +60,13 @@ class PgWork {
   }
 
   prepare() {
-    return this.#end();
+    return this.#control instanceof PgControl ? this.#control.prepare(this.#ending) : this.#end();
   }
 
   /** @param {Entry} entry @param {number | null} undone @param {string | null} result */
   async leave({ xid, branch }, undone, result) {
-    await this.#end();
-    await this.#call("leave", [xid, branch, undone, result]);
+    const leave = await this.#literalCall("leave", [xid, branch, undone, result]);
+    await this.#control.query(`${this.#ending}; ${leave}`, []);
   }
 
   /** @param {Entry} entry */

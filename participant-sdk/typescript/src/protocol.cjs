@@ -2,6 +2,7 @@
 const { Attempt } = require("./attempt.cjs");
 const { branchOf, isUndo } = require("./branch.cjs");
 const { databaseOf } = require("./database.cjs");
+const { Entries } = require("./entries.cjs");
 const { Refused, TryLater, Unavailable, describe } = require("./errors.cjs");
 const { classify, explain, summarize, unavailable } = require("./failures.cjs");
 const { Functions } = require("./functions.cjs");
@@ -21,6 +22,7 @@ const { awaitQueries } = require("./waiting.cjs");
 /** @typedef {BranchId & { operation: string } & Partial<Call>} Request */
 
 const LONGEST_VOTE_PAUSE = 64;
+const IN_FAILED_TRANSACTION = "25P02"; // an earlier user has left the connection so
 const YES = '{"status": 200, "vote": "yes"}';
 
 /** @param {string | null} [result] JSON text */
@@ -28,6 +30,7 @@ const committed = (result) => `{"status": 200, "outcome": "committed"${result ? 
 
 class Protocol {
   functions = new Functions();
+  entries = new Entries(async (calls) => this.database.enterAll(calls.map((call) => this.entry(call))));
 
   /** @param {Store<any>} store @param {ParticipantOptions} options @param {number} maxPrepares */
   constructor(store, options, maxPrepares) {
@@ -48,6 +51,12 @@ class Protocol {
     if (operation === "commit" || operation === "abort") return this.finish(operation, call);
     const capability = (body.capability ?? headers["concordat-capability"]) || null;
     return this.database.call("serve", [operation, xid, branch, JSON.stringify(body), capability]);
+  }
+
+  /** Lets a prepare share the statement for its record. @param {Call} call */
+  announce(call) {
+    const isReservation = this.functions.reservations.has(this.functions.resolve(call.body.participant));
+    if (call.operation === "prepare" && !isReservation) this.entries.announce(call);
   }
 
   /** @param {Request} call @returns {Entry} */
@@ -89,7 +98,7 @@ class Protocol {
 
   /** @param {Call} call @param {Entry} entry */
   async #workAndPrepare(call, entry) {
-    const known = await this.database.enter(entry);
+    const known = (await this.entries.enter(call)) ? null : await this.database.enter(entry);
     if (known !== null) return known;
     const attempt = await this.attempt(call, {
       claim: (calls) => calls.claim(entry),
@@ -172,7 +181,8 @@ class Protocol {
     const error = failure?.error;
     const known = explain(this.store, error);
     if (stage === "ending" && calls?.mayHaveEnded(known)) throw error;
-    if (stage === "connecting" || isBroken || (stage === "claiming" && !known && !(error instanceof Refused)))
+    const hasNotBegun = known ? known.sqlstate === IN_FAILED_TRANSACTION : !(error instanceof Refused);
+    if (stage === "connecting" || isBroken || (stage === "claiming" && hasNotBegun))
       return unavailable(this.store, error);
     return classify(this.store, error);
   }

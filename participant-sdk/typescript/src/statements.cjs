@@ -22,6 +22,22 @@ const PROBE_NAME = "concordat.probe";
 const functionCall = (name, values, schema) =>
   `SELECT ${schema ? `${schema}.` : ""}concordat_${name}(${values.map((_, index) => `$${index + 1}`).join(", ")})`;
 
+/** A text never stands in the SQL as it is, unless it has only harmless characters. @param {Value} value */
+function literal(value) {
+  if (value === null || typeof value === "number" || typeof value === "boolean") return String(value);
+  const text = String(value);
+  if (/^[\w.-]*$/.test(text)) return `'${text}'`;
+  return `pg_catalog.convert_from(pg_catalog.decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;
+}
+
+/**
+ * Calls a function without parameters, so that the call can share a message with other statements.
+ * @param {string} name without the prefix
+ * @param {Value[]} values
+ * @param {string} schema quoted
+ */
+const literalCall = (name, values, schema) => `SELECT ${schema}.concordat_${name}(${values.map(literal).join(", ")})`;
+
 /** @param {"commit" | "abort"} decision @param {string} prefix @param {string} xid @param {number} branch */
 const finishPrepared = (decision, prefix, xid, branch) =>
   `${decision === "commit" ? COMMIT : ROLLBACK} PREPARED '${`${prefix}:${xid}:${branch}`.replaceAll("'", "''")}'`;
@@ -102,4 +118,5 @@ exports.SET_PROBE = SET_PROBE;
 exports.fenceStatements = fenceStatements;
 exports.finishPrepared = finishPrepared;
 exports.functionCall = functionCall;
+exports.literalCall = literalCall;
 exports.transactionEnding = transactionEnding;

@@ -67,11 +67,6 @@ class Pending {
     this.#promises.add(settled);
   }
 
-  /** Waits until one has settled. */
-  next() {
-    return Promise.race(this.#promises);
-  }
-
   /** Waits until none is left. */
   async drained() {
     while (this.#promises.size > 0) await Promise.all(this.#promises);

@@ -158,6 +158,10 @@ class Database(ABC):
     async def enter(self, call: Call, release_when_begun: bool | None = None) -> Reply | None:
         """Precedes a prepare. Returns the reply if the work must not run. Reservations pass `release_when_begun`."""
 
+    async def enter_all(self, calls: Sequence[Call]) -> list[int]:
+        """Records several prepares. Returns the positions of those whose work must run. The others need `enter`."""
+        return []
+
     @abstractmethod
     async def earlier_vote(self, call: Call) -> Reply | None:
         """Returns the vote of a repeated prepare. The pool may be waiting for the rows of this very branch."""

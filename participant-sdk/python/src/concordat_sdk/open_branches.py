@@ -17,37 +17,62 @@ log = logging.getLogger("concordat")
 
 MAX_KEPT = 10_000  # prepared branches, and also branches whose hooks wait for their turn
 MAX_ASKED = 1000  # branches in one query for outcomes
+QUEUE_SECONDS = 0.5
+QUEUE_PAUSE_SECONDS = 2
 
 
 class OpenBranches:
     """Limits the work, runs hooks after the outcome, and tells a stop when nothing is open. Any thread may call it."""
 
-    def __init__(self, store: Adapter, scheduler: Scheduler, max_working: int) -> None:
+    def __init__(self, store: Adapter, scheduler: Scheduler, max_working: int, max_queued: int) -> None:
         self.is_stopping = False
         self._store = store
         self._scheduler = scheduler
         self._max_working = max_working
+        self._max_queued = max_queued
+        self._queued = 0  # those of the waiting calls that are a coordinator's
+        self._paused_until = 0.0
         self._lock = threading.RLock()  # a signal handler may call stop()
         self._working = 0
-        self._waiting: list[Any] = []  # the event of each part that waits for a place, the oldest first
+        self._waiting: list[Any] = []  # the event of each call or part that waits for a place, the oldest first
         self._prepared: dict[tuple[str, int], BranchState] = {}
         self._hook_jobs: set[Any] = set()
         self._drained = scheduler.event()
 
-    def begin_work(self) -> bool:
-        """Returns whether the service takes more work. If so, call `end_work` afterwards."""
+    def _begin_work(self) -> bool:
         with self._lock:
             accepted = not self.is_stopping and self._working < self._max_working
             self._working += accepted
             return accepted
 
+    async def take_place_soon(self) -> bool:
+        """Does `wait_for_place` for a coordinator's call.
+
+        After a wait in vain no call waits for a while: the service is overloaded, or the work waits for decisions that
+        the waiting calls keep from arriving.
+        """
+        with self._lock:
+            if not self._waiting and self._begin_work():
+                return True
+            if self.is_stopping or self._queued >= self._max_queued or time.monotonic() < self._paused_until:
+                return False
+            self._queued += 1
+        try:
+            if await self.wait_for_place(QUEUE_SECONDS):
+                return True
+            self._paused_until = time.monotonic() + QUEUE_PAUSE_SECONDS
+            return False
+        finally:
+            with self._lock:
+                self._queued -= 1
+
     async def wait_for_place(self, seconds: float) -> bool:
-        """Does the same as `begin_work`, but waits while the service is busy."""
+        """Waits while the service is busy, and returns whether it takes the work. If so, call `end_work` afterwards."""
         end, freed = time.monotonic() + seconds, self._scheduler.event()
         with self._lock:
             self._waiting.append(freed)
         try:
-            while not (self._waiting[0] is freed and self.begin_work()):
+            while not (self._waiting[0] is freed and self._begin_work()):
                 if self.is_stopping or not await self._scheduler.wait(freed, end - time.monotonic()):
                     return False
                 freed.clear()
@@ -58,7 +83,7 @@ class OpenBranches:
                 self._notify()
 
     def end_work(self) -> None:
-        """Frees the place that `begin_work` took."""
+        """Frees the place that `wait_for_place` took."""
         with self._lock:
             self._working -= 1
             self._notify()
@@ -114,7 +139,7 @@ class OpenBranches:
             log.warning("the service stops with %s open branches", self._working + len(self._prepared))
 
     def _notify(self) -> None:
-        if self._waiting:
+        if self._waiting and (self._working < self._max_working or self.is_stopping):
             self._waiting[0].set()
         if self.is_stopping and not self._working and not self._prepared:
             self._drained.set()

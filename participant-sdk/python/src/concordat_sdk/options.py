@@ -21,6 +21,8 @@ class Options(TypedDict, total=False):
     token: the token for coordinators with an access file.
     tls: the context for coordinators and participants behind https://.
     max_prepares: how many branches do their work at the same time. Default: 8.
+    max_queued: how many calls wait up to 0.5 s for one of these places. Under WSGI each keeps a thread of the server.
+        Default: twice max_prepares, and 64 for AsyncParticipants.
     max_parts: how many joined requests and callers work or wait at the same time. Keep it below the server's number of
         threads. Default: three times max_prepares, and 1000 for AsyncParticipants.
     deadline: the seconds for which a joined transaction repeats a request that no coordinator answers. Default: 30.
@@ -39,6 +41,7 @@ class Options(TypedDict, total=False):
     token: str | None
     tls: ssl.SSLContext | None
     max_prepares: int
+    max_queued: int | None
     max_parts: int | None
     deadline: float
     grace: float
@@ -66,6 +69,7 @@ class Settings:
     deadline: float = 30
     prepared_transactions: bool = True
     ignored_tables: Collection[str] = ()
+    max_queued: int | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.ignored_tables, str):

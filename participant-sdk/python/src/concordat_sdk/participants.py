@@ -37,7 +37,8 @@ class Participants(Service[Tx]):
 
     def _reset(self) -> None:
         super()._reset()
-        self._work_threads = ThreadPoolExecutor(2 * max(self._settings.max_prepares, 1), "concordat-work")
+        threads = 2 * max(self._settings.max_prepares, 1) + self._runtime.max_queued
+        self._work_threads = ThreadPoolExecutor(threads, "concordat-work")
         self._decision_threads = ThreadPoolExecutor(2 * MAX_CONNECTIONS, "concordat-decisions")
 
     def start(self) -> None:

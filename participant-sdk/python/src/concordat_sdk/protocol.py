@@ -10,6 +10,7 @@ from concordat_sdk import errors, metrics
 from concordat_sdk.calls import COMMITTED, FIRST_UNDO_BRANCH, Call, Reply, later, member, rejection
 from concordat_sdk.concurrency import Scheduler, pause
 from concordat_sdk.database import INSTALL, Database
+from concordat_sdk.entries import Entries
 from concordat_sdk.errors import Conflict, Refused, TryLater, Unavailable, describe, error_code, first_line, message
 from concordat_sdk.functions import Function, Functions, Reservation
 from concordat_sdk.open_branches import OpenBranches
@@ -36,6 +37,7 @@ class Protocol:
         counters: metrics.Metrics,
         scheduler: Scheduler,
     ) -> None:
+        self.entries = Entries(database, scheduler)
         self._database = database
         self._functions = functions
         self._branches = branches
@@ -45,6 +47,11 @@ class Protocol:
     def uses_pool(self, call: Call) -> bool:
         """Tells whether the call runs a function of the application."""
         return call.is_work or (call.operation in ("commit", "abort") and self._reservation(call) is not None)
+
+    def announce(self, call: Call) -> None:
+        """Lets a prepare share the statement for its record."""
+        if call.operation == "prepare" and self._reservation(call) is None:
+            self.entries.announce(call)
 
     async def answer(self, call: Call) -> Reply:
         """Carries out a call."""
@@ -114,7 +121,7 @@ class Protocol:
 
     async def _enter(self, call: Call, release_when_begun: bool | None = None) -> Reply | None:
         try:
-            return await self._database.enter(call, release_when_begun)
+            return None if await self.entries.enter(call) else await self._database.enter(call, release_when_begun)
         except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
             reply = await self._answer_error(call, Stage.CONNECTING, error)
         return await self._or_earlier_vote(call, reply) if release_when_begun is None else reply

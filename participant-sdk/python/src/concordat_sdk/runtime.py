@@ -20,6 +20,7 @@ from concordat_sdk.sql import Postgres
 from concordat_sdk.store import Adapter
 
 MAX_ASYNC_PARTS = 1000
+MAX_ASYNC_QUEUED = 64
 
 
 class Runtime:
@@ -33,7 +34,9 @@ class Runtime:
         decisions = store if settings.decision_store is None else Adapter(settings.decision_store, store.is_async)
         self.connections = DecisionConnections(decisions, self.scheduler)
         self._store = store
-        self.branches = OpenBranches(store, self.scheduler, settings.max_prepares)
+        default_queued = MAX_ASYNC_QUEUED if store.is_async else 2 * settings.max_prepares
+        self.max_queued = default_queued if settings.max_queued is None else settings.max_queued
+        self.branches = OpenBranches(store, self.scheduler, settings.max_prepares, self.max_queued)
         default_parts = MAX_ASYNC_PARTS if store.is_async else 3 * settings.max_prepares
         self.parts = threading.Semaphore(settings.max_parts or default_parts)  # it is only tried, so it never blocks
 

@@ -174,17 +174,25 @@ class Service(Generic[Tx]):
     async def _serve(self, call: Call | Reply) -> Reply:
         if isinstance(call, Reply):
             return call
-        branches = self._runtime.branches
-        if call.is_work and not branches.begin_work():
-            self.metrics.record(metrics.NOT_DONE, "later" if branches.is_stopping else "overloaded")
-            return later("the service is stopping" if branches.is_stopping else "the service is busy")
+        if not call.is_work:
+            return await self._answer_and_count(call)
+        branches, has_place = self._runtime.branches, False
+        try:
+            self._runtime.protocol.announce(call)
+            if has_place := await branches.take_place_soon():
+                return await self._answer_and_count(call)
+        finally:
+            if has_place:
+                branches.end_work()
+            self._runtime.protocol.entries.withdraw(call)
+        self.metrics.record(metrics.NOT_DONE, "later" if branches.is_stopping else "overloaded")
+        return later("the service is stopping" if branches.is_stopping else "the service is busy")
+
+    async def _answer_and_count(self, call: Call) -> Reply:
         try:
             reply = await self._answer(call)
         except Exception as error:  # noqa: BLE001 - the coordinator must get an answer
             reply = self._failure(call, error)
-        finally:
-            if call.is_work:
-                branches.end_work()
         if reply.status in NOT_DONE:
             self.metrics.record(metrics.NOT_DONE, NOT_DONE[reply.status])
         return reply

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
+import re
 from collections.abc import AsyncIterator, Sequence
 from importlib import resources
 from typing import Any
@@ -18,6 +19,7 @@ log = logging.getLogger("concordat")
 
 SCHEMA_VERSION = 2
 NOT_HERE = ("42704", "0A000", "55000")  # no such prepared transaction, another database's, another replica is ending it
+HARMLESS = re.compile(r"[A-Za-z0-9._-]*")
 UNDEFINED_FUNCTION = "42883"
 SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation"
 CANNOT_JOIN = f"joined transactions need newer functions of Concordat: {INSTALL}"
@@ -47,6 +49,17 @@ def _select(info: SchemaInfo, name: str, values: Sequence[Value]) -> str:
     return f"SELECT {info.schema}.concordat_{name}({', '.join(['%s'] * len(values))})"
 
 
+def _literal(value: Value) -> str:
+    """A text never stands in the SQL as it is, unless it has only harmless characters."""
+    if value is None:
+        return "NULL"
+    if isinstance(value, int):
+        return str(value)
+    if HARMLESS.fullmatch(value):
+        return f"'{value}'"
+    return f"pg_catalog.convert_from(pg_catalog.decode('{value.encode().hex()}', 'hex'), 'UTF8')"
+
+
 def schema_sql() -> str:
     """Returns one SQL statement that installs or upgrades Concordat's tables and functions.
 
@@ -73,8 +86,9 @@ class PostgresAttempt(Attempt):
         await self._end()
 
     async def leave(self, call: Call, result: str | None) -> None:
-        await self._end()
-        await self._call("leave", call.xid, call.branch, call.undone_branch, result)
+        """The call shares its message with the ending, so it can have no parameters."""
+        values = ", ".join(map(_literal, (call.xid, call.branch, call.undone_branch, result)))
+        await self._store.query(f"{self._ending}; SELECT {self.info.schema}.concordat_leave({values})", (), self._tx)
 
     async def claim_reservation(self, call: Call) -> Any:
         claimed = json.loads(await self._call("claim_reservation", call.operation, call.xid, call.branch) or "null")
@@ -151,6 +165,12 @@ class Postgres(Database):
         else:
             text = await self._work(None, "enter_reservation", *values, release_when_begun)
         return None if text is None else reply_of(text)
+
+    async def enter_all(self, calls: Sequence[Call]) -> list[int]:
+        if not self.is_current:
+            return []
+        listed = json.dumps([(*_entry(call), call.work) for call in calls])
+        return list(json.loads(await self._work(None, "enter_all", listed)))
 
     async def earlier_vote(self, call: Call) -> Reply | None:
         text = await self._decide("enter", *_entry(call), call.work)

@@ -17,6 +17,8 @@ record Call(
         UnaryOperator<String> headers) {
     static final int FIRST_UNDO_BRANCH = 32768;
 
+    private static final String WORK = "Concordat-Work";
+
     /** The branch of joined work before its step is added. */
     static final int UNNUMBERED = -1;
 
@@ -72,13 +74,20 @@ record Call(
         return new Call(operation, otherXid, otherBranch, body, payload, headers);
     }
 
+    /** Returns a copy that keeps only the header of {@link #work}. */
+    Call withOnlyWork() {
+        String work = work();
+        return new Call(
+                operation, xid, branch, body, payload, name -> name.equals(WORK) ? work : null);
+    }
+
     String header(String name) {
         return headers.apply(name);
     }
 
     /** Returns the coordinator's digest of the work, or null. */
     String work() {
-        return header("Concordat-Work");
+        return header(WORK);
     }
 
     String capability() {

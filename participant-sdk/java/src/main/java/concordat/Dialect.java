@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
@@ -34,6 +35,14 @@ interface Dialect {
 
     /** Records a prepare. Returns its answer, or null if the work must run. */
     String enter(Call call) throws Exception;
+
+    /**
+     * Records several prepares. Returns the positions of those whose work must run. The others
+     * still need {@link #enter}.
+     */
+    default Set<Integer> enterAll(List<Call> calls) throws Exception {
+        return Set.of();
+    }
 
     /** Does the same as {@link #enter} for a reservation. */
     String enterReservation(Call call, boolean releaseWhenBegun) throws Exception;

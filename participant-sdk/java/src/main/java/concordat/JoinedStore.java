@@ -1,8 +1,6 @@
 package concordat;
 
 import java.util.Optional;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 
@@ -11,13 +9,13 @@ final class JoinedStore {
     private static final int DEFAULT_SERVER_THREADS = 200;
 
     private final Worker worker;
-    private final Semaphore places;
+    private final Places places;
     private final BooleanSupplier isStopped;
     private final Metrics metrics;
     private final AtomicInteger threads = new AtomicInteger();
     private volatile int serverThreads = DEFAULT_SERVER_THREADS;
 
-    JoinedStore(Worker worker, Semaphore places, BooleanSupplier isStopped, Metrics metrics) {
+    JoinedStore(Worker worker, Places places, BooleanSupplier isStopped, Metrics metrics) {
         this.worker = worker;
         this.places = places;
         this.isStopped = isStopped;
@@ -90,7 +88,7 @@ final class JoinedStore {
 
     private void inPlace(TransactionContext.Action<Exception> action) throws Exception {
         try {
-            if (!places.tryAcquire(PoolWait.LIMIT.toMillis(), TimeUnit.MILLISECONDS)) {
+            if (!places.take(PoolWait.LIMIT)) {
                 metrics.countOverload();
                 throw unavailable("the service is busy: all places of max-prepares are taken");
             }

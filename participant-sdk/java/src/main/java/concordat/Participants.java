@@ -13,8 +13,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -76,7 +74,7 @@ public final class Participants implements AutoCloseable {
     private final Routes routes;
     private final int maxPrepares;
     private final Duration stopTimeout;
-    private final Semaphore free;
+    private final Places places;
     private final Exchange.Group group;
     private final JoinedStore joinedStore;
     private volatile boolean isStopped;
@@ -86,7 +84,7 @@ public final class Participants implements AutoCloseable {
         codec = options.codec;
         maxPrepares = options.maxPrepares;
         stopTimeout = options.stopTimeout;
-        free = new Semaphore(maxPrepares);
+        places = new Places(maxPrepares, options.maxQueued);
         Database plain = new Database(pool);
         Transactions store = Objects.requireNonNullElse(options.transactions, plain);
         Secrets secrets = new Secrets(options.secretFile);
@@ -99,7 +97,7 @@ public final class Participants implements AutoCloseable {
         events = new Events(database, store, codec, metrics);
         Worker worker = new Worker(database, store, hooks, events, codec);
         protocol = new Protocol(worker, functions, metrics);
-        joinedStore = new JoinedStore(worker, free, () -> isStopped, metrics);
+        joinedStore = new JoinedStore(worker, places, () -> isStopped, metrics);
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -272,9 +270,7 @@ public final class Participants implements AutoCloseable {
 
     private void awaitBranches(long deadline) throws InterruptedException {
         rehearsed.forEach(branch -> answer(branch.call().as("abort")));
-        if (free.tryAcquire(maxPrepares, deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
-            free.release(maxPrepares);
-        }
+        places.awaitIdle(deadline);
         int left = hooks.awaitBranches(deadline);
         if (left > 0) {
             Log.LOG.log(
@@ -303,24 +299,32 @@ public final class Participants implements AutoCloseable {
 
     private Reply answer(Call call) {
         if (!call.isWork()) {
-            return answerAndCount(call);
-        } else if (!free.tryAcquire()) {
-            metrics.countOverload();
-            return Reply.later(new TryLater(AFTER_OVERLOAD, "the service is busy"));
+            return answerAndCount(call, null);
         }
-        try {
-            return isStopped
-                    ? Reply.later(new TryLater(Failure.SOON, "the service is stopping"))
-                    : answerAndCount(call);
-        } finally {
-            free.release();
+        try (Entries.Entry entry = protocol.announce(call)) {
+            if (isStopped || !places.takeSoon()) {
+                return putOff();
+            }
+            try {
+                return isStopped ? putOff() : answerAndCount(call, entry);
+            } finally {
+                places.release();
+            }
         }
     }
 
-    private Reply answerAndCount(Call call) {
+    private Reply putOff() {
+        if (isStopped) {
+            return Reply.later(new TryLater(Failure.SOON, "the service is stopping"));
+        }
+        metrics.countOverload();
+        return Reply.later(new TryLater(AFTER_OVERLOAD, "the service is busy"));
+    }
+
+    private Reply answerAndCount(Call call, Entries.Entry entry) {
         Reply reply;
         try {
-            reply = protocol.answer(call);
+            reply = protocol.answer(call, entry);
         } catch (TryLater e) {
             reply = Reply.later(e);
         } catch (Exception e) {
@@ -371,6 +375,7 @@ public final class Participants implements AutoCloseable {
         private String token;
         private SSLContext tls;
         private int maxPrepares = 8;
+        private int maxQueued = 64;
         private boolean mayPrepare = true;
         private List<String> ignoredTables = List.of();
         private Duration grace = Duration.ofSeconds(5);
@@ -433,6 +438,15 @@ public final class Participants implements AutoCloseable {
          */
         public Builder maxPrepares(int number) {
             maxPrepares = number;
+            return this;
+        }
+
+        /**
+         * Limits the calls that wait up to 500 ms for one of these places. The default is 64. Each
+         * keeps a thread of the server, which needs further threads for commits and aborts.
+         */
+        public Builder maxQueued(int number) {
+            maxQueued = number;
             return this;
         }
 

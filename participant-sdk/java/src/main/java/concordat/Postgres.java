@@ -8,6 +8,8 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
@@ -68,6 +70,13 @@ final class Postgres implements Dialect {
     /** Returns true if the driver knows that no transaction is open. It sends nothing. */
     static boolean isOutsideTransaction(Connection connection) throws SQLException {
         return isInState(connection, "IDLE");
+    }
+
+    /** Returns true if the driver begins a transaction before any statement outside of one. */
+    static boolean beginsTransactions(Connection connection) throws SQLException {
+        return DRIVER_CONNECTION != null
+                && connection.isWrapperFor(DRIVER_CONNECTION)
+                && !connection.getAutoCommit();
     }
 
     /** The commit of a failed transaction would roll back without an error. */
@@ -152,12 +161,13 @@ final class Postgres implements Dialect {
 
     /** Calls a function in its own schema, because the work may have changed search_path. */
     Object call(Connection connection, String function, Object... values) throws SQLException {
+        return Database.query(connection, select(function, values.length), values);
+    }
+
+    String select(String function, int arguments) {
         String schema = info == null ? "" : info.schema + ".";
-        String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
-        return Database.query(
-                connection,
-                "SELECT " + schema + "concordat_" + function + "(" + parameters + ")",
-                values);
+        String parameters = String.join(", ", Collections.nCopies(arguments, "?"));
+        return "SELECT " + schema + "concordat_" + function + "(" + parameters + ")";
     }
 
     private String decide(String function, Object... values) throws Exception {
@@ -171,6 +181,24 @@ final class Postgres implements Dialect {
         } catch (TryLater unavailable) {
             return earlierVote(call).orElseThrow(() -> unavailable);
         }
+    }
+
+    @Override
+    public Set<Integer> enterAll(List<Call> calls) throws Exception {
+        if (!isCurrent()) {
+            return Set.of();
+        }
+        ArrayNode listed = Json.MAPPER.createArrayNode();
+        for (Call call : calls) {
+            ArrayNode arguments = listed.addArray().add(call.xid()).add(call.branch());
+            arguments.add(call.body().toString()).add(call.payload().toString()).add(call.work());
+        }
+        String text = listed.toString();
+        Object positions =
+                application.useBeforeWork(connection -> call(connection, "enter_all", text));
+        Set<Integer> entered = new HashSet<>();
+        Json.parse((String) positions).forEach(position -> entered.add(position.asInt()));
+        return entered;
     }
 
     @Override

@@ -3,11 +3,14 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.util.Optional;
 
 /** A transaction on PostgreSQL. Each claim returns the SQL that ends its work. */
 final class PostgresTransaction implements WorkTransaction {
+    private static final String BEGIN = "; BEGIN";
+
     private final Postgres database;
     private final boolean mayPrepare;
     private String ending;
@@ -36,16 +39,22 @@ final class PostgresTransaction implements WorkTransaction {
         return ending != null;
     }
 
+    /** Without the last BEGIN, pgjdbc has no rollback to send. */
     @Override
     public void prepare(Connection connection) throws SQLException {
-        Database.execute(connection, ending);
+        boolean needsNoBegin = ending.endsWith(BEGIN) && Postgres.beginsTransactions(connection);
+        int end = ending.length() - (needsNoBegin ? BEGIN.length() : 0);
+        Database.execute(connection, ending.substring(0, end));
     }
 
     @Override
     public void leave(Connection connection, Call call, Integer undoes, String result)
             throws SQLException {
-        Database.execute(connection, ending);
-        database.call(connection, "leave", call.xid(), call.branch(), undoes, result);
+        String sql = ending + "; " + database.select("leave", 4);
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            Database.bind(statement, call.xid(), call.branch(), undoes, result);
+            statement.execute();
+        }
     }
 
     @Override

@@ -18,6 +18,7 @@ final class Protocol {
     private final Functions functions;
     private final Reservations reservations;
     private final Metrics metrics;
+    private final Entries entries = new Entries();
 
     Protocol(Worker worker, Functions functions, Metrics metrics) {
         this.worker = worker;
@@ -26,7 +27,18 @@ final class Protocol {
         this.metrics = metrics;
     }
 
+    /** Lets a prepare share the statement for its record. Returns null for other calls. */
+    Entries.Entry announce(Call call) {
+        boolean isShared = call.isPrepare() && functions.reservation(call).isEmpty();
+        return isShared ? entries.announce(call) : null;
+    }
+
     Reply answer(Call call) throws Exception {
+        return answer(call, null);
+    }
+
+    /** `entry` is the result of {@link #announce}. */
+    Reply answer(Call call, Entries.Entry entry) throws Exception {
         if (call.isVote()) {
             return vote(call);
         } else if (!call.isWork() && !call.isDecision()) {
@@ -38,7 +50,7 @@ final class Protocol {
         } else if (call.isDecision()) {
             return finish(call);
         }
-        return call.isPrepare() ? prepare(call) : commitInOnePhase(call);
+        return call.isPrepare() ? prepare(call, entry) : commitInOnePhase(call);
     }
 
     /**
@@ -54,13 +66,25 @@ final class Protocol {
         return reply;
     }
 
-    private Reply prepare(Call call) throws Exception {
+    private String enter(Call call, Entries.Entry entry) throws Exception {
+        Dialect database = worker.database();
+        try {
+            if (entry != null && entry.enter(database)) {
+                return null;
+            }
+        } catch (TryLater unavailable) {
+            return database.earlierVote(call).orElseThrow(() -> unavailable);
+        }
+        return database.enter(call);
+    }
+
+    private Reply prepare(Call call, Entries.Entry entry) throws Exception {
         WorkTransaction transaction = worker.database().newTransaction();
         Optional<Failure> refusal = transaction.refusal().map(Refused::new).map(Failure::of);
         String known =
                 refusal.isPresent()
                         ? worker.database().refuse("prepare", call, refusal.get())
-                        : worker.database().enter(call);
+                        : enter(call, entry);
         if (known != null) {
             return Reply.of(known);
         }

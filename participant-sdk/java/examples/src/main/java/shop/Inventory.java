@@ -62,7 +62,7 @@ public class Inventory {
         service.startRecovery();
         migrate(database);
         HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", port), 0);
-        server.setExecutor(Executors.newFixedThreadPool(16));
+        server.setExecutor(Executors.newFixedThreadPool(100));
         server.createContext("/v1/branches/", new JdkRoutes(service));
         service.start();
         server.start();

@@ -11,7 +11,7 @@ import java.nio.charset.StandardCharsets;
 
 /**
  * The routes for the JDK's HttpServer, in the context /v1/branches/. Give the server an executor
- * with several threads.
+ * with more threads than `maxPrepares` and `maxQueued` together.
  */
 public final class JdkRoutes implements HttpHandler {
     private final Participants participants;

@@ -25,6 +25,7 @@ record ConcordatProperties(
         String token,
         String caFile,
         @DefaultValue("8") int maxPrepares,
+        @DefaultValue("64") int maxQueued,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
@@ -38,6 +39,7 @@ record ConcordatProperties(
                 .token(token)
                 .tls(tls())
                 .maxPrepares(maxPrepares)
+                .maxQueued(maxQueued)
                 .preparedTransactions(preparedTransactions)
                 .ignoredTables(ignoredTables.toArray(String[]::new))
                 .grace(grace)

@@ -1,0 +1,117 @@
+"""Counts the round trips and the commits of a branch. Both need no quiet machine."""
+
+import re
+import subprocess
+
+import pytest
+from stage import new_id
+
+pytestmark = pytest.mark.timeout(func_only=True)
+
+ATTEMPTS = 30  # recovery, new connections and statements that a driver prepares change single counts
+
+# The round trips of a prepare with its commit, and of a step. The work is one statement. MariaDB prepares nothing, and
+# a store without a pool ends its connections before they can be counted.
+ROUND_TRIPS = {
+    "cpp/statements": (3, 2),
+    "cpp/libpqxx": (4, 3),
+    "go/sql": (7, 5),
+    "go/pgx": (7, 5),
+    "go/gorm": (7, 5),
+    "go/gorm-prepared": (7, 5),
+    "go/sql-mysql": (18, 14),
+    "go/gorm-mysql": (12, 10),
+    "go/sql-mariadb": (None, 11),
+    "java/jdbc": (5, 4),
+    "java/pinned": (5, 4),
+    "java/spring": (5, 4),
+    "java/jpa": (5, 4),
+    "java/jdbc-mysql": (13, 11),
+    "java/mybatis-mysql": (13, 11),
+    "java/jpa-mysql": (13, 11),
+    "java/jdbc-mariadb": (None, 6),
+    "python/psycopg": (7, 5),
+    "python/sqlalchemy": (7, 5),
+    "python/django": (7, 5),
+    "python/asyncpg": (9, 6),
+    "python/sqlalchemy-async": (8, 6),
+    "python/pymysql-mysql": (11, 9),
+    "python/sqlalchemy-async-mysql": (11, 9),
+    "python/sqlalchemy-mysql": (11, 9),
+    "python/pymysql-mariadb": (None, 7),
+    "typescript/pg": (5, 4),
+    "typescript/drizzle": (6, 5),
+    "typescript/prisma": (7, 5),
+    "typescript/typeorm": (6, 5),
+    "typescript/sequelize": (6, 5),
+    "typescript/knex": (6, 5),
+    "typescript/postgres": (9, 6),
+    "typescript/drizzle-mysql": (10, 8),
+    "typescript/prisma-mysql": (13, 11),
+    "typescript/typeorm-mysql": (10, 8),
+    "typescript/sequelize-mysql": (10, 8),
+    "typescript/knex-mysql": (10, 8),
+    "typescript/mysql2-mysql": (10, 8),
+    "typescript/sequelize-mariadb": (None, 5),
+    "python/django-unpooled": (None, None),
+    "python/django-mysql": (None, None),
+}
+# The same for transactions that write. On PostgreSQL the record of a prepare has a commit of its own.
+COMMITS = {"postgresql": (2, 1), "mysql": (1, 1), "mariadb": (None, 1)}
+
+
+def round_trips(store):
+    """The kernel's count for each connection of the server. A round trip has data in both directions."""
+    command = [
+        "ss",
+        "--tcp",
+        "--info",
+        "--numeric",
+        "--oneline",
+        "--no-header",
+        f"sport = :{store.dialect.server.port}",
+    ]
+    lines = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout.splitlines()
+    return {
+        int(line.split()[4].rpartition(":")[2]): min(
+            map(int, re.findall(r"data_segs_(?:in|out):(\d+)", line)), default=0
+        )
+        for line in lines
+    }
+
+
+def cost(store, branch):
+    """Returns round trips and commits, or None if the store has opened or closed a connection meanwhile."""
+    ports, commits = set(store.dialect.client_ports()), store.dialect.commits()
+    before = round_trips(store)
+    branch(store, new_id())
+    after = round_trips(store)
+    if ports != set(store.dialect.client_ports()):
+        return None
+    return sum(after.get(port, 0) - before.get(port, 0) for port in ports), store.dialect.commits() - commits
+
+
+def prepare_and_commit(store, xid):
+    store.prepare(xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"])
+    store.end("commit", xid)
+
+
+def step(store, xid):
+    answer = store.work("commit-one-phase", xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"])
+    assert answer.member("outcome") == "committed", answer.text
+
+
+@pytest.mark.parametrize(("kind", "branch"), [(0, prepare_and_commit), (1, step)], ids=["prepare", "step"])
+def test_a_branch_has_few_round_trips_and_commits(stores, kind, branch):
+    """The stores take turns, because a server counts the commits of all its databases."""
+    wrong = {}
+    for store in stores:
+        is_twin = store.kind == "mariadb" and store.name not in ROUND_TRIPS  # of a store on MySQL
+        if is_twin or ROUND_TRIPS[store.name][kind] is None:
+            continue
+        expected, seen = (ROUND_TRIPS[store.name][kind], COMMITS[store.kind][kind]), []
+        while expected not in seen and len(seen) < ATTEMPTS:
+            seen.append(cost(store, branch))
+        if expected not in seen:
+            wrong[store.name] = f"{min(filter(None, seen), default=None)} instead of {expected}"
+    assert not wrong, "\n".join(f"{name}: {counts}" for name, counts in wrong.items())
