@@ -122,17 +122,7 @@ void distribute(Configuration& c) {
     c.transactions.node = c.node;
     c.transactions.lease_slack = 2 * c.log.election_timeout;
     c.transactions.max_append_bytes = c.log.max_entry_bytes / 2;
-    // Participants in doubt inquire where PREPARE told them to.
-    c.participants.coordinators.clear();
-    for (const auto& member : c.members) {
-        c.participants.coordinators.push_back(member.api_url);
-    }
-    if (c.members.empty() && is_loopback(c.api_listen.host) && c.api_listen.port != 0) {
-        const std::string host = c.api_listen.host == "::1" ? "[::1]" : c.api_listen.host;
-        const bool needs_tls = c.serves_tls() && !c.tls_accepts_plain;
-        c.participants.coordinators.push_back(
-            fmt::format("{}://{}:{}", needs_tls ? "https" : "http", host, c.api_listen.port));
-    }
+    c.participants.coordinators = coordinator_urls(c, c.api_listen.port);
     c.log.tls = c.has_tls_peers() ? c.tls : nullptr;
     c.log.accepts_plain_peers = c.tls_accepts_plain;
     c.participants.tls = c.tls;
@@ -147,6 +137,21 @@ void distribute(Configuration& c) {
 }
 
 } // namespace
+
+std::vector<std::string> coordinator_urls(const Configuration& configuration, std::uint16_t port) {
+    std::vector<std::string> urls;
+    urls.reserve(configuration.members.size());
+    for (const auto& member : configuration.members) {
+        urls.push_back(member.api_url);
+    }
+    const std::string& host = configuration.api_listen.host;
+    if (urls.empty() && is_loopback(host) && port != 0) {
+        const bool needs_tls = configuration.serves_tls() && !configuration.tls_accepts_plain;
+        urls.push_back(fmt::format("{}://{}:{}", needs_tls ? "https" : "http",
+                                   host == "::1" ? "[::1]" : host, port));
+    }
+    return urls;
+}
 
 std::expected<SourcedValues, Complaints> collect(SettingSources sources, Complaints* warnings,
                                                  std::optional<std::uint64_t> memory_limit) {

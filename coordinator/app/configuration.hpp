@@ -81,6 +81,10 @@ struct Configuration {
     Complaints warnings; ///< what was taken, though it may not be meant
 };
 
+/// The API URLs at which participants in doubt inquire, if the node listens on `port`. A single
+/// node that is no listed member knows its URL only on loopback.
+std::vector<std::string> coordinator_urls(const Configuration& configuration, std::uint16_t port);
+
 /// Collects the text of every setting from its strongest source.
 /// Some defaults depend on the memory that this process may use; nothing: on no limit.
 std::expected<SourcedValues, Complaints>

@@ -1,6 +1,7 @@
 // concordatd: one coordinator node.
 
 #include "coordinator/app/configuration.hpp"
+#include "coordinator/app/input_watch.hpp"
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/node.hpp"
 #include "coordinator/app/version.hpp"
@@ -35,6 +36,7 @@ namespace daemon = concordat::daemon;
 struct Flags {
     daemon::SettingSources sources;
     bool dev = false;
+    bool until_eof = false;
     bool print_config = false;
     bool check_config = false;
     bool sample_config = false;
@@ -51,6 +53,9 @@ void define_flags(CLI::App& parser, Flags& flags) {
     parser.add_flag("--dev", flags.dev,
                     "A usable single node without a configuration file; its data lives in a "
                     "temporary directory unless --data is given");
+    parser.add_flag("--until-eof", flags.until_eof,
+                    "Stop when standard input ends, so that the node ends with the test that has "
+                    "started it");
     const auto direct = [&](const std::string& name, const std::string& key,
                             const std::string& text) {
         parser.add_option_function<std::string>(
@@ -189,6 +194,18 @@ bool set_log_aside(const std::string& data_directory) {
     return done.has_value();
 }
 
+/// The libraries' test fixtures wait for the first line, and take the URL from its end.
+void announce_dev_node(const concordat::app::Configuration& configuration,
+                       concordat::app::Node& node, const std::string& url) {
+    if (configuration.members.size() <= 1) {
+        node.wait_until_serving(std::chrono::seconds{30});
+    }
+    fmt::print("concordatd is ready for development on {}\n"
+               "{}Whoever reaches it may do everything.\n",
+               url, configuration.api.console ? "Open that in a browser to look around. " : "");
+    std::fflush(stdout);
+}
+
 /// Until somebody asks it to stop; nothing: it shall begin anew, with an empty data directory.
 std::optional<int> live(const concordat::app::Configuration& configuration, const Flags& flags,
                         const concordat::app::SourcedValues& values) {
@@ -218,21 +235,22 @@ std::optional<int> live(const concordat::app::Configuration& configuration, cons
                                        "api.access_file"}});
     }
     if (flags.dev) {
-        fmt::print("concordatd is ready for development on {}\n"
-                   "{}Whoever reaches it may do everything.\n",
-                   url, configuration.api.console ? "Open that in a browser to look around. " : "");
-        std::fflush(stdout);
+        announce_dev_node(configuration, node, url);
     }
     daemon::notify_service_manager("READY=1");
     std::atomic<bool> stops = false;
-    const daemon::SignalWatch watch(
-        [&](int signal) {
-            daemon::log_event(daemon::Severity::info, "stopping",
-                              {{"signal", std::to_string(signal)}});
-            stops = true;
+    const auto stop = [&](const std::string& signal) {
+        if (!stops.exchange(true)) {
+            daemon::log_event(daemon::Severity::info, "stopping", {{"signal", signal}});
             asked_to_end.release();
-        },
-        [&] { reload(flags.sources, values, node); });
+        }
+    };
+    const daemon::SignalWatch watch([&](int signal) { stop(std::to_string(signal)); },
+                                    [&] { reload(flags.sources, values, node); });
+    std::optional<app::InputWatch> input;
+    if (flags.until_eof) {
+        input.emplace([&] { stop("EOF"); });
+    }
     asked_to_end.acquire();
     if (!stops) {
         node.end();
@@ -276,11 +294,6 @@ int save_or_restore(const concordat::app::Configuration& configuration, const Fl
 
 int start(Flags& flags) {
     namespace app = concordat::app;
-    std::string dev_directory;
-    if (flags.dev && !has_flag(flags, "node.data_directory")) {
-        dev_directory = make_dev_directory();
-        flags.sources.flags.emplace_back("node.data_directory", dev_directory);
-    }
     std::vector<std::string> warnings;
     auto values = app::collect(flags.sources, &warnings);
     if (!values) {
@@ -321,11 +334,15 @@ int start(Flags& flags) {
     if (!flags.saved_to.empty() || !flags.restored_from.empty()) {
         return save_or_restore(*configuration, flags);
     }
-    const int status = run(*configuration, flags, *values);
-    if (!dev_directory.empty()) {
-        std::error_code ignored;
-        std::filesystem::remove_all(dev_directory, ignored);
-    }
+    return run(*configuration, flags, *values);
+}
+
+int start_in_dev_directory(Flags& flags) {
+    const std::string directory = make_dev_directory();
+    flags.sources.flags.emplace_back("node.data_directory", directory);
+    const int status = start(flags);
+    std::error_code ignored;
+    std::filesystem::remove_all(directory, ignored);
     return status;
 }
 
@@ -348,5 +365,9 @@ int main(int argc, char** argv) {
         return report.healthy ? 0 : 1;
     }
     const auto errors = complete(flags);
-    return errors.empty() ? start(flags) : usage_error(errors);
+    if (!errors.empty()) {
+        return usage_error(errors);
+    }
+    const bool is_temporary = flags.dev && !has_flag(flags, "node.data_directory");
+    return is_temporary ? start_in_dev_directory(flags) : start(flags);
 }

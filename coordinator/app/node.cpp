@@ -123,6 +123,7 @@ std::expected<void, StartError> Node::start() {
     if (auto listening = server_->start(); !listening) {
         return std::unexpected(StartError{"api.listen: " + listening.error()});
     }
+    caller_->name_coordinators(coordinator_urls(configuration_, api_port()));
     loop_->start(*log_);
     api_->start();
     return {};
@@ -260,6 +261,11 @@ void Node::wait_for_successor(std::chrono::steady_clock::time_point deadline) {
         return status.members.empty() || status.has_left ||
                (status.role != log::Role::leader && status.leader.has_value());
     });
+}
+
+void Node::wait_until_serving(std::chrono::seconds limit) {
+    std::unique_lock lock(published_mutex_);
+    published_anew_.wait_for(lock, limit, [this] { return published_->serving; });
 }
 
 std::uint16_t Node::api_port() const {

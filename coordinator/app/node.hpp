@@ -61,6 +61,8 @@ public:
     bool stop();
     /// The same without a word to anybody, for a node that takes part in nothing.
     bool end(std::chrono::steady_clock::time_point deadline = {});
+    /// Returns when this node leads and has replayed its log, or after `limit`.
+    void wait_until_serving(std::chrono::seconds limit);
     [[nodiscard]] std::uint16_t api_port() const;
 
     // http::Gateway

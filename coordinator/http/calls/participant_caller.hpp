@@ -96,6 +96,10 @@ public:
     ParticipantCaller(const ParticipantCaller&) = delete;
     ParticipantCaller& operator=(const ParticipantCaller&) = delete;
 
+    /// Replaces CallerOptions::coordinators. Only before the first call().
+    void name_coordinators(std::vector<std::string> urls) {
+        options_.coordinators = std::move(urls);
+    }
     /// All calls of one turn. Every call leads to exactly one result, unless stop() came first.
     void call(std::vector<core::ParticipantCall> calls);
     [[nodiscard]] CallerFigures figures() const;
@@ -155,7 +159,7 @@ private:
     void deliver(std::vector<core::CallResult> results);
 
     transport::IoThreads& threads_;
-    const CallerOptions options_;
+    CallerOptions options_; ///< constant from the first call on
     const ResultSink sink_;
     const TroubleSink troubles_;
     std::mutex mutex_;

@@ -1,7 +1,7 @@
 concordat_add_library(
     concordat_client
     ALIAS concordat::client
-    SOURCES background.cpp client.cpp cut.cpp documents.cpp exchange.cpp interactive_saga.cpp lease.cpp lock_documents.cpp
+    SOURCES background.cpp client.cpp cut.cpp dev_node.cpp documents.cpp exchange.cpp interactive_saga.cpp lease.cpp lock_documents.cpp
             lock_follower.cpp locks.cpp saga_run.cpp
     PUBLIC concordat::wire
     PRIVATE concordat_tracing concordat::transport

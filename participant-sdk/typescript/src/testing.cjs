@@ -2,6 +2,7 @@
 const { randomUUID } = require("./builtins.cjs");
 const { FIRST_UNDO_BRANCH } = require("./branch.cjs");
 const { currentContext } = require("./context.cjs");
+const { startDevNode } = require("./dev_node.cjs");
 const { Refused, TryLater } = require("./errors.cjs");
 const { rehearseJoining } = require("./testing_joining.cjs");
 const { ignore } = require("./waiting.cjs");
@@ -96,4 +97,4 @@ async function rehearse(service, test) {
   }
 }
 
-module.exports = { Rehearsal, rehearse, rehearseJoining };
+module.exports = { Rehearsal, rehearse, rehearseJoining, startDevNode };

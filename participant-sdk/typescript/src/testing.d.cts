@@ -1,4 +1,23 @@
-import type { Joining, Participants } from "./index.cjs";
+import type { Client, Joining, Participants } from "./index.cjs";
+
+export interface DevNodeOptions {
+  /** The path of concordatd. Default: the variable CONCORDATD, or else the PATH. */
+  program?: string | undefined;
+  /** Settings of the node, such as `{ "transactions.default_timeout": "5s" }`. */
+  settings?: Record<string, string> | undefined;
+}
+/** A real coordinator on a free port. It ends with this process at the latest. */
+export interface DevNode {
+  readonly url: string;
+  readonly client: Client;
+  /** Returns what the node has logged, also after it has stopped. */
+  log(): string;
+  /** Stops the node, which deletes its data. Further calls do nothing. */
+  stop(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+/** Starts `concordatd --dev`, and waits until it is ready. If the node does not start, the error has its log. */
+export function startDevNode(options?: DevNodeOptions): Promise<DevNode>;
 
 /** A prepared branch. Its rows are locked until it ends. */
 export interface Branch {

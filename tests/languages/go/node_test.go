@@ -1,43 +1,44 @@
 package tests
 
 import (
-	"cmp"
+	"errors"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
+
+	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/concordattest"
 )
 
 // The tests share one real coordinator.
-var (
-	nodeURL     string
-	nodeProcess *exec.Cmd
-)
+var sharedNode *concordattest.DevNode
 
 func TestMain(m *testing.M) {
 	m.Run()
-	if nodeURL != "" {
-		_ = nodeProcess.Process.Signal(syscall.SIGTERM)
-		_ = nodeProcess.Wait()
+	if sharedNode != nil {
+		sharedNode.Stop()
 	}
 }
 
 // node starts the coordinator unless it runs, and returns its URL.
 func node(t *testing.T) string {
-	if nodeURL == "" {
-		build, address := cmp.Or(os.Getenv("CONCORDAT_BUILD_DIR"), "build/release"), nobody()
-		nodeProcess = exec.Command(filepath.Join(build, "bin", "concordatd"),
-			"--dev", "--listen", strings.TrimPrefix(address, "http://"))
-		nodeProcess.Dir = "../../.."
-		nodeProcess.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-		must(t, nodeProcess.Start())
-		nodeURL = address
-		awaitOK(t, nodeURL+"/readyz")
+	if sharedNode == nil {
+		var err error
+		sharedNode, err = concordattest.StartDevNode(concordattest.DevNodeOptions{})
+		must(t, err)
 	}
-	return nodeURL
+	return sharedNode.URL
+}
+
+func TestANodeEndsWithItsTest(t *testing.T) {
+	var log func() string
+	t.Run("inner", func(t *testing.T) {
+		node := concordattest.NewDevNode(t, concordattest.DevNodeOptions{})
+		_, err := node.Client.Status(t.Context(), "order-17")
+		equal(t, errors.Is(err, concordat.ErrNotFound), true)
+		log = node.Log
+	})
+	equal(t, strings.Contains(log(), `"stopped"`), true)
 }
 
 func awaitOK(t *testing.T, url string) {

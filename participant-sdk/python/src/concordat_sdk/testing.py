@@ -18,6 +18,7 @@ from typing import Any, Self
 
 from concordat_sdk import codec
 from concordat_sdk.calls import FIRST_UNDO_BRANCH, Call, Reply
+from concordat_sdk.dev_node import DevNode
 from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused, TryLater
 from concordat_sdk.joining.rehearsal import RECEIPT, AsyncJoinedRehearsal, JoinedRehearsal
 from concordat_sdk.participants import AsyncParticipants, Participants
@@ -29,6 +30,7 @@ __all__ = [
     "AsyncRehearsal",
     "AsyncStep",
     "Branch",
+    "DevNode",
     "JoinedRehearsal",
     "Rehearsal",
     "Step",
