@@ -24,7 +24,7 @@ func (p *Participants[Tx]) Transaction(
 ) error {
 	outer, hasLocal := partOf(ctx), p.protocol.localWorkOf(ctx) != nil
 	inPart := func(ctx context.Context) error { return p.WithTx(ctx, work) }
-	call := caller{p.client, p.runPart, p.options.Log, nameOfFunction(work), inPart}
+	call := caller{p.groups, p.runPart, p.options.Log, nameOfFunction(work), inPart}
 	switch problem := p.joiningProblem(); {
 	case problem != "":
 		return notBegun("", problem)
@@ -42,10 +42,7 @@ func (p *Participants[Tx]) Transaction(
 func (c *Client) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context) error,
 ) error {
-	if outer := partOf(ctx); outer != nil {
-		return outer.blocks.run("a nested transaction", func() error { return work(ctx) })
-	}
-	return caller{c, runWithoutDatabase, slog.Default(), nameOfFunction(work), work}.transact(ctx, options)
+	return c.asGroups().Transaction(ctx, options, work)
 }
 
 // joiningProblem names the option that joined transactions lack, or returns "".
@@ -53,7 +50,7 @@ func (p *Participants[Tx]) joiningProblem() string {
 	switch {
 	case p.options.Name == "":
 		return "joined transactions need the name of the service: set Options.Name"
-	case len(p.client.coordinators) == 0:
+	case len(p.groups.First().coordinators) == 0:
 		return "joined transactions need the URLs of the coordinators: set Options.Coordinators"
 	}
 	return ""
@@ -65,7 +62,7 @@ func nameOfFunction(function any) string {
 
 // caller is one call of Transaction.
 type caller struct {
-	client   *Client
+	groups   *Groups
 	runPart  partRunner
 	log      *slog.Logger
 	function string
@@ -73,7 +70,7 @@ type caller struct {
 }
 
 func (c caller) newPart(xid string, callers []string) *part {
-	return &part{client: c.client, xid: xid, endpoint: c.function, access: writeAccess, callers: callers}
+	return &part{client: c.groups.joinedOwner(xid), xid: xid, endpoint: c.function, access: writeAccess, callers: callers}
 }
 
 // join serves a transaction inside a part that has another database, or none. It acts as a callee in the same process.
@@ -93,7 +90,7 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 		request.transactions.Add(1)
 		defer request.transactions.Add(-1)
 	}
-	part := c.newPart(randomID(), nil)
+	part := c.newPart(c.groups.newJoinedXID(), nil)
 	if err := c.open(ctx, part.xid, options); err != nil {
 		return err
 	}
@@ -107,14 +104,14 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 	}
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), completionWait)
 	defer cancel()
-	_, _ = c.client.abortSaga(limited, part.xid, reason) // no commit was sent, so the outcome is certain
+	_, _ = part.client.abortSaga(limited, part.xid, reason) // no commit was sent, so the outcome is certain
 	resumePanic(ctx, c.log, err)
 	return cmp.Or(part.workErr, causedBy(ErrAborted, part.xid, err))
 }
 
 // open fails with ErrNotBegun even if the request had an effect, because a transaction without work changes nothing.
 func (c caller) open(ctx context.Context, xid string, options TransactionOptions) error {
-	found, err := c.client.openSaga(ctx, xid, options, true)
+	found, err := c.groups.joinedOwner(xid).openSaga(ctx, xid, options, true)
 	if failure := (*TransactionError)(nil); errors.As(err, &failure) {
 		return notBegun(xid, failure.Reason)
 	}
@@ -125,7 +122,7 @@ func (c caller) open(ctx context.Context, xid string, options TransactionOptions
 }
 
 func (c caller) commit(ctx context.Context, part *part) error {
-	found, err := c.client.commitSaga(ctx, part.xid, part.collected())
+	found, err := part.client.commitSaga(ctx, part.xid, part.collected())
 	switch {
 	case err != nil:
 	case hasOutcome(found):

@@ -37,12 +37,12 @@ func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Han
 	if problem := p.joiningProblem(); problem != "" {
 		panic("concordat: " + problem)
 	}
-	return middleware{p.client, p.runPart, p.options.Log, endpoints.router()}.wrap
+	return middleware{p.groups, p.runPart, p.options.Log, endpoints.router()}.wrap
 }
 
 // Join is [Participants.Join] for a service without a database, whose handlers only call other services.
 func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
-	return middleware{c, runWithoutDatabase, slog.Default(), endpoints.router()}.wrap
+	return c.asGroups().Join(endpoints)
 }
 
 // listing is the entry of an endpoint in a router that only matches requests, and serves none.
@@ -66,7 +66,7 @@ func (e Endpoints) router() *http.ServeMux {
 }
 
 type middleware struct {
-	client  *Client
+	groups  *Groups
 	runPart partRunner
 	log     *slog.Logger
 	listed  *http.ServeMux
@@ -93,7 +93,7 @@ func (m middleware) wrap(next http.Handler) http.Handler {
 }
 
 func (m middleware) traced(request *http.Request) context.Context {
-	return m.client.options.Propagator.extract(request.Context(), request.Header)
+	return m.groups.First().options.Propagator.extract(request.Context(), request.Header)
 }
 
 func (m middleware) newPart(request *http.Request, endpoint listing) *part {
@@ -102,8 +102,9 @@ func (m middleware) newPart(request *http.Request, endpoint listing) *part {
 	}
 	isInvalid := func(name string) bool { return !validName.MatchString(name) }
 	callers := slices.DeleteFunc(listOf(request.Header, callersHeader), isInvalid)
+	xid := request.Header.Get(transactionHeader)
 	return &part{
-		client: m.client, xid: request.Header.Get(transactionHeader), callers: callers[:min(len(callers), maxCallers)],
+		client: m.groups.joinedOwner(xid), xid: xid, callers: callers[:min(len(callers), maxCallers)],
 		endpoint: request.Method + " " + endpoint.route, access: endpoint.access,
 	}
 }

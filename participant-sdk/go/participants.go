@@ -16,6 +16,8 @@ const stopPollInterval = 50 * time.Millisecond
 type Options struct {
 	// Coordinators has the base URLs of all nodes, separated by commas.
 	Coordinators string
+	// Groups lists all groups, in place of Coordinators, for a service that takes part in several.
+	Groups []Group
 	// URL is the base URL at which coordinators and other participants reach this service. If it is set, the service
 	// registers its participants.
 	URL string
@@ -62,6 +64,25 @@ func (o Options) prepares() int {
 	return o.MaxPrepares
 }
 
+// allGroups returns Groups, or else Coordinators as a group without a name. Recovery reads only Coordinators, so with
+// Groups it asks only the nodes that a branch names.
+func (o Options) allGroups() groupList {
+	if len(o.Groups) > 0 {
+		return o.Groups
+	}
+	return groupList{{Coordinators: o.Coordinators}}
+}
+
+func (o Options) checkGroups() {
+	if len(o.Groups) == 0 {
+		return
+	} else if len(urlsOf(o.Coordinators)) > 0 {
+		panic("concordat: set either Coordinators or Groups, not both")
+	} else if err := groupList(o.Groups).check(); err != nil {
+		panic("concordat: " + err.Error())
+	}
+}
+
 func (o Options) withDefaults(connections int) Options {
 	o.MaxPrepares = cmp.Or(o.MaxPrepares, 8)
 	if connections > 0 {
@@ -80,7 +101,7 @@ func (o Options) withDefaults(connections int) Options {
 type Participants[Tx any] struct {
 	protocol       *protocol[Tx]
 	options        Options
-	client         *Client
+	groups         *Groups
 	decisions      *decisionPool
 	mysqlDecisions *mysqlDecisions // takes the place of decisions on MySQL, and is nil otherwise
 	lender         *lender
@@ -98,13 +119,14 @@ type Participants[Tx any] struct {
 }
 
 // New creates the participants of a service on a store. It does not use the database yet. It panics if coordinators
-// on other machines cannot call Options.URL, or if Options.Name is invalid.
+// on other machines cannot call Options.URL, or if Options.Name or Options.Groups is invalid.
 func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	if isUncallable(options) {
 		panic("concordat: coordinators on other machines cannot call " + options.URL +
 			": set URL to this service's host or load balancer")
 	}
 	checkName(options.Name)
+	options.checkGroups()
 	options = options.withDefaults(connectionsOf(store))
 	p := &Participants[Tx]{options: options, places: newPlaces(options)}
 	p.decisions = newDecisionPool(queryOf(store, nil))
@@ -127,7 +149,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		p.protocol.db = &postgres{decide: p.decisions.query, maxPrepares: options.prepares(), log: options.Log}
 	}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
-	p.client = NewClient(options.Coordinators, ClientOptions{
+	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TLS: options.TLS, Propagator: options.Propagator, Name: options.Name,
 	})
 	if options.Name != "" {
@@ -159,8 +181,10 @@ func (p *Participants[Tx]) On(name string, work Func[Tx]) *Participants[Tx] {
 }
 
 func (p *Participants[Tx]) addRegistration(name string) {
-	if p.options.URL != "" && len(urlsOf(p.options.Coordinators)) > 0 {
-		p.registrations = append(p.registrations, newRegistration(name, p.options))
+	for _, group := range p.groups.list {
+		if p.options.URL != "" && len(urlsOf(group.Coordinators)) > 0 {
+			p.registrations = append(p.registrations, newRegistration(name, group, p.options))
+		}
 	}
 }
 

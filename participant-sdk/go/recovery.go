@@ -81,7 +81,7 @@ func newRecovery[Tx any](protocol *protocol[Tx]) *recovery[Tx] {
 func (r *recovery[Tx]) register(ctx context.Context, registrations []*registration) {
 	for _, one := range registrations {
 		if one.isDue() {
-			r.logOnce(ctx, one.name, one.attempt(ctx, r.request))
+			r.logOnce(ctx, one.subject(), one.attempt(ctx, r.request))
 		}
 	}
 }

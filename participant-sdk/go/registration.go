@@ -19,6 +19,7 @@ const maxRoundsBetweenAttempts = 5
 // replaces what the group has. Renewals never undo what an operator has done.
 type registration struct {
 	name    string
+	group   Group
 	options Options
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	problem                 atomic.Value
@@ -42,13 +43,22 @@ func ipOf(address string) net.IP {
 // isUncallable is true for a URL with 0.0.0.0 or [::], unless all coordinators run on this machine.
 func isUncallable(options Options) bool {
 	isRemote := func(address string) bool { return !ipOf(address).IsLoopback() && !ipOf(address).IsUnspecified() }
-	return ipOf(options.URL).IsUnspecified() && slices.ContainsFunc(urlsOf(options.Coordinators), isRemote)
+	hasRemote := func(group Group) bool { return slices.ContainsFunc(urlsOf(group.Coordinators), isRemote) }
+	return ipOf(options.URL).IsUnspecified() && slices.ContainsFunc(options.allGroups(), hasRemote)
 }
 
-func newRegistration(name string, options Options) *registration {
-	r := &registration{name: name, options: options, pause: 1}
+func newRegistration(name string, group Group, options Options) *registration {
+	r := &registration{name: name, group: group, options: options, pause: 1}
 	r.problem.Store(name + " is not registered yet")
 	return r
+}
+
+// subject names the registration in the log.
+func (r *registration) subject() string {
+	if r.group.Name == "" {
+		return r.name
+	}
+	return r.name + " in the group " + r.group.Name
 }
 
 // isDue is called once in each round of recovery.
@@ -76,7 +86,7 @@ func (r *registration) attempt(ctx context.Context, request requestFunc) error {
 	if r.isRegistered {
 		verb, query = "renews", "?renew=true"
 	}
-	for _, coordinator := range urlsOf(r.options.Coordinators) {
+	for _, coordinator := range urlsOf(r.group.Coordinators) {
 		address := coordinator + "/v1/participants/" + r.name
 		response := request(ctx, "PUT", address+query, bearer(r.options.Token), body)
 		if response.accepted() {

@@ -17,7 +17,7 @@ from mysql_server import MysqlServer
 from partners import Peer, ProxiedNode
 from postgres import UNSYNCED, PostgresCluster
 from replicas import create_template
-from stack import Cluster, free_ports
+from stack import Cluster, free_ports, program
 
 SHARED_OPTIONS = ("--max-connections=500", "--innodb-monitor-enable=trx_rw_commits")
 # No scene crashes a server. With these options a commit costs MySQL half the processor time.
@@ -34,8 +34,9 @@ OPTIONS = {
 
 
 def pytest_collection_modifyitems(items):
-    """A stopped library takes no more work, so that scene is the last."""
-    items.sort(key=lambda item: item.name == "test_a_stop_waits_for_prepared_branches")
+    """A service that is stopped or killed takes no more work, so those scenes are the last."""
+    last = ("test_a_stop_waits_for_prepared_branches", "test_a_killed_test_leaves_no_node")
+    items.sort(key=lambda item: item.name in last)
 
 
 @pytest.fixture(scope="session")
@@ -130,6 +131,60 @@ def stores(server_of, group, node, tmp_path_factory):
     yield everything
     for service in services:
         service.kill()
+
+
+@pytest.fixture(scope="session")
+def groups(group, tmp_path_factory):
+    """Three more nodes as the groups a, b and c, each behind a proxy that a scene can script."""
+    with contextlib.ExitStack() as stack:
+        nodes = {}
+        for name in "abc":
+            cluster = stack.enter_context(Cluster(1, tmp_path_factory.mktemp(name), {"log.fsync": "false"}))
+            cluster.start()
+            nodes[name] = stack.enter_context(ProxiedNode(cluster, group))
+        yield nodes
+
+
+@pytest.fixture(scope="session")
+def grouped_stores(server_of, group, groups, tmp_path_factory):
+    """The stores with a client once more, in services that take part in all `groups`."""
+    listed = [{"name": name, "coordinators": [one.url], "adding": name == "c"} for name, one in groups.items()]
+    everything = []
+    with contextlib.ExitStack() as stack:
+        for language, declared in stage.declarations().items():
+            chosen = {name: store for name, store in declared["stores"].items() if store.get("client")}
+            if not chosen:
+                continue
+            folder = tmp_path_factory.mktemp(language)
+            stores = [
+                stage.Store(language, name, store, port, server_of(stage.kind_of(store)), group, "-grouped")
+                for (name, store), port in zip(chosen.items(), free_ports(len(chosen)), strict=True)
+            ]
+            variables = {"CONCORDATD": program("concordatd"), "TMPDIR": folder}
+            arguments = declared | {"stores": chosen}, stores, [groups["a"].url], folder / "log", variables
+            service = stage.scene_service(language, *arguments, groups=listed)
+            for store in stores:
+                store.dialect.create()
+                store.service, store.temporary = service, folder
+            service.start()
+            stack.callback(service.kill)
+            everything += stores
+        for store in everything:
+            store.service.wait_for_url(f"{store.url}/readyz", stage.START_SECONDS)
+            for node in groups.values():
+                if store.name.startswith("cpp/"):  # only the class Service registers
+                    node.register(store.participant, store.url)
+                store.service.wait_for_url(f"{node.direct}/v1/participants/{store.participant}")
+        yield everything
+
+
+@pytest.fixture
+def play_grouped(request, grouped_stores):
+    def play(scene, one_of_each_language=False):
+        stores = {store.service if one_of_each_language else store: store for store in reversed(grouped_stores)}
+        stage.play(stores.values(), request.node.originalname.removeprefix("test_"), scene)
+
+    return play
 
 
 @pytest.fixture

@@ -165,9 +165,9 @@ class Store:
     MariaDB prepares nothing. There the calls of two-phase commit go to the store's reservation.
     """
 
-    def __init__(self, language, name, declared, port, server, group):
+    def __init__(self, language, name, declared, port, server, group, suffix=""):
         self.name = f"{language}/{name}"
-        self.participant = f"{language}-{name}"
+        self.participant = f"{language}-{name}{suffix}"
         self.database = self.participant.replace("-", "_")
         self.declared = declared
         self.port = port
@@ -237,14 +237,15 @@ class Store:
         return self.dialect.lock_waits()
 
 
-def scene_service(language, declared, stores, coordinators, log):
-    """The process that serves the stores of one language. It is not started yet."""
+def scene_service(language, declared, stores, coordinators, log, variables=None, **members):
+    """The process that serves the stores of one language. It is not started yet. Each store gets the `members`."""
     if language in LANGUAGES:
         library = Language(language)
         library.install()
         command, environment = map(library.filled, declared["command"]), library.environment()
     else:
         command, environment = map(program, declared["command"]), {}
+    environment |= variables or {}
     environment["STORES"] = json.dumps(
         {
             name: {
@@ -252,6 +253,7 @@ def scene_service(language, declared, stores, coordinators, log):
                 "database": one.dialect.url,
                 "participant": one.participant,
                 "coordinators": coordinators,
+                **members,
             }
             for name, one in zip(declared["stores"], stores, strict=True)
         }

@@ -17,6 +17,7 @@
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>
+#include <concordat/groups.hpp>
 #include <concordat/http_message.hpp>
 #include <concordat/postgres.hpp>
 #include <concordat/transaction.hpp>
@@ -130,6 +131,8 @@ struct JoiningOptions {
     /// caller's transaction have as many again. All are opened on demand.
     std::size_t max_prepares = 8;
     std::optional<TlsFiles> tls{}; ///< for call(). The default is that of the client
+    /// All groups, in place of the client's coordinators. A Service uses ServiceOptions::groups.
+    std::vector<Group> groups{};
 };
 
 /// Service has one. A program with an HTTP server of its own opens one itself.

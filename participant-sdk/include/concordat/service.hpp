@@ -27,6 +27,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 namespace concordat {
 
@@ -47,6 +48,9 @@ struct ServiceOptions {
     /// How long stop() waits for prepared branches, which keep their locks while no replica runs.
     std::chrono::milliseconds drain_patience{10'000};
     JoiningOptions joining{}; ///< for join() and joining()
+    /// All groups, in place of `client.coordinators`, for a service that takes part in several.
+    /// client() then reaches no coordinator: give the list to Groups::open().
+    std::vector<Group> groups{};
 };
 
 class Service {

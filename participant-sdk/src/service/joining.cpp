@@ -1,6 +1,7 @@
 // Callee and caller of a joined transaction. Both run a part, as docs/internals/joining.md says.
 
 #include "participant-sdk/base/wire/problem_document.hpp"
+#include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/client/interactive_saga.hpp"
 #include "participant-sdk/src/service/callees.hpp"
 #include "participant-sdk/src/service/part.hpp"
@@ -10,6 +11,7 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <deque>
 #include <mutex>
 #include <tuple>
 
@@ -121,8 +123,13 @@ public:
         : name_(std::move(name)),
           client_(std::move(client)),
           options_(std::move(options)),
-          exchange_(client_),
           callees_(options_.tls.value_or(client_.tls)) {
+        for (const Group& group : options_.groups) {
+            exchanges_.emplace_back(client::options_for(group, client_));
+        }
+        if (exchanges_.empty()) {
+            exchanges_.emplace_back(client_);
+        }
         if (auto joinable = std::dynamic_pointer_cast<postgres::JoinableBranches>(resource)) {
             database_ = std::make_unique<postgres::JoinedWork>(std::move(joinable), name_,
                                                                options_.max_prepares);
@@ -134,7 +141,12 @@ public:
         if (!ParticipantName::parse(name_)) {
             return "a service's name has 1 to 63 characters of a-z, 0-9 and -, unlike " + name_;
         }
-        if (client_.coordinators.empty()) {
+        if (!options_.groups.empty()) {
+            if (std::string wrong = client::check_groups(options_.groups, client_);
+                !wrong.empty()) {
+                return wrong;
+            }
+        } else if (client_.coordinators.empty()) {
             return "joined transactions need coordinators: set ClientOptions::coordinators";
         }
         if (has_resource && !database_) {
@@ -196,7 +208,7 @@ public:
             return std::unexpected(TransactionError{has_run ? Kind::aborted : Kind::not_begun,
                                                     worked.error().detail, outer->xid().value()});
         }
-        const InteractiveSaga saga(exchange_, client_, Xid::random());
+        const InteractiveSaga saga = saga_of(new_xid());
         if (uses_database && !database_) {
             return saga.error(Kind::not_begun, std::string(name) + has_no_database);
         }
@@ -228,7 +240,9 @@ public:
     }
     void drain(std::chrono::milliseconds patience) { admissions_.close(patience); }
     void stop() {
-        exchange_.stop();
+        for (client::Exchange& exchange : exchanges_) {
+            exchange.stop();
+        }
         callees_.stop();
     }
 
@@ -239,6 +253,19 @@ private:
         JoinAccess access = JoinAccess::write;
         NameList callers{};
     };
+
+    /// Of a random group.
+    [[nodiscard]] Xid new_xid() const {
+        const client::GroupList groups = options_.groups;
+        const Xid xid = Xid::random();
+        return groups.empty()
+                   ? xid
+                   : client::placed(groups, client::established_owner(groups, xid.value()), xid);
+    }
+
+    InteractiveSaga saga_of(const Xid& xid) {
+        return {exchanges_[client::named_by(options_.groups, xid).value_or(0)], client_, xid};
+    }
 
     HttpResponse serve_alone(const JoinedRoute& route, const HttpRequest& request) {
         const TransactionScope scope(TransactionContext::outside());
@@ -273,7 +300,7 @@ private:
             }
             return verdict_on(response);
         };
-        const auto receipts = run_part({exchange_, client_, xid}, order, work);
+        const auto receipts = run_part(saga_of(xid), order, work);
         if (!receipts) {
             return verdict_on(response) ? joining_problem(receipts.error()) : response;
         }
@@ -330,7 +357,7 @@ private:
     const std::string name_;
     const ClientOptions client_;
     const JoiningOptions options_;
-    client::Exchange exchange_;
+    std::deque<client::Exchange> exchanges_; ///< one for each group
     service::Callees callees_;
     std::unique_ptr<postgres::JoinedWork> database_;
     Admissions admissions_;

@@ -98,6 +98,7 @@ std::expected<std::uint16_t, std::string> Service::Impl::start() {
             "only a participant serves routes: call work(), reserve() or enable_joining()");
     }
     client.emplace(options.client);
+    options.joining.groups = options.groups;
     if (const auto made = patiently([this] { return make_tables(); }); !made) {
         return std::unexpected(
             about(database_setting, "the tables cannot be made: " + made.error().detail));
@@ -135,6 +136,7 @@ std::expected<void, PostgresError> Service::Impl::start_recovery() {
     }
     RecoveryOptions& recovery = options.participant.recovery;
     if (recovery.coordinators.empty()) {
+        // With groups there are none, so inquiries go only to the nodes that a branch names.
         recovery.coordinators = options.client.coordinators;
         recovery.bearer_token = options.client.bearer_token;
         recovery.token_file = options.client.token_file;
@@ -174,18 +176,24 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
             "every caller can end branches, for no --secret-file is set");
     }
     if (options.registers) {
-        const std::lock_guard lock(mutex_);
-        registration_ = std::make_unique<service::Registration>(
-            options.name, options.advertise, options.client,
-            participant::make_http_outbound(options.client.tls));
-        threads_.emplace_back([this](const std::stop_token& stop) {
+        start_registrations();
+    }
+    return server.port();
+}
+
+void Service::Impl::start_registrations() {
+    const std::lock_guard lock(mutex_);
+    for (const ClientOptions& group : options_by_group()) {
+        service::Registration& registration = *registrations_.emplace_back(
+            std::make_unique<service::Registration>(options.name, options.advertise, group,
+                                                    participant::make_http_outbound(group.tls)));
+        threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
-            while (registration_->attempt(stop) && !wait(next)) {
+            while (registration.attempt(stop) && !wait(next)) {
                 next = std::min(2 * next, longest_pause);
             }
         });
     }
-    return server.port();
 }
 
 void Service::Impl::set_up_routes() {
@@ -240,7 +248,12 @@ std::string Service::Impl::why_not_ready() {
         return {};
     }
     const std::lock_guard lock(mutex_);
-    return registration_ ? registration_->problem() : "the service is starting";
+    for (const auto& registration : registrations_) {
+        if (std::string problem = registration->problem(); !problem.empty()) {
+            return problem;
+        }
+    }
+    return registrations_.empty() ? "the service is starting" : "";
 }
 
 // -------------------------------------------------------------------------------------------- stop

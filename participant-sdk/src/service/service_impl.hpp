@@ -74,6 +74,9 @@ private:
     /// Does nothing if recovery runs already.
     std::expected<void, PostgresError> start_recovery();
     void set_up_routes();
+    /// The options of a client for each group in which the service takes part.
+    [[nodiscard]] std::vector<ClientOptions> options_by_group() const;
+    void start_registrations();
     /// Ends the calls of the client and of joined transactions.
     void interrupt_calls();
     std::expected<std::uint16_t, std::string> start_participant();
@@ -86,7 +89,8 @@ private:
     std::condition_variable changed_;
     bool is_stopping_ = false;
     std::atomic<bool> is_draining_{false};
-    std::unique_ptr<service::Registration> registration_; ///< set under the mutex
+    /// One for each group. Set under the mutex.
+    std::vector<std::unique_ptr<service::Registration>> registrations_;
     std::shared_ptr<Resource> resource_;
     std::unique_ptr<Joining> joining_; ///< set before the server starts, or else under the mutex
     std::optional<Participant> participant_;

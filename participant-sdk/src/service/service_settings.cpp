@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/uri.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
+#include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/postgres/connection_string.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
 
@@ -25,6 +26,23 @@ std::vector<std::string> split(const std::string& text) {
         at = end + 1;
     }
     return parts;
+}
+
+/// Reads "a=URL,URL,+b=URL". Returns what is wrong.
+std::string read_groups(const std::string& text, std::vector<Group>& groups) {
+    groups.clear();
+    for (const std::string& item : split(text)) {
+        const std::size_t equals = item.find('=');
+        const bool has_name = equals < item.find(':');
+        if (has_name) {
+            const std::size_t begin = item.starts_with('+') ? 1 : 0;
+            groups.push_back({.name = item.substr(begin, equals - begin), .adding = begin > 0});
+        } else if (groups.empty()) {
+            return "is not like a=URL,URL,b=URL";
+        }
+        groups.back().coordinators.push_back(has_name ? item.substr(equals + 1) : item);
+    }
+    return {};
 }
 
 } // namespace
@@ -57,6 +75,9 @@ void Service::Impl::declare() {
     };
     settings.add("database", options.postgres.url, "its URL, such as postgresql://user@host/name");
     settings.add("coordinator", coordinators, "base URLs, by commas", "coordinators");
+    settings.add(
+        "group", [this](const std::string& text) { return read_groups(text, options.groups); },
+        "NAME=URL,URL of each of several groups; +NAME is being added", "groups");
     settings.add("listen", listen, "address and port");
     settings.add("name", options.name, "of the participant");
     settings.add("advertise", options.advertise,
@@ -134,18 +155,36 @@ std::string Service::Impl::check() const {
                              " is no URL like http://host:8700: " + parsed.error());
         }
     }
-    if (options.client.coordinators.empty() && is_participant()) {
+    if (!options.groups.empty()) {
+        if (const std::string wrong =
+                concordat::client::check_groups(options.groups, options.client);
+            !wrong.empty()) {
+            return about("SERVICE_GROUPS or --group", wrong);
+        }
+    } else if (options.client.coordinators.empty() && is_participant()) {
         return "no coordinator is named: set SERVICE_COORDINATORS or --coordinator to its URL, "
                "http://host:8700";
     }
-    if (const std::string url = url_for_coordinators(options.server.port);
-        is_participant() && options.registers &&
-        service::is_uncallable(url, options.client.coordinators)) {
+    const std::string url = url_for_coordinators(options.server.port);
+    const auto cannot_call = [&](const ClientOptions& group) {
+        return service::is_uncallable(url, group.coordinators);
+    };
+    if (is_participant() && options.registers &&
+        std::ranges::any_of(options_by_group(), cannot_call)) {
         return "coordinators on other machines cannot call " + url +
                ": set SERVICE_ADVERTISE or --advertise to the URL of this service's host or load "
                "balancer";
     }
     return {};
+}
+
+std::vector<ClientOptions> Service::Impl::options_by_group() const {
+    std::vector<ClientOptions> all;
+    all.reserve(options.groups.size());
+    for (const Group& group : options.groups) {
+        all.push_back(concordat::client::options_for(group, options.client));
+    }
+    return all.empty() ? std::vector{options.client} : all;
 }
 
 std::string Service::Impl::url_for_coordinators(std::uint16_t port) const {

@@ -10,6 +10,7 @@ const { currentBranch, currentTransaction, currentXid, outsideBranch, outsideTra
 const { CutError } = require("./cuts.cjs");
 const { Conflict, Refused, TryLater } = require("./errors.cjs");
 const { once, publish } = require("./events.cjs");
+const { Groups } = require("./groups.cjs");
 const { wrapFetch } = require("./joined_fetch.cjs");
 const { Joining } = require("./joining.cjs");
 const { LockError } = require("./lock.cjs");
@@ -24,6 +25,7 @@ module.exports = {
   Client,
   Conflict,
   CutError,
+  Groups,
   Joining,
   LockError,
   Locks,

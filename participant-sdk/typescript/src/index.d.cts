@@ -1,6 +1,8 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { SecureContextOptions } from "node:tls";
+import type { Group } from "./group_types.cjs";
 
+export * from "./group_types.cjs";
 export * from "./lock_types.cjs";
 
 // Payloads
@@ -44,6 +46,8 @@ export type Log = Pick<Console, "warn" | "error">;
 export interface ParticipantOptions {
   /** The base URLs of all nodes. */
   coordinators?: Iterable<string> | undefined;
+  /** All groups, in place of `coordinators`, for a service that takes part in several. */
+  groups?: readonly Group[] | undefined;
   /** The base URL of this service. With it the service registers its participants. */
   url?: string | undefined;
   /** A file with the output of `concordat participant secret NAME`. Without it any client can commit and abort. */

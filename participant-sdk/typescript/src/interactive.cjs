@@ -1,4 +1,5 @@
 // The requests of an interactive saga. Each of them may be repeated.
+const { randomUUID } = require("./builtins.cjs");
 const { duration, reasonOf } = require("./exchange.cjs");
 const { Aborted, NotBegun, OutcomeUnknown } = require("./outcomes.cjs");
 
@@ -26,9 +27,10 @@ function checkCommitted(xid, answer) {
 class Interactive {
   #exchange;
 
-  /** @param {Pick<Exchange, "request" | "deadline">} exchange */
-  constructor(exchange) {
+  /** @param {Pick<Exchange, "request" | "deadline">} exchange @param {() => string} [newXid] for a joined transaction */
+  constructor(exchange, newXid = randomUUID) {
     this.#exchange = exchange;
+    this.newXid = newXid;
   }
 
   /**

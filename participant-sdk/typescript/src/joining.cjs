@@ -60,7 +60,7 @@ class Joining {
   async transaction(work, options = {}) {
     const scope = currentScope();
     if (scope?.part) return scope.part.nest(() => awaitQueries(work(this.#enclosingTransaction())));
-    const xid = randomUUID();
+    const xid = this.group?.newXid() ?? randomUUID();
     if (currentContext())
       throw new NotBegun(xid, "a joined transaction cannot be part of a branch or a local transaction: open it first");
     if (scope?.opened !== undefined) scope.opened += 1;

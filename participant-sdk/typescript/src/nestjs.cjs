@@ -2,6 +2,7 @@
 const { Logger } = require("@nestjs/common");
 const { APP_INTERCEPTOR, HttpAdapterHost } = require("@nestjs/core");
 const { Client } = require("./client.cjs");
+const { Groups } = require("./groups.cjs");
 const { Joining } = require("./joining.cjs");
 const { GlobalTransactional, Joins, interceptorOf } = require("./nestjs_joining.cjs");
 const { Participants } = require("./participants.cjs");
@@ -58,13 +59,18 @@ function clientOf({ coordinators = [], token, tls, json, client }) {
   return { submit: fail, start: fail, status: fail, abort: fail, saga: fail };
 }
 
-/** @param {ConcordatOptions} options @param {Service} service @param {unknown} client */
-function joiningOf({ name, client: options }, service, client) {
+/** @param {ConcordatOptions} options */
+const groupsOf = ({ groups, token, tls, json, client }) =>
+  groups?.length ? new Groups(groups, { token, tls, json, ...client }) : null;
+
+/** @param {ConcordatOptions} options @param {Service} service @param {unknown} client @param {Groups | null} groups */
+function joiningOf({ name, client: options }, service, client, groups) {
   if (name === undefined) {
     const fail = () => Promise.reject(new TypeError("joined transactions need the option `name` of ConcordatModule"));
     return { transaction: fail, serve: fail };
   }
-  return service?.joining(name, options) ?? (client instanceof Client ? client.joining(name) : new Joining(name));
+  const caller = client instanceof Client ? client : groups;
+  return service?.joining(name, options) ?? caller?.joining(name) ?? new Joining(name);
 }
 
 class ConcordatModule {
@@ -82,7 +88,8 @@ class ConcordatModule {
           store ? new Participants(store, { ...rest, log }) : null,
       },
       { provide: Client, inject: [OPTIONS], useFactory: clientOf },
-      { provide: Joining, inject: [OPTIONS, Participants, Client], useFactory: joiningOf },
+      { provide: Groups, inject: [OPTIONS], useFactory: groupsOf },
+      { provide: Joining, inject: [OPTIONS, Participants, Client, Groups], useFactory: joiningOf },
       { provide: APP_INTERCEPTOR, inject: [Joining], useFactory: interceptorOf },
       { provide: LIFE_CYCLE, inject: [Participants, HttpAdapterHost], useFactory: lifeCycleOf },
       {
@@ -91,7 +98,7 @@ class ConcordatModule {
         useFactory: (service) => new ConcordatHealthIndicator(service),
       },
     ],
-    exports: [Participants, Client, Joining, ConcordatHealthIndicator],
+    exports: [Participants, Client, Groups, Joining, ConcordatHealthIndicator],
   });
 }
 

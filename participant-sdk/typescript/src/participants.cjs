@@ -3,6 +3,7 @@ const { outsideBranch } = require("./context.cjs");
 const { TryLater, Unavailable } = require("./errors.cjs");
 const { Exchange } = require("./exchange.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./failures.cjs");
+const { GroupList } = require("./group_list.cjs");
 const { Interactive } = require("./interactive.cjs");
 const { JoinedWork } = require("./joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining.cjs");
@@ -47,6 +48,7 @@ function typed(first, second) {
 /** @template Tx @implements {Declared<Tx>} */
 class Participants {
   #options;
+  #groups;
   #secretFile;
   #places;
   #protocol;
@@ -60,12 +62,15 @@ class Participants {
   constructor(store, options = {}) {
     const available = (store.connections ?? Infinity) - SPARE_CONNECTIONS;
     this.#options = { ...options, coordinators: [...(options.coordinators ?? [])] };
+    this.#groups = options.groups?.length ? new GroupList(options.groups) : undefined;
+    if (this.#groups && this.#options.coordinators.length > 0)
+      throw new TypeError("set either `coordinators` or `groups`, not both");
     this.#secretFile = options.secretFile ?? undefined;
     const maxPrepares = Math.max(1, Math.min(options.maxPrepares ?? 8, available));
     this.#places = new Places(maxPrepares, options.maxQueued ?? 64);
     this.#protocol = new Protocol(store, options, maxPrepares);
     this.#reservations = new Reservations(this.#protocol);
-    this.#recovery = new Recovery(this.#protocol, this.#options);
+    this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
   }
 
   /** @param {string} name @param {Schemas | Work} schemas @param {Work} [work] */
@@ -95,7 +100,9 @@ class Participants {
   joining(name, { deadline } = {}) {
     const { coordinators, token, tls } = this.#options;
     const group =
-      coordinators.length > 0 ? new Interactive(new Exchange(coordinators, { token, tls, deadline })) : undefined;
+      coordinators.length > 0
+        ? new Interactive(new Exchange(coordinators, { token, tls, deadline }))
+        : this.#groups?.joinedRequests({ token, tls, deadline });
     const joining = new Joining(name, group, new JoinedWork(this.#protocol, (task) => this.#inPlace(task)));
     this.#protocol.functions.addJoined(name);
     return joining;
@@ -136,7 +143,7 @@ class Participants {
     const problem =
       (await secretProblem(this.#secretFile)) ?? (await database.problem(functions.reservations.size > 0));
     if (problem || functions.joined.size === 0) return problem;
-    return this.#options.coordinators.length > 0 ? database.joiningProblem() : NO_COORDINATORS;
+    return this.#groups || this.#options.coordinators.length > 0 ? database.joiningProblem() : NO_COORDINATORS;
   }
 
   #warnings() {

@@ -33,14 +33,21 @@ class Recovery {
   #protocol;
   #options;
   #settings;
+  #groups;
 
-  /** @param {Protocol} protocol @param {ParticipantOptions} options */
-  constructor(protocol, options) {
+  /**
+   * With `groups` the options have no coordinators, so inquiries go only to the nodes that a branch names.
+   * @param {Protocol} protocol
+   * @param {ParticipantOptions} options
+   * @param {import("./group_list.cjs").GroupList} [groups]
+   */
+  constructor(protocol, options, groups) {
     const { token, tls, grace = 5000 } = options;
     this.#protocol = protocol;
     this.#options = options;
     this.#settings = { token, tls, grace, coordinators: baseUrls(options.coordinators ?? []) };
-    checkUrl(options.url, this.#settings.coordinators);
+    this.#groups = groups?.all ?? [{ name: "", coordinators: this.#settings.coordinators }];
+    for (const { coordinators } of this.#groups) checkUrl(options.url, coordinators);
   }
 
   /** Reservations wait for the application's pool, and hooks must not wait for silent hosts: each has its own loop. */
@@ -69,12 +76,14 @@ class Recovery {
   }
 
   #addRegistrations() {
-    const { coordinators } = this.#settings;
-    if (!this.#options.url || coordinators.length === 0) return;
+    if (!this.#options.url) return;
     const { functions } = this.#protocol;
-    for (const name of [...functions.names(), ...functions.joined])
-      if (!this.#registrations.has(name))
-        this.#registrations.set(name, new Registration(name, this.#options, coordinators));
+    for (const { name: group, coordinators } of this.#groups)
+      for (const name of [...functions.names(), ...functions.joined]) {
+        const subject = group ? `${name} in the group ${group}` : name;
+        if (coordinators.length > 0 && !this.#registrations.has(subject))
+          this.#registrations.set(subject, new Registration(name, this.#options, coordinators));
+      }
   }
 
   async #register() {

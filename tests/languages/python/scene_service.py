@@ -25,6 +25,7 @@ import uvicorn
 from concordat_sdk.errors import error_code
 from concordat_sdk.store import Adapter, resolved, run
 from scene_cuts import run_cut
+from scene_groups import call_groups, run_node
 from scene_locks import call_locks
 from scene_sagas import RESULTS, run_saga
 from scene_stores import APPLICATIONS, configure_django, kind_of
@@ -72,11 +73,11 @@ def fail(kind, detail=None):
 
 
 class Scenes:
-    def __init__(self, application, name, coordinators, http):
+    def __init__(self, application, name, coordinators, http, **several):
         self.application, self.kept, self.detached = application, None, []
         is_async = application.is_async
         self.service = (sdk.AsyncParticipants if is_async else sdk.Participants)(
-            application.store, grace=0.3, stop_timeout=60, name=name, coordinators=coordinators
+            application.store, grace=0.3, stop_timeout=60, name=name, **several or {"coordinators": coordinators}
         )
         self.client, self.http = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name), http
         self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store)
@@ -221,6 +222,10 @@ class Scenes:
                     return 200, json.dumps(await run_saga(self.application.is_async, **body))
                 case "/cut":
                     return 200, json.dumps(await run_cut(self.application.is_async, **body))
+                case "/groups":
+                    return 200, json.dumps(await call_groups(self.application.is_async, **body))
+                case "/node":
+                    return 200, json.dumps(run_node(**body))
                 case "/locks":
                     return 200, json.dumps(await call_locks(self.application.is_async, **body))
                 case "/sql":
@@ -269,10 +274,11 @@ def serve_wsgi(scenes, app, port):
     make_server("127.0.0.1", port, app, Server, Quiet).serve_forever()
 
 
-async def serve(name, port, database, participant, coordinators):
+async def serve(name, port, database, participant, coordinators, groups=()):
     kind = kind_of(name)
     application = APPLICATIONS[kind](name, database)
-    scenes = Scenes(application, participant, coordinators, http_client(kind, application.is_async))
+    several = {"groups": [sdk.Group(**one) for one in groups], "url": f"http://127.0.0.1:{port}"} if groups else {}
+    scenes = Scenes(application, participant, coordinators, http_client(kind, application.is_async), **several)
     if kind in WSGI:
         threading.Thread(target=serve_wsgi, args=(scenes, WSGI[kind](scenes), port), daemon=True).start()
         await asyncio.Event().wait()

@@ -1,12 +1,13 @@
-"""The snippets of the manual that need real nodes. tests/scenes has the behaviour of DevNode."""
+"""The snippets of the manual that need real nodes. tests/scenes has the behaviour of groups and of DevNode."""
 
 import json
 
 import pytest
-from concordat_sdk import Aborted
+from concordat_sdk import Aborted, Group, Groups
 from concordat_sdk.http_calls import request
+from concordat_sdk.options import Settings
 from concordat_sdk.testing import DevNode
-from support import Node
+from support import SOURCE, Node
 
 
 def test_a_node_lives_for_the_block() -> None:
@@ -23,3 +24,22 @@ def test_a_prepare_names_the_port_that_the_system_has_chosen() -> None:
         with pytest.raises(Aborted):
             node.client.submit("order-17", branches=[{"participant": "orders", "payload": {}}] * 2)
     assert orders.requests[0].body["coordinators"] == [node.url]
+
+
+def test_the_guide_to_groups() -> None:
+    page = (SOURCE / "docs/guides/groups.md").read_text(encoding="utf-8")
+    with DevNode() as a, DevNode() as b, Node() as orders:
+        orders.answers = [(200, {"status": 200, "outcome": "committed"})]
+        for node in a, b:
+            request("PUT", f"{node.url}/v1/participants/orders", {}, json.dumps({"base_url": orders.url}))
+        names = {"Group": Group, "Groups": Groups, "nodes_of_a": [a.url], "nodes_of_b": [b.url]}
+        names |= {"branches": [{"participant": "orders", "payload": {}}], "book_trip": lambda _: None}
+        exec(page.partition("```python\n")[2].partition("```")[0], names)  # noqa: S102
+        for xid in "order-17", "trip-4":
+            client, placed = names["groups"].find(xid)
+            assert client.status(placed).outcome == "committed"
+
+
+def test_a_service_takes_either_coordinators_or_groups() -> None:
+    with pytest.raises(ValueError, match="not both"):
+        Settings(coordinators=["http://127.0.0.1:1"], groups=[Group("a", ["http://127.0.0.1:1"])])

@@ -25,6 +25,7 @@ import {
 import { z } from "zod";
 import { Prisma } from "./generated/client.js";
 import { runCut, runSaga, told, type Action } from "./scene_callers.js";
+import { callGroups, runNode } from "./scene_groups.js";
 import { callLocks } from "./scene_locks.js";
 import { actionsOf, callEndpoint, serverOf } from "./scene_servers.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, type Application } from "./scene_stores.js";
@@ -163,11 +164,12 @@ async function callClient({
   }
 }
 
-async function serve(store: string, { port, database, participant, coordinators }: any) {
+async function serve(store: string, { port, database, participant, coordinators, groups }: any) {
   const [name = "", server] = store.split("-");
   const app = (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
   const actor = new Actor(name, app);
-  const settings = { store: app.store, name: participant, coordinators, grace: 300, stopTimeout: 60_000 };
+  const nodes = groups ? { groups, url: `http://127.0.0.1:${port}` } : { coordinators };
+  const settings = { store: app.store, name: participant, ...nodes, grace: 300, stopTimeout: 60_000 };
   const { service, joining, endpoints } = await serverOf(name, settings, actor.handle);
   const withoutDatabase = new Client(coordinators).joining(participant);
   actor.joining = joining;
@@ -187,6 +189,8 @@ async function serve(store: string, { port, database, participant, coordinators 
       actor.transaction(body.database === false ? withoutDatabase : joining, body.do, body.brief ? 1000 : 60_000),
     "/saga": runSaga,
     "/cut": runCut,
+    "/groups": callGroups,
+    "/node": runNode,
     "/locks": callLocks,
     "/stop": () => service.stop(),
   };

@@ -11,6 +11,8 @@ from concordat_sdk.client import AsyncClient, AsyncHandle, Client, Handle
 from concordat_sdk.cuts import Cut, CutError
 from concordat_sdk.errors import Conflict, NoTransaction, Refused, TryLater, WorkEnded
 from concordat_sdk.events import AsyncEvents, Events
+from concordat_sdk.group_list import Group
+from concordat_sdk.groups import AsyncGroups, Groups, Route
 from concordat_sdk.joining.scope import current_xid, outgoing_call, outside
 from concordat_sdk.mysql.schema import mysql_schema_statements
 from concordat_sdk.options import Options
@@ -25,6 +27,7 @@ __all__ = [
     "Aborted",
     "AsyncClient",
     "AsyncEvents",
+    "AsyncGroups",
     "AsyncHandle",
     "AsyncParticipants",
     "AsyncSaga",
@@ -36,6 +39,8 @@ __all__ = [
     "Cut",
     "CutError",
     "Events",
+    "Group",
+    "Groups",
     "Handle",
     "NoTransaction",
     "NotBegun",
@@ -44,6 +49,7 @@ __all__ = [
     "Participants",
     "Refused",
     "Reply",
+    "Route",
     "Saga",
     "SagaStopped",
     "Status",

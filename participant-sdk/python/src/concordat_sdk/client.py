@@ -51,7 +51,7 @@ class Client:
         name: str | None = None,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, _request, _pause)
-        self._member = Member(name, False, lambda: self._exchange)
+        self._member = Member(name, False, lambda _: self._exchange)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
@@ -143,7 +143,7 @@ class AsyncClient:
         name: str | None = None,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, http_calls.request_async, asyncio.sleep)
-        self._member = Member(name, True, lambda: self._exchange)
+        self._member = Member(name, True, lambda _: self._exchange)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import ssl
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
+from concordat_sdk.group_list import Group, checked
+from concordat_sdk.http_calls import base_urls
 from concordat_sdk.store import AsyncStore, Store
 
 
@@ -15,6 +17,7 @@ class Options(TypedDict, total=False):
 
     name: the participant's name under which the service joins transactions, and opens them with transaction().
     coordinators: the base URLs of all nodes.
+    groups: all groups, in place of `coordinators`, for a service that takes part in several.
     url: the base URL at which coordinators and participants reach this service. Without it, it does not register.
     secret_file: a file with the output of `concordat participant secret NAME`, one secret a line. Without it, any
         client that reaches the service can commit and abort.
@@ -36,6 +39,7 @@ class Options(TypedDict, total=False):
 
     name: str | None
     coordinators: Iterable[str]
+    groups: Sequence[Group]
     url: str | None
     secret_file: str | None
     token: str | None
@@ -55,7 +59,8 @@ class Options(TypedDict, total=False):
 class Settings:
     """The options with their defaults."""
 
-    coordinators: Iterable[str] = ()
+    coordinators: Iterable[str] = ()  # empty with `groups`, so that recovery asks only the nodes that a branch names
+    groups: Sequence[Group] = ()
     url: str | None = None
     secret_file: str | None = None
     token: str | None = None
@@ -76,3 +81,13 @@ class Settings:
             raise TypeError("ignored_tables is a list, not one text: write ['search_index']")
         if not isinstance(self.prepared_transactions, bool):
             raise TypeError(f"prepared_transactions must be True or False, not {self.prepared_transactions!r}")
+        if self.groups:
+            object.__setattr__(self, "groups", checked(self.groups))
+            if base_urls(self.coordinators):
+                raise ValueError("set either coordinators or groups, not both")
+
+    def nodes_by_group(self) -> dict[str, list[str]]:
+        """Returns the URLs of each group. The group of `coordinators` has an empty name."""
+        if urls := base_urls(self.coordinators):
+            return {"": urls}
+        return {group.name: list(group.coordinators) for group in self.groups}

@@ -10,7 +10,6 @@ from typing import Any
 from concordat_sdk import metrics
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
-from concordat_sdk.http_calls import base_urls
 from concordat_sdk.inquiry import Inquiry
 from concordat_sdk.registration import Registration
 from concordat_sdk.runtime import Runtime
@@ -90,10 +89,11 @@ class Recovery:
 
     def _add_registrations(self) -> None:
         settings = self._runtime.settings
-        coordinators = base_urls(settings.coordinators)
-        for name in filter(None, [*self._runtime.functions.names(), settings.name]):
-            if self._serves and settings.url and coordinators and name not in self._registrations:
-                self._registrations[name] = Registration(name, settings.url, coordinators, settings.token)
+        for group, coordinators in settings.nodes_by_group().items():
+            for name in filter(None, [*self._runtime.functions.names(), settings.name]):
+                subject = f"{name} in the group {group}" if group else name
+                if self._serves and settings.url and subject not in self._registrations:
+                    self._registrations[subject] = Registration(name, settings.url, coordinators, settings.token)
 
     async def _attempt(self, kind: str, subject: str, task: Coroutine[Any, Any, None]) -> None:
         troubles = self._troubles.setdefault(kind, {})

@@ -10,7 +10,7 @@ from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.database import Database
 from concordat_sdk.exchange import Exchange
 from concordat_sdk.functions import Functions
-from concordat_sdk.http_calls import base_urls
+from concordat_sdk.group_list import joined_owner
 from concordat_sdk.metrics import Metrics
 from concordat_sdk.mysql.database import Mysql
 from concordat_sdk.open_branches import OpenBranches
@@ -52,11 +52,14 @@ class Runtime:
         """Answers the calls."""
         return Protocol(self.database, self.functions, self.branches, self.metrics, self.scheduler)
 
+    def exchange(self, xid: str) -> Exchange | None:
+        """Returns the client for a joined transaction, or None without coordinators."""
+        return self._exchanges.get(joined_owner(self.settings.groups, xid).name if self.settings.groups else "")
+
     @functools.cached_property
-    def exchange(self) -> Exchange | None:
-        """The client for joined transactions, or None without coordinators."""
+    def _exchanges(self) -> dict[str, Exchange]:
         settings, wait = self.settings, functools.partial(pause, self.scheduler)
-        urls = base_urls(settings.coordinators)
-        if not urls:
-            return None
-        return Exchange(urls, settings.token, settings.tls, settings.deadline, self.scheduler.request, wait)
+        return {
+            name: Exchange(urls, settings.token, settings.tls, settings.deadline, self.scheduler.request, wait)
+            for name, urls in settings.nodes_by_group().items()
+        }

@@ -16,7 +16,6 @@ from concordat_sdk import metrics, secret, tracing
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
 from concordat_sdk.functions import Function, Functions, Reservation
-from concordat_sdk.http_calls import base_urls
 from concordat_sdk.joining.member import NO_COORDINATORS, Member
 from concordat_sdk.joining.scope import current_scope
 from concordat_sdk.options import Settings
@@ -47,7 +46,13 @@ class Service(Generic[Tx]):
         self._store = store
         self._settings = settings
         self._functions = Functions(joined=settings.name)
-        self._member = Member(settings.name, store.is_async, lambda: self._runtime.exchange, self._active_runtime)
+        self._member = Member(
+            settings.name,
+            store.is_async,
+            lambda xid: self._runtime.exchange(xid),
+            self._active_runtime,
+            settings.groups,
+        )
         if settings.name:
             store.optional("enable_joining")
         self._was_started = False
@@ -127,7 +132,7 @@ class Service(Generic[Tx]):
         with self._start_lock:
             if self._recovery is not None:
                 return False
-            check_url(self._settings.url, base_urls(self._settings.coordinators))
+            check_url(self._settings.url, [url for urls in self._settings.nodes_by_group().values() for url in urls])
             recovery = Recovery(self._runtime)
             recovery.start()
             self._recovery, self._was_started, self._runtime.branches.is_stopping = recovery, True, False
@@ -156,7 +161,7 @@ class Service(Generic[Tx]):
         database = self._runtime.database
         problem = secret.secret_problem(self._settings.secret_file) or await database.check()
         if self._settings.name and not problem:
-            problem = await database.joining_problem() if self._member.exchange() else NO_COORDINATORS
+            problem = await database.joining_problem() if self._member.exchange("") else NO_COORDINATORS
         return problem or (OLD_FUNCTIONS if self._functions.reservations and not database.is_current else None)
 
     async def _problem(self) -> str | None:

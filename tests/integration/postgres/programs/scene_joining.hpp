@@ -4,6 +4,7 @@
 
 #include "participant-sdk/base/transport/uri.hpp"
 #include "tests/integration/postgres/programs/scene_clients.hpp"
+#include "tests/integration/postgres/programs/scene_groups.hpp"
 
 #include <concordat/joining.hpp>
 
@@ -23,8 +24,9 @@ public:
         const JoiningOptions options{
             .routes = {{"POST /joined", handler},
                        {"GET /joined", handler},
-                       {"POST /independent", handler, JoinedRoute::Calls::independent}}};
-        const ClientOptions client{.coordinators = settings.at("coordinators")};
+                       {"POST /independent", handler, JoinedRoute::Calls::independent}},
+            .groups = groups_in(settings)};
+        const ClientOptions client{.coordinators = coordinators_in(settings)};
         joining_ = Joining::open(settings.at("participant"), client, resource, options).value();
     }
 

@@ -188,7 +188,7 @@ public:
           url_(settings.at("database")),
           participant_(open(), {.recovery = {.interval = milliseconds(300),
                                              .grace = milliseconds(300),
-                                             .coordinators = settings.at("coordinators")}}),
+                                             .coordinators = scenes::coordinators_in(settings)}}),
           joined_(settings, prepared_, std::bind_front(&Store::act_joined, this)),
           server_(participant_,
                   {.port = settings.at("port"),
@@ -331,6 +331,12 @@ private:
         if (request.target == "/cut") {
             return {.body = scenes::call_cut(Json::parse(request.body)).dump()};
         }
+        if (request.target == "/groups") {
+            return {.body = scenes::call_groups(Json::parse(request.body)).dump()};
+        }
+        if (request.target == "/node") {
+            return {.body = scenes::run_node(Json::parse(request.body), kept_node_).dump()};
+        }
         if (request.target == "/locks") {
             return {.body = lock_owners_.serve(Json::parse(request.body)).dump()};
         }
@@ -356,6 +362,7 @@ private:
     std::counting_semaphore<> free_connections_{6};
     std::atomic<bool> is_ready_ = false;
     scenes::LockOwners lock_owners_;
+    std::unique_ptr<testing::DevNode> kept_node_;
     std::shared_ptr<Resource> prepared_;
     Participant participant_;
     scenes::JoinedScenes joined_;

@@ -31,6 +31,7 @@ type settings struct {
 	Port                  int
 	Database, Participant string
 	Coordinators          []string
+	Groups                groupList
 }
 
 func (s settings) isPostgres() bool { return strings.HasPrefix(s.Database, "postgres") }

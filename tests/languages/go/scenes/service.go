@@ -36,6 +36,10 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	options := concordat.Options{Grace: 300 * time.Millisecond, PoolTimeout: 8 * time.Second, StopTimeout: time.Minute}
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{})
+	if settings.Groups != nil {
+		options.Groups, options.Coordinators = settings.Groups.groups(), ""
+		options.URL = fmt.Sprintf("http://127.0.0.1:%d", settings.Port)
+	}
 	s.participants = concordat.New(library.store, options).
 		On(settings.Participant, concordat.Step(s.work, s.undo)).
 		On(settings.Participant+"-typed", concordat.Step(typed[Tx], nil)).
@@ -190,6 +194,8 @@ func (s *service[Tx]) routes(framework framework) http.Handler {
 	router.Handle("/transaction", handler(s.transaction))
 	router.Handle("/saga", handler(runSaga))
 	router.Handle("/cut", handler(runCut))
+	router.Handle("/groups", handler(callGroups))
+	router.Handle("/node", handler(runNode))
 	router.Handle("/locks", handler(callLocks))
 	router.Handle("/once", handler(s.once))
 	router.Handle("/sql", handler(func(ctx context.Context, body struct{ SQL string }) (any, error) {

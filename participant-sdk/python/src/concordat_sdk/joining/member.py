@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import uuid
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any
 
 from concordat_sdk import errors, tracing
 from concordat_sdk.concurrency import uninterrupted
 from concordat_sdk.exchange import Exchange
+from concordat_sdk.group_list import Group, new_joined_xid
 from concordat_sdk.interactive import COMPLETION_SECONDS, Interactive
 from concordat_sdk.joining.part import DatabasePart, Entry, Part
 from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, current_scope, outside
@@ -31,14 +31,16 @@ class Member:
         self,
         name: str | None,
         is_async: bool,
-        exchange: Callable[[], Exchange | None],
+        exchange: Callable[[str], Exchange | None],
         runtime: Callable[[], Runtime] | None = None,
+        groups: Sequence[Group] = (),
     ) -> None:
         if name is not None and not SERVICE_NAME.fullmatch(name):
             raise ValueError(f"the name {name!r} does not match {SERVICE_NAME.pattern}")
         self.name = name
         self.is_async = is_async
-        self.exchange = exchange  # a rehearsal replaces it
+        self.exchange = exchange  # returns the group of an xid. A rehearsal replaces it
+        self._groups = groups
         self.runtime = runtime
 
     def part(self, entry: Entry) -> Part:
@@ -61,7 +63,7 @@ class Member:
             with scope.nested(self.runtime().database.store if self.runtime else None) as handle:
                 yield handle
             return
-        xid = uuid.uuid4().hex
+        xid = new_joined_xid(self._groups)
         try:
             part, transaction = self.part(Entry(xid, function)), self._interactive(xid)
         except PartFailed as failure:
@@ -88,7 +90,7 @@ class Member:
             raise Aborted(part.scope.xid, reason, errors.is_conflict(error)) from error.__cause__
 
     def _interactive(self, xid: str) -> Interactive:
-        exchange = self.exchange()
+        exchange = self.exchange(xid)
         if exchange is None:
             raise PartFailed("unavailable", NO_COORDINATORS)
         return Interactive(exchange, xid)

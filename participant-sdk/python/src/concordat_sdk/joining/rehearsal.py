@@ -27,7 +27,7 @@ class _Rehearsal:
 
     def _begin(self) -> None:
         exchange = Exchange(["http://rehearsal.invalid"], None, None, HOOK_SECONDS, self._answer, _no_pause)
-        self._member.exchange = lambda: exchange
+        self._member.exchange = lambda _: exchange
 
     async def _close(self) -> None:
         self._member.exchange = self._real_exchange

@@ -35,15 +35,20 @@ final class ClientCalls {
                 case "status" -> result(nameOf(client.status(xid)), xid);
                 default -> result(nameOf(client.abort(xid)), xid);
             };
-        } catch (Aborted e) {
-            return result(e.isConflict() ? "conflict" : "aborted", e.xid());
         } catch (TransactionException e) {
-            return result(e instanceof NotBegun ? "not_begun" : "unknown", e.xid())
-                    .put("error", e.reason());
+            return describe(e);
         }
     }
 
-    private static Submission submission(JsonNode call) {
+    static ObjectNode describe(TransactionException e) {
+        if (e instanceof Aborted aborted) {
+            return result(aborted.isConflict() ? "conflict" : "aborted", e.xid());
+        }
+        return result(e instanceof NotBegun ? "not_begun" : "unknown", e.xid())
+                .put("error", e.reason());
+    }
+
+    static Submission submission(JsonNode call) {
         Submission what = new Submission().conflictRetries(call.path("conflict_retries").asInt());
         call.path("branches")
                 .forEach(one -> what.branch(one.path("participant").asText(), one.path("payload")));
@@ -57,13 +62,13 @@ final class ClientCalls {
         return call.has("wait_for") ? what.waitFor(call.path("wait_for").asText()) : what;
     }
 
-    private static ObjectNode describe(Committed done) {
+    static ObjectNode describe(Committed done) {
         return result(done.decided() ? "committed" : "undecided", done.xid())
                 .put("completed", done.completed())
                 .set("results", SceneService.JSON.valueToTree(done.results()));
     }
 
-    private static String nameOf(Optional<TransactionState> state) {
+    static String nameOf(Optional<TransactionState> state) {
         return state.map(
                         one ->
                                 one.committed()
@@ -72,7 +77,7 @@ final class ClientCalls {
                 .orElse("not_found");
     }
 
-    private static ObjectNode result(String name, String xid) {
+    static ObjectNode result(String name, String xid) {
         return SceneService.JSON.createObjectNode().put("result", name).put("xid", xid);
     }
 }

@@ -73,10 +73,14 @@ final class JdbcStore {
         hikari.setMaximumPoolSize(6);
         hikari.setConnectionTimeout(8000);
         Store store = newStore.apply(hikari);
+        Participants.Builder builder = Participants.builder(store.pool);
+        if (settings.groups() == null) {
+            builder.coordinators(settings.coordinators());
+        } else {
+            builder.groups(settings.groups()).url("http://127.0.0.1:" + settings.port());
+        }
         Participants service =
-                Participants.builder(store.pool)
-                        .coordinators(settings.coordinators())
-                        .grace(Duration.ofMillis(300))
+                builder.grace(Duration.ofMillis(300))
                         .stopTimeout(Duration.ofMinutes(1))
                         .json(SceneService.JSON)
                         .transactions(store.transactions())

@@ -3,9 +3,12 @@ package scenes;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
 
+import concordat.Group;
+
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 
 import java.net.URI;
+import java.util.List;
 
 /** The scene service that tests/scenes/README.md specifies. One JVM serves all stores. */
 public final class SceneService {
@@ -14,7 +17,12 @@ public final class SceneService {
                     .findAndRegisterModules()
                     .disable(SerializationFeature.WRITE_DATES_AS_TIMESTAMPS);
 
-    record Settings(int port, String database, String participant, String[] coordinators) {
+    record Settings(
+            int port,
+            String database,
+            String participant,
+            String[] coordinators,
+            List<Group> groups) {
         boolean isPostgres() {
             return database.startsWith("postgres");
         }

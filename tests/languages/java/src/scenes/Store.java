@@ -252,6 +252,8 @@ class Store {
                 case "/transaction" -> joined.transaction(body);
                 case "/saga" -> SagaCalls.call(body);
                 case "/cut" -> CutCalls.call(body);
+                case "/groups" -> GroupCalls.callGroups(body);
+                case "/node" -> GroupCalls.runNode(body);
                 case "/locks" -> LockOwner.call(body);
                 case "/metrics" -> new Reply(200, service.metrics());
                 case "/client" -> new Reply(200, ClientCalls.call(body).toString());

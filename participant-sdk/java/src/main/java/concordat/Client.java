@@ -199,7 +199,7 @@ public final class Client {
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`
      */
     public Joining joining(String service) {
-        return new Joining(service, group, null, null);
+        return new Joining(service, RemoteCoordination.of(group), null, null);
     }
 
     /** Runs {@link #saga(String, TransactionOptions, Saga.Program)} with the default options. */
@@ -247,6 +247,10 @@ public final class Client {
         return new Locks.Builder(group, owner);
     }
 
+    Exchange.Group nodes() {
+        return group;
+    }
+
     /** Returns 32 random hex digits. */
     static String randomId() {
         return UUID.randomUUID().toString().replace("-", "");
@@ -279,7 +283,7 @@ public final class Client {
         return submission;
     }
 
-    private static void checkXid(String xid) {
+    static void checkXid(String xid) {
         if (!XID.matcher(xid).matches()) {
             throw new NotBegun(xid, "the xid \"" + xid + "\" does not match " + XID);
         }

@@ -6,6 +6,11 @@ import java.util.List;
 
 /** What a joined transaction asks of the coordinators. A rehearsal answers in their place. */
 interface Coordination {
+    /** Returns the xid for a new transaction. */
+    default String newXid() {
+        return Client.randomId();
+    }
+
     /** Opens the transaction, or throws {@link NotBegun}. */
     void open(String xid, TransactionOptions options);
 

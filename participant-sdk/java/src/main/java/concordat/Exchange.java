@@ -33,6 +33,10 @@ final class Exchange {
             return new Exchange(this, Duration.ZERO);
         }
 
+        Group withNodes(List<String> others) {
+            return new Group(others, requests, deadline, new AtomicInteger());
+        }
+
         Group withDeadline(Duration time) {
             return new Group(nodes, requests, time, preferred);
         }

@@ -27,18 +27,15 @@ public final class Joining {
     private final JoinedStore store; // null without a database
     private final AtomicReference<Coordination> coordinators;
 
-    Joining(String service, Exchange.Group group, Participants participants, JoinedStore store) {
+    Joining(String service, Coordination group, Participants participants, JoinedStore store) {
         if (service == null ? store != null : !Part.SERVICE_NAME.matcher(service).matches()) {
             throw new IllegalArgumentException(
                     "the name \"" + service + "\" does not match " + Part.SERVICE_NAME);
-        } else if (group.nodes().isEmpty()) {
-            throw new IllegalStateException(
-                    "joined transactions need the URLs of the coordinators: set coordinators");
         }
         this.service = service;
         this.participants = participants;
         this.store = store;
-        this.coordinators = new AtomicReference<>(new RemoteCoordination(group));
+        this.coordinators = new AtomicReference<>(group);
     }
 
     /**
@@ -99,7 +96,7 @@ public final class Joining {
         AtomicReference<T> value = new AtomicReference<>();
         Part part =
                 newPart(
-                        Client.randomId(),
+                        coordinators.get().newXid(),
                         new Part.Origin(name, Part.Access.WRITE, header -> null));
         open.incrementAndGet();
         try {

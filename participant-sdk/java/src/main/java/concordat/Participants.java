@@ -16,6 +16,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
 
 import javax.net.ssl.SSLContext;
 import javax.sql.DataSource;
@@ -76,6 +77,7 @@ public final class Participants implements AutoCloseable {
     private final Duration stopTimeout;
     private final Places places;
     private final Exchange.Group group;
+    private final GroupList groups; // null unless they take the place of `group`
     private final JoinedStore joinedStore;
     private volatile boolean isStopped;
 
@@ -104,9 +106,14 @@ public final class Participants implements AutoCloseable {
                         new Requests(options.token, options.tls),
                         options.deadline,
                         new AtomicInteger());
+        groups = options.groups;
         Recovery.Settings settings =
                 new Recovery.Settings(
-                        group.requests(), options.coordinators, options.url, options.grace);
+                        group.requests(),
+                        options.coordinators,
+                        groups == null ? List.of() : groups.all(),
+                        options.url,
+                        options.grace);
         recovery = new Recovery(settings, protocol, database, functions, hooks, metrics);
         readiness = new Readiness(secrets, database, store, functions);
         routes = new Routes(secrets, this::answer);
@@ -193,9 +200,20 @@ public final class Participants implements AutoCloseable {
      * @throws IllegalStateException no coordinators are set, or it was called before
      */
     public Joining joining(String name) {
-        Joining joining = new Joining(name, group, this, joinedStore);
+        Joining joining = new Joining(name, coordination(), this, joinedStore);
         functions.addJoined(name);
         return joining;
+    }
+
+    private Coordination coordination() {
+        if (groups == null) {
+            return RemoteCoordination.of(group);
+        }
+        return groups.coordination(
+                groups.all().stream()
+                        .collect(
+                                Collectors.toMap(
+                                        one -> one, one -> group.withNodes(one.coordinators()))));
     }
 
     /** Returns the names under which the service takes part. */
@@ -370,6 +388,7 @@ public final class Participants implements AutoCloseable {
         private final DataSource database;
         private DataSource decisions;
         private List<String> coordinators = List.of();
+        private GroupList groups;
         private String url;
         private Path secretFile;
         private String token;
@@ -395,6 +414,16 @@ public final class Participants implements AutoCloseable {
          */
         public Builder coordinators(String... urls) {
             coordinators = Urls.bases(urls);
+            return this;
+        }
+
+        /**
+         * Sets all groups, in place of the coordinators, for a service that takes part in several.
+         *
+         * @throws IllegalArgumentException the list is invalid
+         */
+        public Builder groups(List<Group> all) {
+            groups = all.isEmpty() ? null : new GroupList(all);
             return this;
         }
 
@@ -531,6 +560,9 @@ public final class Participants implements AutoCloseable {
          * @throws IllegalArgumentException the coordinators could not call the service's URL
          */
         public Participants build() {
+            if (groups != null && !coordinators.isEmpty()) {
+                throw new IllegalArgumentException("set either coordinators or groups, not both");
+            }
             return new Participants(this);
         }
     }

@@ -28,8 +28,16 @@ final class Recovery {
     private static final int LONG_IN_DOUBT_MS = 60_000;
     private static final int MOST_RESERVATIONS = 100;
 
-    /** `url` is the service's own, or null. */
-    record Settings(Requests requests, List<String> coordinators, String url, Duration grace) {}
+    /**
+     * `url` is the service's own, or null. With `groups` there are no `coordinators`, so inquiries
+     * go only to the nodes that a branch names.
+     */
+    record Settings(
+            Requests requests,
+            List<String> coordinators,
+            List<Group> groups,
+            String url,
+            Duration grace) {}
 
     private interface Task {
         void run() throws Exception;
@@ -64,6 +72,7 @@ final class Recovery {
             Hooks hooks,
             Metrics metrics) {
         Registration.checkUrl(settings.url, settings.coordinators);
+        settings.groups.forEach(group -> Registration.checkUrl(settings.url, group.coordinators()));
         this.settings = settings;
         this.protocol = protocol;
         this.dialects = dialects;
@@ -93,17 +102,18 @@ final class Recovery {
      */
     void register() {
         isRegistering = true;
-        if (settings.url != null && !settings.coordinators.isEmpty()) {
-            for (String name : functions.names()) {
-                registrations.computeIfAbsent(
-                        name,
-                        key ->
-                                new Registration(
-                                        key,
-                                        settings.url,
-                                        settings.coordinators,
-                                        settings.requests));
+        for (String name : functions.names()) {
+            register(name, name, settings.coordinators);
+            for (Group group : settings.groups) {
+                register(name + " in the group " + group.name(), name, group.coordinators());
             }
+        }
+    }
+
+    private void register(String subject, String name, List<String> nodes) {
+        if (settings.url != null && !nodes.isEmpty()) {
+            registrations.computeIfAbsent(
+                    subject, key -> new Registration(name, settings.url, nodes, settings.requests));
         }
     }
 

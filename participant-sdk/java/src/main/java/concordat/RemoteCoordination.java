@@ -9,9 +9,15 @@ import concordat.Requests.Response;
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Function;
+import java.util.function.Supplier;
 
-/** The requests of joined transactions to the coordinators. Thread-safe. */
-record RemoteCoordination(Exchange.Group group) implements Coordination {
+/**
+ * The requests of joined transactions to the coordinators. `owners` gives an xid's group.
+ * Thread-safe.
+ */
+record RemoteCoordination(Function<String, Exchange.Group> owners, Supplier<String> xids)
+        implements Coordination {
     /**
      * A part holds a connection and row locks while it asks, and its caller waits. An election fits
      * into this time.
@@ -20,13 +26,27 @@ record RemoteCoordination(Exchange.Group group) implements Coordination {
 
     private static final Duration LONGEST_ABORT = Duration.ofSeconds(3);
 
+    static Coordination of(Exchange.Group group) {
+        if (group.nodes().isEmpty()) {
+            throw new IllegalStateException(
+                    "joined transactions need the URLs of the coordinators: set coordinators");
+        }
+        return new RemoteCoordination(xid -> group, Client::randomId);
+    }
+
+    @Override
+    public String newXid() {
+        return xids.get();
+    }
+
     @Override
     public void open(String xid, TransactionOptions options) {
         String body = options.opening().put("joined", true).toString();
         Response response;
         try {
             response =
-                    group.exchange()
+                    owners.apply(xid)
+                            .exchange()
                             .request(new Message("PUT", xid, "", body, 0), Exchange::isAccepted);
         } catch (TransactionException e) {
             throw new NotBegun(xid, e.reason());
@@ -64,7 +84,8 @@ record RemoteCoordination(Exchange.Group group) implements Coordination {
         Response response;
         try {
             response =
-                    group.within(LONGEST_SILENCE)
+                    owners.apply(part.xid())
+                            .within(LONGEST_SILENCE)
                             .exchange()
                             .tracing(part.trace())
                             .request(
@@ -90,14 +111,14 @@ record RemoteCoordination(Exchange.Group group) implements Coordination {
 
     @Override
     public void commit(String xid, List<String> receipts) {
-        Decisions.checkCommitted(xid, Decisions.commit(group, xid, receipts));
+        Decisions.checkCommitted(xid, Decisions.commit(owners.apply(xid), xid, receipts));
     }
 
     @Override
     public void abort(String xid) {
         boolean wasInterrupted = Thread.interrupted();
         try {
-            Decisions.abort(group.within(LONGEST_ABORT), xid);
+            Decisions.abort(owners.apply(xid).within(LONGEST_ABORT), xid);
         } catch (OutcomeUnknown e) {
             Log.LOG.log(
                     Level.WARNING,

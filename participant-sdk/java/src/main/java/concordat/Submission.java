@@ -104,6 +104,10 @@ public final class Submission {
         return this;
     }
 
+    boolean hasLocks() {
+        return members.containsKey("locks");
+    }
+
     private Submission add(String list, Map<String, ?> some, Map<String, ?> more) {
         Map<String, Object> all = new LinkedHashMap<>(some);
         all.putAll(more);

@@ -1,6 +1,7 @@
 package concordat.spring;
 
 import concordat.Client;
+import concordat.Groups;
 
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -18,5 +19,12 @@ public class ClientAutoConfiguration {
     @ConditionalOnMissingBean
     Client concordatClient(ConcordatProperties settings, BeanFactory beans) {
         return settings.clientBuilder().codec(new ApplicationCodec(beans)).build();
+    }
+
+    @Bean
+    @Lazy
+    @ConditionalOnMissingBean
+    Groups concordatGroups(ConcordatProperties settings, BeanFactory beans) {
+        return settings.newGroups(new ApplicationCodec(beans));
     }
 }

@@ -1,7 +1,10 @@
 package concordat.spring;
 
 import concordat.Client;
+import concordat.Group;
+import concordat.Groups;
 import concordat.Participants;
+import concordat.PayloadCodec;
 import concordat.Tls;
 
 import org.springframework.boot.context.properties.ConfigurationProperties;
@@ -20,6 +23,7 @@ import javax.sql.DataSource;
 @ConfigurationProperties("concordat")
 record ConcordatProperties(
         @DefaultValue List<String> coordinators,
+        @DefaultValue List<Group> groups,
         String url,
         String secretFile,
         String token,
@@ -34,6 +38,7 @@ record ConcordatProperties(
     Participants.Builder builder(DataSource database) {
         return Participants.builder(database)
                 .coordinators(coordinators.toArray(String[]::new))
+                .groups(groups)
                 .url(url)
                 .secretFile(secretFile == null ? null : Path.of(secretFile))
                 .token(token)
@@ -52,6 +57,11 @@ record ConcordatProperties(
                 .token(token)
                 .tls(tls())
                 .deadline(deadline);
+    }
+
+    Groups newGroups(PayloadCodec codec) {
+        return new Groups(
+                groups, client -> client.token(token).tls(tls()).deadline(deadline).codec(codec));
     }
 
     /** Returns null where Java's own authorities are trusted. */

@@ -2,6 +2,7 @@ package concordat.spring;
 
 import concordat.Client;
 import concordat.Endpoints;
+import concordat.Groups;
 import concordat.Joining;
 import concordat.Participants;
 import concordat.feign.JoiningCapability;
@@ -50,6 +51,7 @@ public class JoiningAutoConfiguration {
             Environment environment,
             ObjectProvider<Participants> participants,
             ObjectProvider<Client> client,
+            ObjectProvider<Groups> groups,
             ObjectProvider<DataSource> databases) {
         JoiningProperties settings = JoiningProperties.of(environment);
         String name =
@@ -67,10 +69,14 @@ public class JoiningAutoConfiguration {
                             + "if this service writes to no database, set concordat.joining.database=false");
         }
         try {
-            Joining joining =
-                    service == null
-                            ? client.getIfUnique(() -> common.clientBuilder().build()).joining(name)
-                            : service.joining(name);
+            Joining joining;
+            if (service != null) {
+                joining = service.joining(name);
+            } else if (common.groups().isEmpty()) {
+                joining = client.getIfUnique(() -> common.clientBuilder().build()).joining(name);
+            } else {
+                joining = groups.getObject().joining(name);
+            }
             joining.setServerThreads(serverThreads(environment));
             return joining;
         } catch (IllegalArgumentException | IllegalStateException | BeanCreationException e) {

@@ -1,0 +1,44 @@
+package concordat;
+
+import java.util.List;
+import java.util.regex.Pattern;
+
+/**
+ * A group of coordinators.
+ *
+ * @param name matches `[a-z0-9-]{1,16}`. It decides which keys the group gets, so it must never
+ *     change
+ * @param coordinators the base URLs of the group's nodes
+ * @param adding true while requests that the group would get may have gone to another group
+ */
+public record Group(String name, List<String> coordinators, boolean adding) {
+    static final Pattern NAME = Pattern.compile("[a-z0-9-]{1,16}");
+
+    /**
+     * Checks the name and the URLs.
+     *
+     * @throws IllegalArgumentException one is invalid, or there is no URL
+     */
+    public Group {
+        if (name == null || !NAME.matcher(name).matches()) {
+            throw new IllegalArgumentException(
+                    "the group's name \"" + name + "\" does not match " + NAME);
+        }
+        coordinators =
+                coordinators == null ? List.of() : Urls.bases(coordinators.toArray(String[]::new));
+        if (coordinators.isEmpty()) {
+            throw new IllegalArgumentException(
+                    "the group " + name + " needs the URL of a coordinator");
+        }
+    }
+
+    /** Returns an established group. */
+    public static Group of(String name, String... coordinators) {
+        return new Group(name, List.of(coordinators), false);
+    }
+
+    /** Returns a group that is being added. */
+    public static Group beingAdded(String name, String... coordinators) {
+        return new Group(name, List.of(coordinators), true);
+    }
+}

@@ -1,0 +1,163 @@
+"""Spreads transactions over several groups of coordinators. docs/guides/groups.md has the rules."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterable, Mapping
+from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, Unpack
+
+from concordat_sdk import codec
+from concordat_sdk.client import AsyncClient, Client
+from concordat_sdk.concurrency import run
+from concordat_sdk.exchange import Submission, check_xid
+from concordat_sdk.group_list import SUFFIX, Group, checked, established_owner, joined_owner, named_by, placed, ranked
+from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
+from concordat_sdk.joining.member import Member
+from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown
+
+C = TypeVar("C", Client, AsyncClient)
+
+MOVED_TO = "moved_to_group"
+# An empty transaction that aborts at once. Its rare protocol identifies it after the group has dropped its metadata.
+CLAIM = {"protocol": "3pc", "mode": "interactive", "timeout": "1ms"}
+
+
+class Route(NamedTuple, Generic[C]):
+    """The client of a transaction's group, and the xid to pass to that client."""
+
+    client: C
+    xid: str
+
+
+def _is_claim(transaction: Mapping[str, Any]) -> bool:
+    has_form = all(transaction.get(name) == CLAIM[name] for name in ("protocol", "mode"))
+    is_empty_abort = transaction.get("outcome") == "aborted" and not transaction.get("branches")
+    return has_form and (is_empty_abort or MOVED_TO in transaction.get("metadata", ()))
+
+
+class _Groups(Generic[C]):
+    _kind: ClassVar[type[Any]]
+
+    def __init__(
+        self,
+        groups: Iterable[Group],
+        *,
+        token: str | None = None,
+        tls: ssl.SSLContext | None = None,
+        deadline: float = 30,
+        name: str | None = None,
+    ) -> None:
+        self._groups = checked(groups)
+        self._clients: dict[Group, C] = {
+            group: self._kind(group.coordinators, token=token, tls=tls, deadline=deadline) for group in self._groups
+        }
+        self._member = Member(
+            name,
+            self._kind is AsyncClient,
+            lambda xid: self._clients[joined_owner(self._groups, xid)]._exchange,
+            groups=self._groups,
+        )
+
+    @property
+    def first(self) -> C:
+        """The client of the first group, which has all locks."""
+        return self._clients[self._groups[0]]
+
+    def owner(self, key: str) -> str:
+        """Returns the name of the group that gets new transactions with this key."""
+        return ranked(self._groups, key)[0].name
+
+    def _in(self, group: Group, xid: str) -> Route[C]:
+        return Route(self._clients[group], placed(self._groups, group, xid))
+
+    def _fixed(self, xid: str) -> Route[C] | None:
+        """Returns the route of an xid that a result or an error has given, if that names a group."""
+        check_xid(xid)
+        if group := named_by(self._groups, xid):
+            return Route(self._clients[group], xid)
+        if SUFFIX.search(xid):
+            raise NotBegun(xid, f"the xid {xid} names a group that is not in the list")
+        return None
+
+    async def _route(self, xid: str, key: str | None) -> Route[C]:
+        if fixed := self._fixed(xid):
+            return fixed
+        owner = ranked(self._groups, key or xid)[0]
+        if not owner.adding:
+            return self._in(owner, xid)
+        previous = established_owner(self._groups, key or xid)
+        old, body = self._in(previous, xid), codec.encode({**CLAIM, "metadata": {MOVED_TO: owner.name}})
+        path = f"/v1/transactions/{old.xid}"
+        response = await old.client._exchange.request("PUT", path, body, expects=("state", "outcome"))
+        if not response.is_success and response.code not in ("xid-reused", "xid-closed"):
+            raise NotBegun(xid, f"the group {previous.name} has not released the xid: {response.detail}")
+        # A group that has aborted the xid after an inquiry accepts any body, and answers with that abort.
+        return self._in(owner, xid) if response.is_success and _is_claim(response.body) else old
+
+    async def _find(self, xid: str, key: str | None) -> Route[C] | None:
+        fixed, is_claimed = self._fixed(xid), False
+        for route in [fixed] if fixed else [self._in(group, xid) for group in ranked(self._groups, key or xid)]:
+            if status := await route.client._exchange.status(route.xid):
+                if not _is_claim(status.answer):
+                    return route
+                is_claimed = True
+        if is_claimed:
+            raise OutcomeUnknown(xid, f"{xid} has moved to a group that has not got it yet, or is not in the list")
+        return None
+
+
+class Groups(_Groups[Client]):
+    """Several groups as one. It blocks, and any thread may call it.
+
+    The options are those of `Client`. Raises ValueError or TypeError for an invalid list. A `key`, such as a tenant,
+    chooses the group in place of the xid. A repetition must have the same key.
+    """
+
+    _kind = Client
+
+    def submit(self, xid: str, *, key: str | None = None, **submission: Unpack[Submission]) -> Committed:
+        """Does what `Client.submit` does, at the xid's group. A transaction with locks goes to the first group."""
+        client, xid = (self.first, xid) if submission.get("locks") else self.route(xid, key=key)
+        return client.submit(xid, **submission)
+
+    def route(self, xid: str, *, key: str | None = None) -> Route[Client]:
+        """Returns the client and the xid with which to begin or repeat a transaction. Raises NotBegun.
+
+        For a group that is being added, it first claims the xid at the previous owner.
+        """
+        return run(self._route(xid, key))
+
+    def find(self, xid: str, *, key: str | None = None) -> Route[Client] | None:
+        """Returns the route of an existing transaction, or None. It only reads. Raises OutcomeUnknown."""
+        return run(self._find(xid, key))
+
+    def transaction(
+        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
+    ) -> TransactionBlock[str]:
+        """Does what `Client.transaction` does, at a random group."""
+        return TransactionBlock(lambda: self._member, timeout, metadata)
+
+
+class AsyncGroups(_Groups[AsyncClient]):
+    """Does for asyncio what `Groups` does."""
+
+    _kind = AsyncClient
+
+    async def submit(self, xid: str, *, key: str | None = None, **submission: Unpack[Submission]) -> Committed:
+        """Runs a transaction as `Groups.submit` does."""
+        client, xid = (self.first, xid) if submission.get("locks") else await self.route(xid, key=key)
+        return await client.submit(xid, **submission)
+
+    async def route(self, xid: str, *, key: str | None = None) -> Route[AsyncClient]:
+        """Returns a route as `Groups.route` does."""
+        return await self._route(xid, key)
+
+    async def find(self, xid: str, *, key: str | None = None) -> Route[AsyncClient] | None:
+        """Returns a route as `Groups.find` does."""
+        return await self._find(xid, key)
+
+    def transaction(
+        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
+    ) -> AsyncTransactionBlock[str]:
+        """Does what `AsyncClient.transaction` does, at a random group."""
+        return AsyncTransactionBlock(lambda: self._member, timeout, metadata)

@@ -1,0 +1,303 @@
+"""Several groups as one. The groups a and b are established, and c is being added."""
+
+import hashlib
+import itertools
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from partners import LOST
+from stack import SOURCE, Cluster, Program, call, free_ports, program, wait_until
+from stage import new_id
+
+pytestmark = pytest.mark.timeout(func_only=True)
+VECTORS = json.loads((SOURCE / "participant-sdk/contract/group-vectors.json").read_text(encoding="utf-8"))
+CLAIM = VECTORS["claim"] | {"metadata": {"moved_to_group": "c"}}
+OLD, ADDING, NEW = "a b", "a b +c", "a b c"
+UNDECIDED = (202, {"outcome": "undecided"})
+
+
+def order_of(key, names="abc"):
+    return "".join(sorted(names, key=lambda name: hashlib.sha256(f"{name}:{key}".encode()).digest(), reverse=True))
+
+
+def key_for(order):
+    """A new xid or key, for which the first groups have this order."""
+    return next(key for key in iter(new_id, None) if order_of(key).startswith(order))
+
+
+def placed(xid, name):
+    return xid if name == "a" else f"{xid}._{name}"
+
+
+def note(text):
+    return ["sql", f"INSERT INTO note VALUES ('{text}')"]
+
+
+def post(store, groups, method, deadline_ms=60_000, **members):
+    answer = store.post("/groups", groups=groups, method=method, deadline_ms=deadline_ms, **members)
+    assert answer.status == 200, answer.text
+    return answer.json
+
+
+class Caller:
+    """Calls the store's client with a list such as "a b +c". Each transaction adds a note with its xid."""
+
+    def __init__(self, store, nodes):
+        self.store, self.nodes = store, nodes
+
+    def call(self, names, method, **members):
+        groups = [
+            {"name": name[-1], "coordinators": [self.nodes[name[-1]].url], "adding": name[0] == "+"}
+            for name in names.split()
+        ]
+        answer = post(self.store, groups, method, **members)
+        return answer["result"], answer.get("xid")
+
+    def submit(self, names, xid, **members):
+        branches = [{"participant": self.store.participant, "payload": {"do": [note(xid[:16])]}}]
+        return self.call(names, "submit", xid=xid, branches=branches, **members)
+
+    def find(self, names, xid, **members):
+        result, found = self.call(names, "find", xid=xid, **members)
+        return result if result in ("not_found", "unknown") else (result, found)
+
+    def effects(self, xid):
+        return len(self.store.notes(xid[:16]))
+
+
+@pytest.fixture
+def play_callers(play_grouped, groups):
+    return lambda scene: play_grouped(lambda store: scene(Caller(store, groups)))
+
+
+def test_all_clients_choose_alike(play_grouped, nobody):
+    keys = [case["key"] for case in VECTORS["keys"]]
+
+    def listed(*names):
+        return [{"name": name, "coordinators": [f"{nobody}/{name}"]} for name in names]
+
+    def scene(store):
+        for names in (*itertools.permutations(["a", "b", "eu-2"], 2), ("eu-2", "a", "b")):
+            expected = [next(name for name in case["order"] if name in names) for case in VECTORS["keys"]]
+            assert post(store, listed(*names), "owners", keys=keys)["owners"] == expected, names
+        for case in VECTORS["xids"]:
+            assert post(store, listed("a", "b"), "route", xid=case["xid"], key="order-2")["xid"] == case["placed"]
+        for case in VECTORS["invalid"]:
+            answer = post(store, case["groups"], "owners", keys=keys)
+            assert case["error"] in answer.get("error", ""), (case["name"], answer)
+
+    play_grouped(scene)
+
+
+@pytest.mark.parametrize("previous", "ab")
+def test_a_request_of_an_old_client_stays_with_its_group(play_callers, previous):
+    def scene(caller):
+        xid = key_for("c" + previous)
+        for names in (OLD, ADDING, OLD):
+            assert caller.submit(names, xid) == caller.find(names, xid) == ("committed", placed(xid, previous))
+        assert caller.effects(xid) == 1
+
+    play_callers(scene)
+
+
+@pytest.mark.parametrize("previous", "ab")
+def test_a_request_of_a_new_client_is_refused_to_an_old_one(play_callers, groups, previous):
+    def scene(caller):
+        xid = key_for("c" + previous)
+        assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
+        claim = groups[previous].requests[placed(xid, previous)][0].body
+        assert {name: value for name, value in claim.items() if value != []} == CLAIM
+        assert caller.submit(OLD, xid)[0] == "not_begun"
+        assert caller.find(OLD, xid) == "unknown"  # and not "aborted", which the claim is
+        for names, repeated in itertools.product((ADDING, NEW), (xid, f"{xid}._c")):
+            assert caller.submit(names, repeated) == caller.find(names, repeated) == ("committed", f"{xid}._c")
+        assert caller.submit(OLD, f"{xid}._c")[0] == "not_begun"
+        assert caller.effects(xid) == 1
+
+    play_callers(scene)
+
+
+def test_a_delayed_first_attempt_has_no_effect(play_callers, groups):
+    def scene(caller):
+        xid, has_arrived, may_pass = key_for("ca"), threading.Event(), threading.Event()
+
+        def delay(request):
+            if request.body.get("branches"):
+                has_arrived.set()
+                may_pass.wait(120)
+
+        groups["a"].scripts[xid] = delay
+        with ThreadPoolExecutor() as pool:
+            first = pool.submit(caller.submit, OLD, xid)
+            try:
+                assert has_arrived.wait(120)
+                assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
+            finally:
+                may_pass.set()
+            assert first.result()[0] in ("not_begun", "unknown")
+        assert caller.effects(xid) == 1
+
+    play_callers(scene)
+
+
+def test_a_branch_of_a_failed_leader_is_no_part_of_the_repetition(play_callers, groups):
+    """A leader sends PREPARE before BEGIN is durable. Its group later aborts that branch, whatever c has decided."""
+
+    def scene(caller):
+        xid, store, old = key_for("ca"), caller.store, groups["a"]
+        old.scripts[xid] = lambda request: UNDECIDED if "inquiry" in request.path else None
+        store.prepare(xid, note(xid), coordinators=[old.url])
+        assert caller.submit(ADDING, xid)[0] == "committed"
+        del old.scripts[xid]
+        wait_until(lambda: not store.prepared(), "the old branch has ended")
+        assert store.state(xid) != "committed"
+        assert caller.effects(xid) == 1
+
+    play_callers(scene)
+
+
+def test_an_xid_that_an_inquiry_has_aborted_stays_aborted(play_callers, groups):
+    def scene(caller):
+        xid = key_for("ca")
+        assert call("GET", f"{groups['a'].direct}/v1/inquiry/{xid}").member("outcome") == "aborted"
+        assert caller.submit(ADDING, xid) == caller.find(ADDING, xid) == ("aborted", xid)
+        assert caller.effects(xid) == 0
+
+    play_callers(scene)
+
+
+@pytest.mark.parametrize("answer", [LOST, (200, "<h1>Welcome</h1>"), (403, {"code": "forbidden"})], ids=str)
+def test_nothing_is_sent_without_an_answer_to_the_claim(play_callers, groups, answer):
+    def scene(caller):
+        xid = key_for("ca")
+        groups["a"].scripts[xid] = lambda _: answer
+        assert caller.submit(ADDING, xid, deadline_ms=300) == ("not_begun", xid)
+        assert not groups["c"].requests[f"{xid}._c"]
+        assert not any(request.body.get("branches") for request in groups["a"].requests[xid])
+
+    play_callers(scene)
+
+
+def test_a_read_claims_nothing(play_callers):
+    def scene(caller):
+        xid = key_for("cb")
+        assert caller.find(ADDING, xid) == "not_found"
+        assert caller.submit(OLD, xid) == ("committed", f"{xid}._b")
+
+    play_callers(scene)
+
+
+def test_a_claim_is_recognized_after_its_record_is_dropped(play_grouped, groups, tmp_path):
+    with Cluster(1, tmp_path, {"log.fsync": "false", "transactions.finished_retained": "1"}) as cluster:
+        cluster.start()
+        forgetful = cluster.nodes[0]
+
+        def is_dropped(xid):
+            call("PUT", f"{forgetful.url}/v1/transactions/{new_id()}", CLAIM)
+            return "metadata" not in call("GET", f"{forgetful.url}/v1/transactions/{xid}").json
+
+        def scene(store):
+            caller, xid = Caller(store, groups | {"a": forgetful}), key_for("ca")
+            assert caller.call(ADDING, "route", xid=xid) == ("routed", f"{xid}._c")
+            wait_until(lambda: is_dropped(xid), "only the outcome is known")
+            assert caller.find(ADDING, xid) == "unknown"
+            assert caller.submit(ADDING, xid) == ("committed", f"{xid}._c")
+
+        play_grouped(scene)
+
+
+def test_a_key_chooses_the_group_and_locks_stay_with_the_first(play_callers, groups):
+    def scene(caller):
+        xid, locked = key_for("a"), key_for("cb")
+        assert caller.submit(NEW, xid, key=key_for("b")) == caller.find(NEW, xid) == ("committed", f"{xid}._b")
+        assert caller.call(NEW, "route", xid=f"{xid}._b.2") == ("routed", f"{xid}._b.2")
+        assert caller.submit(ADDING, locked, locks=[{"name": locked}]) == ("committed", locked)
+        assert caller.find(ADDING, locked) == ("committed", locked)
+        assert [one.method for one in groups["b"].requests[f"{locked}._b"]] == ["GET"]
+
+    play_callers(scene)
+
+
+def test_joined_transactions_use_the_established_groups(play_grouped, grouped_stores, groups):
+    """The callee is the service of the next language."""
+
+    def owner_of(xid):
+        name = xid.partition("._")[2] or "a"
+        assert groups[name].outcome(xid) == "committed"
+        return name
+
+    def scene(store):
+        callee = grouped_stores[grouped_stores.index(store) - 1]
+
+        def with_database():
+            text = new_id()
+            actions = [note(text), ["call", "POST", f"{callee.url}/joined", [note(text)]]]
+            answer = store.post("/transaction", do=actions[: 1 if callee is store else 2]).json
+            assert answer["result"] == "committed", answer
+            owner = owner_of(answer["xid"])
+            assert store.notes(text) == callee.notes(text) == [""]
+            return owner
+
+        def without_database():
+            return owner_of(Caller(store, groups).call(ADDING, "transaction")[1])
+
+        for run in (with_database, without_database):
+            owners = set()
+            for _ in range(40):
+                owners.add(run())
+                if len(owners) > 1:
+                    break
+            assert owners == {"a", "b"}
+
+    play_grouped(scene)
+
+
+def asks_only_the_named_group(groups, prepare, prepared):
+    """A group that is asked about another group's branch would abort it."""
+    unnamed, named = new_id(), new_id()
+    prepare(unnamed, [])
+    prepare(named, [groups["b"].url])
+    wait_until(lambda: named not in str(prepared()), "the younger branch has asked its group")
+    assert unnamed in str(prepared())
+    assert [call("GET", f"{one.direct}/v1/transactions/{unnamed}").status for one in groups.values()] == [404] * 3
+    return unnamed
+
+
+def test_a_branch_asks_only_the_group_that_it_names(play_grouped, groups):
+    def scene(store):
+        def prepare(xid, coordinators):
+            store.prepare(xid, note(xid), coordinators=coordinators)
+
+        store.end("abort", asks_only_the_named_group(groups, prepare, store.prepared))
+
+    play_grouped(scene)
+
+
+def test_the_service_of_the_cpp_sdk_takes_part_in_each_group(groups, postgres, tmp_path):
+    """The scene service in C++ does not use the class Service."""
+    postgres.create_database("inventory")
+    [port], (a, b, c) = free_ports(1), (one.url for one in groups.values())
+    url = f"http://127.0.0.1:{port}"
+    command = [program("inventory-service"), "--listen", f"127.0.0.1:{port}", "--database", postgres.url("inventory")]
+    command += ["--group", f"a={a},{a}/,b={b}", "--group", f"+c={c}"]
+    command += ["--recovery-grace-ms", "100", "--recovery-interval-ms", "100"]
+    service = Program("inventory-service", command, tmp_path / "log")
+
+    def prepare(xid, coordinators):
+        postgres.execute("inventory", f"INSERT INTO stock VALUES ('{xid}', 1)")
+        body = {"operation": "prepare", "epoch": 1, "attempt": 1, "participant": "inventory", "capability": "4f2a"}
+        body |= {"coordinators": coordinators, "payload": {"sku": xid, "quantity": 1}}
+        answer = call("POST", f"{url}/v1/branches/{xid}/0/prepare", body)
+        assert answer.member("vote") == "yes", answer.text
+
+    service.start()
+    try:
+        service.wait_for_url(f"{url}/readyz")
+        for group in groups.values():
+            service.wait_for_url(f"{group.direct}/v1/participants/inventory")
+        xid = asks_only_the_named_group(groups, prepare, lambda: postgres.prepared_transactions("inventory"))
+        call("POST", f"{url}/v1/branches/{xid}/0/abort", {"operation": "abort", "epoch": 1, "attempt": 1})
+    finally:
+        service.kill()
