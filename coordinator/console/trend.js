@@ -57,6 +57,11 @@ export function trend(points) {
   if (worse.length > 0) {
     return { tone: "warn", text: t("worse", { what: worse.join(t("semicolon")) }) };
   }
+  // In a short history `before` reaches into the last minutes, and may already hold the rise.
+  const first = points.find((point) => end - Date.parse(point.at) <= RECENT_MS) ?? points[0];
+  if (after.waiting > 1.1 * first.waiting && after.waiting >= before.waiting) {
+    return { tone: "warn", text: t("worse", { what: t("trendWaiting", { before: waitingAt(first), after: after.shown }) }) };
+  }
   const isShort = points.reduce((sum, point) => sum + point.length_ms, 0) < STEADY_MS;
   return better.length > 0 ? { tone: "good", text: t("better", { what: better.join(t("semicolon")) }) } : { tone: "idle", text: t(isShort ? "tooShort" : "steady") };
 }

@@ -65,6 +65,12 @@ for (const [last, said] of TRENDS) {
   });
 }
 
+test("a rise early in a short history is not called steady", () => {
+  const point = (waiting, place) => ({ at: new Date(place * 20_000).toISOString(), length_ms: 20_000, committed: 99, aborted: 1, waiting, p99_ms: 10 });
+  assert.equal(trend([0, 4, 4].map(point)).text, "It is getting worse: waiting transactions went from 0 to 4.");
+  assert.equal(trend([0, 8, 4].map(point)).text, "It is getting better: waiting transactions went from 8 to 4.");
+});
+
 test("causes come by severity, then the oldest first", () => {
   const group = (cause, second, participant) => ({ cause, participant, count: 1, since: new Date(1000 * second).toISOString(), oldest: [] });
   const causes = causesOf([group("plan", 1), group("participant", 4, "a"), group("participant", 3, "b"), group("operator", 9)], []);
