@@ -48,7 +48,7 @@ function box({ name, column, row, rows }, traffic, participant, href) {
   return element("div", { class: `service ${tone}`, "data-key": name, vars: { column: column + 1, row: row + 1, rows } },
     element("b", {}, icon(tone), href ? element("a", { href }, name) : name),
     committed + aborted > 0 && element("small", {}, `${rateOf(committed + aborted, traffic)} · ${t("shareAborted", { share: percent(aborted / (committed + aborted)) })}`),
-    remarks.length > 0 && element("small", { class: "remark" }, remarks.join(" · ")),
+    remarks.length > 0 && element("small", { class: "remark" }, remarks.map((remark, at) => [at > 0 && " · ", element("span", {}, remark)])),
     KINDS.map((kind) => others(kind).length > 0 && element("small", { class: "narrow" }, `${t(`link_${kind}`)} ${list(others(kind))}`)));
 }
 

@@ -38,6 +38,7 @@ from stack import Cluster, Node, call, free_ports, program, register_participant
 # Each page, and what is on it once it says something.
 PAGES = {"": ".verdict span", "transactions": "table", "participants": "table", "locks": "h1", "group": "table", "actions": "table"}
 LOOKS = 9
+SETTLED_MS = 1500  # a new window keeps Chromium busy for about a second
 OPEN = 10
 WATCHED = 20  # seconds that a page is open while its requests are counted
 REPEATED = 500
@@ -77,11 +78,12 @@ def heap_of(page: Page) -> float:
     return used / 1024
 
 
-def first_look(browser: Browser, address: str, selector: str) -> float:
+def first_look(browser: Browser, address: str, selector: str, pause_ms: int = SETTLED_MS) -> float:
     """Milliseconds until the page shows the selector, in a new window with nothing in its cache."""
     with browser.new_context() as context:
         page = context.new_page()
         page.add_init_script(f"window.shown = ({SHOWN})({json.dumps(selector)})")  # a later call may come after that moment
+        page.wait_for_timeout(pause_ms)
         page.goto(address)
         return float(page.evaluate("window.shown"))
 
@@ -96,18 +98,23 @@ def first_looks(browser: Browser, url: str) -> None:
 
 
 class EmptyPage(BaseRequestHandler):
-    """Answers with one word, without scripts or styles. Its time is what the browser needs for any page."""
+    """Answers with one word, without scripts or styles. Its time is what the browser needs for any page.
+
+    It has the console's Cross-Origin-Opener-Policy, for which Chromium changes to another process.
+    """
 
     def handle(self) -> None:
         if self.request.recv(65536):
-            self.request.sendall(b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\n\r\n<!doctype html><main id=main><p>empty")
+            self.request.sendall(b"HTTP/1.0 200 OK\r\nContent-Type: text/html\r\nCross-Origin-Opener-Policy: same-origin\r\n\r\n"
+                                 b"<!doctype html><main id=main><p>empty")
 
 
 def overview_and_empty_page(browser: Browser, url: str) -> None:
-    """Loads them in turns, so that both meet the same machine."""
+    """Loads them in turns, so that both meet the same machine. "at once" does not wait until the window has opened."""
     with ThreadingTCPServer(("127.0.0.1", 0), EmptyPage) as server, ThreadPoolExecutor(1) as pool:
         pool.submit(server.serve_forever)
         pages = {"overview": (f"{url}/console/#/", PAGES[""]), "empty page": (f"http://127.0.0.1:{server.server_address[1]}/", "p")}
+        pages["at once"] = (*pages["overview"], 0)
         try:
             rounds = [{name: first_look(browser, *page) for name, page in pages.items()} for _ in range(LOOKS)]
         finally:

@@ -13,7 +13,7 @@ import pytest
 from certificates import Certificates
 from conftest import PICTURES, Night, Shop, violations, wait_for_content
 from fake_participant import answer
-from playwright.sync_api import Page, Route, expect
+from playwright.sync_api import Browser, Page, Route, expect
 from stack import Cluster, Program, call, free_ports, metric, trust, wait_until
 
 Look = Callable[..., Page]
@@ -133,20 +133,23 @@ def test_a_node_that_does_not_tell_its_name(calm: Shop, look: Look) -> None:
     expect(page.locator("#old")).to_be_hidden()
 
 
-def test_a_part_of_the_page_that_does_not_come_is_told(calm: Shop, look: Look) -> None:
-    part = "main.js"
-    for instead, told in ((REFUSAL, "503 Service Unavailable"), (LOGIN, "a proxy answers instead of this node"), (None, "this node does not answer")):
-        page = look(f"{calm.url}/console/#/participants", lambda page, instead=instead: page.route(f"**/{part}", give(instead)))
-        expect(page.locator("main")).to_contain_text(f"A part of this page does not come. {part}: {told}")
-        page.unroute(f"**/{part}")
-        expect(page.get_by_role("cell", name="inventory", exact=True)).to_be_visible()
-        page.close()
-
-
 def test_without_scripts_it_says_so(calm: Shop, look: Look) -> None:
     expect(look(f"{calm.url}/console/", java_script_enabled=False).locator("main")).to_contain_text("needs JavaScript")
-    without_all = look(f"{calm.url}/console/", lambda page: page.route("**/*.js", give(None)))
-    expect(without_all.locator("main")).to_contain_text("a part of it did not come: load it again")
+
+
+def test_only_the_script_and_the_style_of_the_page_apply(calm: Shop, browser: Browser) -> None:
+    def with_others(route: Route) -> None:
+        page = route.fetch()
+        others = "<script>window.hasRun = true</script><style>main { display: none }</style>"
+        route.fulfill(response=page, body=page.text().replace("</head>", f"{others}</head>"))
+
+    with browser.new_context() as context:
+        page = context.new_page()
+        page.route("**/console/", with_others)
+        page.goto(f"{calm.url}/console/")
+        expect(page.locator(".verdict")).to_be_visible()
+        expect(page.locator(".verdict")).to_have_css("display", "flex")
+        assert page.evaluate("window.hasRun") is None
 
 
 def test_what_is_shown_is_said_to_be_old(calm: Shop, look: Look) -> None:
@@ -298,7 +301,7 @@ def test_it_can_be_switched_off(tmp_path: Path) -> None:
 def test_files_are_small_safe_and_asked_for_once(calm: Shop) -> None:
     """At most 50 kB travel to a browser, with a policy that lets nothing else in."""
     size = 0
-    for name in ("", "console.css", "icon.svg", "main.js", "missing.js"):
+    for name in ("", "icon.svg"):
         with urllib.request.urlopen(f"{calm.url}/console/{name}", timeout=10) as got:
             plain = got.read()
             assert "default-src 'none'" in got.headers["Content-Security-Policy"]

@@ -54,11 +54,11 @@ def test_the_axis_stays_in_view_above_a_long_timeline(night: Night, look: Look) 
     expect(page.locator(".ruler")).to_be_in_viewport()
 
 
-def test_the_scripts_come_joined(night: Night, look: Look) -> None:
+def test_the_page_comes_in_one_request(night: Night, look: Look) -> None:
     page = look(f"{night.url}/console/#/actions")
     wait_for_content(page, "actions")
-    names = page.evaluate("performance.getEntriesByType('resource').map(({ name }) => name.split('/').pop())")
-    assert sorted(name for name in names if name.endswith(".js")) == ["main.js", "missing.js"]
+    names = page.evaluate("performance.getEntriesByType('resource').map(({ name }) => name)")
+    assert {name.rpartition("/")[2] for name in names if "/v1/" not in name} <= {"icon.svg"}
 
 
 def test_a_joined_transaction_shows_who_called_whom(night: Night, look: Look) -> None:

@@ -19,7 +19,7 @@ def test_no_tables_of_languages_are_read() -> None:
 
 @pytest.mark.parametrize("command", [
     ["node", "--test"],
-    ["npx", "tsc", *TYPES, "console/main.js", "console/missing.js"],
+    ["npx", "tsc", *TYPES, "console/main.js"],
     ["npx", "eslint", "--max-warnings=0", "console", "sentence.test.mjs", "findings.test.mjs", "pictures.test.mjs"],
 ], ids=["sentences", "types", "linter"])
 def test_scripts_are_right(packages: Path, command: list[str]) -> None:

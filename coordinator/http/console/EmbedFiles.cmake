@@ -1,4 +1,4 @@
-# Writes the console into a source file, with its modules joined: each request costs a browser milliseconds.
+# Writes the console into a source file. Styles and modules become a part of index.html, which saves a round trip.
 # Run as a script: cmake -DFOLDER=… -DOUTPUT=… -P EmbedFiles.cmake
 
 # Browsers get a script without JSDoc comments, which hold the types, and without lines that are a comment.
@@ -41,16 +41,38 @@ function(join_module name)
     set(script "${script}const ${name}_js = (() => {${content}return { ${exports} };\n})();\n" PARENT_SCOPE)
 endfunction()
 
+# The name of a text in a Content-Security-Policy: its SHA-256 in base64.
+function(hash_source result text)
+    set(digits "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/")
+    string(SHA256 digest "${text}")
+    set(encoded "")
+    foreach(at RANGE 0 60 6)
+        string(SUBSTRING "${digest}00" ${at} 6 group)
+        foreach(shift 18 12 6 0)
+            math(EXPR digit "(0x${group} >> ${shift}) & 63")
+            string(SUBSTRING "${digits}" ${digit} 1 digit)
+            string(APPEND encoded "${digit}")
+        endforeach()
+    endforeach()
+    string(REGEX REPLACE ".$" "=" encoded "${encoded}")
+    set(${result} "'sha256-${encoded}'" PARENT_SCOPE)
+endfunction()
+
+set(script "")
+join_module(main)
+file(READ "${FOLDER}/console.css" style)
+if("${script}${style}" MATCHES "</script|</style|<!--")
+    message(FATAL_ERROR "The console's scripts and styles stand inside HTML, so they cannot contain `${CMAKE_MATCH_0}`")
+endif()
+hash_source(script_hash "${script}")
+hash_source(style_hash "${style}")
+
 set(arrays "")
 set(entries "")
-foreach(name console.css icon.svg index.html main.js missing.js)
-    if(name MATCHES "^(.*)\\.js$")
-        set(script "")
-        join_module(${CMAKE_MATCH_1})
-        set(content "${script}")
-    else()
-        file(READ "${FOLDER}/${name}" content)
-    endif()
+foreach(name icon.svg index.html)
+    file(READ "${FOLDER}/${name}" content)
+    string(REPLACE "<link rel=\"stylesheet\" href=\"console.css\">" "<style>${style}</style>" content "${content}")
+    string(REPLACE " src=\"main.js\">" ">${script}" content "${content}")
     string(SHA256 digest "${content}")
     string(SUBSTRING "${digest}" 0 16 digest)
     # An array of characters, because compilers need not accept a string of more than 64 KiB.
@@ -76,6 +98,10 @@ ${entries}};
 
 std::span<const ConsoleFile> console_files() noexcept {
     return embedded;
+}
+
+std::string_view console_inline_policy() noexcept {
+    return \"script-src ${script_hash}; style-src ${style_hash}\";
 }
 
 } // namespace concordat::http

@@ -14,11 +14,11 @@ namespace {
 constexpr std::string_view folder = "/console/";
 
 // Nothing from elsewhere, and no text that becomes a script.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 6> safety{{
-    {"Content-Security-Policy",
-     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
-     "require-trusted-types-for 'script'; trusted-types 'none'"},
+constexpr std::string_view content_policy =
+    "default-src 'none'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
+    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'; ";
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 5> safety{{
     {"X-Content-Type-Options", "nosniff"},
     {"Referrer-Policy", "no-referrer"},
     {"Cross-Origin-Opener-Policy", "same-origin"},
@@ -27,15 +27,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 6> safety{{
 }};
 
 std::string_view type_of(std::string_view name) {
-    constexpr std::array<std::pair<std::string_view, std::string_view>, 4> types{{
-        {".html", "text/html; charset=utf-8"},
-        {".css", "text/css; charset=utf-8"},
-        {".js", "text/javascript; charset=utf-8"},
-        {".svg", "image/svg+xml"},
-    }};
-    const auto* const type =
-        std::ranges::find_if(types, [name](const auto& one) { return name.ends_with(one.first); });
-    return type == types.end() ? "application/octet-stream" : type->second;
+    return name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8";
 }
 
 /// Relative, for a proxy may serve this node below a path of its own.
@@ -81,6 +73,8 @@ std::optional<transport::Response> console_answer(const transport::Request& requ
         return std::nullopt;
     }
     transport::Response response;
+    response.headers.add("Content-Security-Policy",
+                         std::string(content_policy).append(console_inline_policy()));
     for (const auto& [header, value] : safety) {
         response.headers.add(header, value);
     }
