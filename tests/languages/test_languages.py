@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import manual
 import pytest
 from language import FOLDER, SOURCE, Language
 from postgres import UNSYNCED, PostgresCluster
@@ -234,7 +235,9 @@ def test_its_own_tests_pass(language: Language, postgres: PostgresCluster, new_d
 
 @pytest.mark.parametrize("script", sorted(FOLDER.glob("*/outside")), ids=lambda script: script.parent.name)
 def test_a_package_installs_outside_the_checkout(script: Path, tmp_path: Path) -> None:
-    """As users install it."""
+    """As users install it. The scripts find the blocks of the page's section "Install" in page-1.sh, page-2.sh and so on."""
+    for number, block in enumerate(manual.blocks(f"docs/sdk/{script.parent.name}.md", "sh", "Install"), 1):
+        (tmp_path / f"page-{number}.sh").write_text(block.replace("/path/to/concordat", str(tmp_path / "repository")))
     done = subprocess.run(["sh", script, SOURCE, sys.executable], cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

@@ -5,6 +5,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import manual
 import pytest
 import snippets
 from stack import SOURCE, build_directory, free_ports
@@ -54,6 +55,27 @@ def test_an_empty_folder_becomes_a_committed_transaction(compiler, installed, se
     began = time.monotonic()
     commit_a_transaction(service, postgres, cluster, CXX=compiler, CMAKE_PREFIX_PATH=str(installed))
     print(f"{compiler}: {time.monotonic() - began:.0f} s from the two files to the commit")
+
+
+@pytest.fixture
+def clone(tmp_path) -> Path:
+    shell(f"sh {SOURCE}/tests/languages/repository {SOURCE}", tmp_path)
+    return tmp_path / "repository"
+
+
+@pytest.mark.timeout(3000)
+def test_a_clone_builds_and_installs_the_sdk(clone, service, postgres, cluster, tmp_path):
+    [install] = manual.blocks("docs/sdk/cpp.md", "sh", "Install")
+    printed = shell(install.replace("$HOME", str(tmp_path)) + "printenv CMAKE_PREFIX_PATH", clone)
+    commit_a_transaction(service, postgres, cluster, CMAKE_PREFIX_PATH=printed.splitlines()[-1])
+
+
+@pytest.mark.timeout(3000)
+def test_a_clone_builds_what_the_tutorial_needs(clone):
+    [build] = manual.blocks("docs/start.md", "sh", "Build")
+    imports = "import concordat_sdk, flask, psycopg_pool, sqlalchemy"
+    printed = shell(f"{build}python -c '{imports}'\ncommand -v concordatd concordat python", clone)
+    assert [Path(line).is_relative_to(clone) for line in printed.splitlines()[-3:]] == [True] * 3
 
 
 def with_conan(tmp_path: Path) -> tuple[dict[str, str], str]:

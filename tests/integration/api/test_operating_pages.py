@@ -11,7 +11,7 @@ from pathlib import Path
 import jsonschema
 import pytest
 import yaml
-from stack import SOURCE, program
+from stack import SOURCE, free_ports, program
 
 PAGES = SOURCE / "docs/operating"
 CHART = SOURCE / "helm/concordat"
@@ -82,6 +82,22 @@ def test_tokens_and_certificates(tmp_path: Path) -> None:
         f"{token}{certificates}concordatd --config node.yaml --data data --set api.access_file=callers --check-config",
         tmp_path,
     )
+
+
+def test_commands_that_ask_a_node(tmp_path: Path) -> None:
+    """The node has the certificates and settings of security.md."""
+    _, certificates, status = blocks("security.md", "sh")
+    [first_look], [port] = blocks("trouble.md", "sh"), free_ports(1)
+    (tmp_path / "node.yaml").write_text(blocks("security.md", "yaml")[0])
+    script = f"""{certificates}
+        concordatd --dev --config node.yaml --listen 127.0.0.1:8700 &
+        trap 'kill $!; wait' EXIT
+        export CURL_CA_BUNDLE=certificates/ca.pem
+        curl -fsS --retry 100 --retry-delay 1 --retry-connrefused https://localhost:8700/readyz
+        {status}
+        export CONCORDAT_SERVER=https://localhost:8700 CONCORDAT_CA=certificates/ca.pem
+        {first_look}"""
+    shell(script.replace(":8700", f":{port}"), tmp_path)
 
 
 def test_files_for_the_secrets_of_the_chart(tmp_path: Path) -> None:

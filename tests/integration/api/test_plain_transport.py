@@ -3,6 +3,7 @@
 import gzip
 import json
 
+import manual
 import pytest
 from api_client import Api
 from plain_service import PlainService
@@ -121,7 +122,8 @@ def test_braces_are_filled_in_a_text_template_and_get_a_warning_elsewhere(api, m
 def test_a_key_that_a_refusal_quotes_is_masked(tmp_path, specification):
     folder = tmp_path / "headers"
     with PlainService() as cards, Cluster(1, tmp_path, {"participants.headers_directory": str(folder)}) as group:
-        mount(folder, "..1", cards=f"{cards.url}\nAuthorization: Bearer sk_live_4711\n")
+        file = manual.block("docs/guides/plain-services.md", "Bearer sk_live_")
+        mount(folder, "..1", cards=file.replace("https://api.pay.example", cards.url).replace("…", "4711"))
         group.start()
         api, cards.name = Api(group.urls[0], specification), "cards"
         register_participant(group, "cards", cards.url, plain=functions(NEITHER, reason="/body/error"))

@@ -6,17 +6,17 @@ import re
 import shlex
 import shutil
 import subprocess
-import textwrap
 import threading
 from contextlib import ExitStack, contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import manual
 import pytest
 from snapshots import PATIENT, cut_snapshots, database_options
-from stack import SOURCE, Cluster, call, free_ports, metric, program, wait_until
+from stack import Cluster, call, free_ports, metric, program, wait_until
 from stock_bank import BALANCED, NAMES, ROWS, UNITS, StockBank, transfer_body
 
-CUTS, RESTORE = "guides/cuts.md", "operating/restore.md"
+CUTS, RESTORE = "docs/guides/cuts.md", "docs/operating/restore.md"
 NO_SNAPSHOT = 125
 
 
@@ -62,8 +62,7 @@ def shell(bank, tmp_path):
 
 def block(page, words):
     """The block of the page that has these words. Its cuts get more time and attempts."""
-    blocks = re.findall(r"^ *```\w+\n(.*?)^ *```", (SOURCE / "docs" / page).read_text(), re.MULTILINE | re.DOTALL)
-    [found] = [textwrap.dedent(text) for text in blocks if words in text]
+    found = manual.block(page, words)
     return re.sub(r"concordat (snapshot|restore-point)", rf"\g<0> {shlex.join(PATIENT)}", found)
 
 

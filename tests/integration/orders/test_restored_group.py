@@ -4,6 +4,7 @@ import shutil
 import subprocess
 import threading
 
+import manual
 import pytest
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
@@ -49,9 +50,11 @@ def run(node, *arguments):
 
 
 def take_in(cluster, nodes):
+    command = manual.block("docs/operating/members-and-backup.md", "member add 2")
     for node in nodes:
         node.start()
-        wait_until(lambda node=node: concordat(cluster.nodes[0], "member", "add", node.number, "--yes", "--reason", "new"),
+        _, *words = command.replace("2", str(node.number)).split()
+        wait_until(lambda words=words: concordat(cluster.nodes[0], *words),
                    f"node {node.number} is taken in", explain=cluster.log_tails)
         node.wait_until_ready()
 

@@ -1,0 +1,44 @@
+"""Follows docs/operating/kubernetes.md without a cluster: each helm command is rendered, with the page's values."""
+
+import re
+import shlex
+import sys
+
+
+import yaml
+from rendering import SOURCE, named, render
+
+sys.path.append(str(SOURCE / "tests/integration/harness"))
+
+import manual
+
+PAGE = "docs/operating/kubernetes.md"
+NEED_A_CLUSTER = ("--wait", "--reset-then-reuse-values")
+
+
+def commands(verb: str) -> list[list[str]]:
+    """Returns the chart and the options of each command with this verb."""
+    script = "".join(manual.blocks(PAGE, "sh")).replace("\\\n", "")
+    lines = re.findall(rf"^helm {verb} shop (.*)", script, re.MULTILINE)
+    assert lines
+    return [[word for word in shlex.split(line) if word not in NEED_A_CLUSTER] for line in lines]
+
+
+def test_the_installation_takes_each_block_of_values() -> None:
+    for chart, *options in commands("install"):
+        alone = render({}, *options, chart=SOURCE / chart)
+        assert named(alone, "StatefulSet")["spec"]["replicas"] == 3
+        for values in map(yaml.safe_load, manual.blocks(PAGE, "yaml")):
+            assert len(render(values, *options, chart=SOURCE / chart)) > len(alone), values
+
+
+def test_each_upgrade_changes_the_release() -> None:
+    """An upgrade reuses the earlier values. The restore needs a release that has backups."""
+    chart, *options = commands("install")[0]
+    values = {"backup": {"enabled": True}, "image": {"tag": "0.4.0"}}
+    before = render(values, *options, chart=SOURCE / chart)
+    for chart, *more in commands("upgrade"):
+        options += more
+        after = render(values, *options, chart=SOURCE / chart)
+        assert after != before, more
+        before = after
