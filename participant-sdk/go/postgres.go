@@ -173,7 +173,9 @@ func (db *postgres) leave(ctx context.Context, tx queryFunc, c *call, undoes *in
 		step = strconv.Itoa(*undoes)
 	}
 	if result != nil {
-		text = fmt.Sprintf("pg_catalog.convert_from(pg_catalog.decode('%x', 'hex'), 'UTF8')", *result)
+		// The server converts the bytes as it would a parameter. pgx does not set client_encoding to UTF8.
+		const converted = "pg_catalog.convert_from(pg_catalog.decode('%x', 'hex'), pg_catalog.pg_client_encoding())"
+		text = fmt.Sprintf(converted, *result)
 	}
 	leave := fmt.Sprintf("SELECT %s('%s', %d, %s, %s)", db.qualified("leave"), c.XID, c.Branch, step, text)
 	return tx(ctx, nil, c.ending+"; "+leave)

@@ -73,9 +73,9 @@ func database(t *testing.T) *sql.DB {
 }
 
 // bareDatabase returns the URL of a new database without Concordat's functions.
-func bareDatabase(t *testing.T) string {
+func bareDatabase(t *testing.T, options ...string) string {
 	name := "go_" + strings.ToLower(rand.Text())
-	must(t, errorOf(open(t, databaseURL).Exec("CREATE DATABASE "+name)))
+	must(t, errorOf(open(t, databaseURL).Exec("CREATE DATABASE "+name+" "+strings.Join(options, " "))))
 	parts, err := url.Parse(databaseURL)
 	must(t, err)
 	parts.Path = name

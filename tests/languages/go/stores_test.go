@@ -91,6 +91,27 @@ func TestErrorsHaveTheirKinds(t *testing.T) {
 	equal(t, errors.As(err, &later) && later.After == time.Second, true)
 }
 
+// By default pgx sends and reads UTF-8 in a session with the encoding of the database.
+func TestAResultSurvivesTheEncodingOfTheDatabase(t *testing.T) {
+	echo := func(_ context.Context, _ *sql.Tx, text string) (string, error) { return text, nil }
+	for _, encoding := range []string{"LATIN1", "SQL_ASCII", "UTF8"} {
+		t.Run(encoding, func(t *testing.T) {
+			db := open(t, bareDatabase(t, "TEMPLATE template0 LOCALE 'C' ENCODING", encoding))
+			must(t, errorOf(db.Exec(concordat.Schema())))
+			service := newService(concordat.SQL(db), concordat.Options{}).On("echo", concordat.Step(echo, nil))
+			defer service.Stop()
+			for branch, text := range []string{`%s ? $1 '; "\`, "Zoë", "5 €"} {
+				for range 2 { // the repeated call reads the stored result
+					body := map[string]string{"payload": text}
+					answer, err := service.CarryOut(t.Context(), "commit-one-phase", "a", branch, body)
+					must(t, err)
+					equal(t, member(t, answer, "result"), any(text))
+				}
+			}
+		})
+	}
+}
+
 func TestAStepWithoutAnUndoStays(t *testing.T) {
 	db := database(t)
 	service := newService(concordat.SQL(db), concordat.Options{}).On("orders", concordat.Work(insert))
