@@ -311,8 +311,11 @@ TEST(NodeLogGroup, a_member_with_the_disk_of_another_group_says_that_it_is_refus
     group.start(wrong);
     ASSERT_TRUE(group.node(wrong).opened()) << group.node(wrong).error();
     const auto waits_for = [&](std::size_t i) { return group.node(i).log().status().waits_for; };
+    // The node may recognise the other group before its members refuse it. Both name the cause.
     EXPECT_TRUE(group.run_until([&] {
-        return waits_for(wrong).starts_with("the other members refuse this node: ");
+        const std::string cause = waits_for(wrong);
+        return cause.starts_with("the other members refuse this node: ") ||
+               cause.starts_with("another group of this cluster's name runs on nodes ");
     })) << waits_for(wrong);
     ASSERT_TRUE(group.run_until([&] {
         return told(group, leader, wrong).trouble.starts_with("is refused: ");
