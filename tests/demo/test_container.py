@@ -1,6 +1,6 @@
 """scripts/demo and scripts/test on another system, with engines that only record their calls.
 
-campaign_container.py runs a real engine. CONCORDAT_BASH names the bash to test with, such as the 3.2 of macOS.
+CONCORDAT_BASH names the bash to test with, such as the 3.2 of macOS.
 """
 
 import json
@@ -16,6 +16,8 @@ import pytest
 from needs import SOURCE
 
 TOOLS = ("cat", "cksum", "cut", "dirname", "git", "id", "mkdir", "rm", "sed", "tail")
+# A job in the background ignores SIGINT, and one under nohup ignores SIGHUP.
+WITH_DEFAULT_SIGNALS = ("/usr/bin/env", "--default-signal")
 ENTER = "/concordat/.devcontainer/enter"
 ENGINE = """
 import json, os, signal, sys
@@ -73,14 +75,13 @@ class Mac:
 
     def start(self, script: str, *arguments: str, terminal: int | None = None, **variables: str) -> subprocess.Popen:
         return subprocess.Popen(
-            [self.clone / "scripts" / script, *arguments],
+            [*WITH_DEFAULT_SIGNALS, self.clone / "scripts" / script, *arguments],
             env={"PATH": str(self.bin), "STATE": str(self.state), **variables},
             stdin=terminal or subprocess.DEVNULL,
             stdout=terminal or subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
             start_new_session=True,
-            preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),  # a job in the background ignores it
         )
 
     def run(self, script: str, *arguments: str, **options) -> tuple[int, str]:
