@@ -18,8 +18,8 @@ from needs import SOURCE
 
 sys.path.insert(0, str(SOURCE / "tests/integration/harness"))
 
-from ports import free_ports  # noqa: E402
-from process_watch import poll  # noqa: E402
+from ports import free_ports
+from process_watch import poll
 
 COMPOSE = os.environ.get("CONCORDAT_COMPOSE") or ("docker compose" if shutil.which("docker") else "podman compose")
 FILE = (SOURCE / "compose.yaml").read_text(encoding="utf-8")

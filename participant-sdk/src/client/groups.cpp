@@ -78,7 +78,7 @@ public:
             return in(owner, xid);
         }
         const std::size_t previous = client::established_owner(groups, key);
-        const Route old = in(previous, xid);
+        Route old = in(previous, xid);
         auto is_claim = ask(previous, "PUT", old.xid, write_xid_claim(groups[owner]));
         if (is_claim) {
             // A group that has aborted the xid after an inquiry answers any body with that abort.
@@ -107,7 +107,7 @@ public:
                             404,
                             xid.value()};
         for (const std::size_t group : named ? std::vector{*named} : client::ranked(groups, key)) {
-            const Route route = named ? Route{&clients[group], xid} : in(group, xid);
+            Route route = named ? Route{&clients[group], xid} : in(group, xid);
             const auto is_claim = ask(group, "GET", route.xid, {});
             if (!is_claim && is_claim.error().code != "transaction-not-found") {
                 return std::unexpected(is_claim.error());

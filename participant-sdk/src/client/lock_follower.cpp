@@ -1,5 +1,6 @@
 // Locks::follow(): one request after the other, each answered when there is something new.
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/src/client/exchange.hpp"
 #include "participant-sdk/src/client/lock_documents.hpp"
 
 #include <concordat/locks.hpp>

@@ -4,7 +4,6 @@ import re
 import shlex
 import sys
 
-
 import yaml
 from rendering import SOURCE, named, render
 

@@ -23,7 +23,7 @@ def test_the_report_reads_the_state_of_its_cut(server, tmp_path, monkeypatch):
         for name in NAMES:
             register_participant(cluster, name, service.url)
         program = {"client": Client(cluster.urls), "orders": orders.cursor(), "inventory": inventory.cursor()}
-        exec(manual.block("docs/guides/cuts.md", "def begin(cut)"), program)
+        exec(manual.block("docs/guides/cuts.md", "def begin(cut)"), program)  # noqa: S102
         server.execute("report", "UPDATE stock SET quantity = 9")
         for name in NAMES:
             program[name].execute("SELECT quantity FROM stock")
