@@ -1,6 +1,7 @@
 """The snippets of the manual that need real nodes. tests/scenes has the behaviour of groups and of DevNode."""
 
 import json
+import os
 
 import pytest
 from concordat_sdk import Aborted, Group, Groups
@@ -15,6 +16,15 @@ def test_a_node_lives_for_the_block() -> None:
         assert node.client.status("order-17") is None
     node.stop()
     assert '"stopped"' in node.log()
+
+
+def test_the_wheel_is_found_without_the_path(tmp_path, monkeypatch) -> None:
+    (tmp_path / "concordatd").symlink_to(os.environ["CONCORDATD"])
+    monkeypatch.delenv("CONCORDATD")
+    monkeypatch.setenv("PATH", str(tmp_path / "empty"))
+    monkeypatch.setattr("sysconfig.get_path", {"scripts": str(tmp_path)}.get)
+    with DevNode() as node:
+        assert node.client.status("order-17") is None
 
 
 def test_a_prepare_names_the_port_that_the_system_has_chosen() -> None:
@@ -38,6 +48,14 @@ def test_the_guide_to_groups() -> None:
         for xid in "order-17", "trip-4":
             client, placed = names["groups"].find(xid)
             assert client.status(placed).outcome == "committed"
+
+
+@pytest.mark.parametrize("key", [0, object()], ids=["number", "object"])
+def test_a_key_must_be_text(key) -> None:
+    groups = Groups([Group("a", ["http://127.0.0.1:1"])])
+    for call in groups.route, groups.find:
+        with pytest.raises(TypeError, match="must be a str"):
+            call("order-17", key=key)
 
 
 def test_a_service_takes_either_coordinators_or_groups() -> None:

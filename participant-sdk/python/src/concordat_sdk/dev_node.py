@@ -5,7 +5,9 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shutil
 import subprocess
+import sysconfig
 import tempfile
 import time
 from collections.abc import Mapping
@@ -25,10 +27,15 @@ REMEDY = (
 )
 
 
+def _installed_program() -> str:
+    """The wheel's commands are not on the PATH unless its environment is activated."""
+    return shutil.which("concordatd") or shutil.which("concordatd", path=sysconfig.get_path("scripts")) or "concordatd"
+
+
 class DevNode:
     """Starts `concordatd --dev` on a free port, and waits until it is ready. Use it with `with`, or call `stop()`.
 
-    program: the path of concordatd. Default: the variable CONCORDATD, or else the PATH.
+    program: the path of concordatd. Default: the variable CONCORDATD, or else the PATH, or else the wheel.
     settings: settings of the node, such as `{"transactions.default_timeout": "5s"}`.
 
     `url` is the node's base URL, and `client` a Client for it. Raises FileNotFoundError without the program, and
@@ -38,7 +45,7 @@ class DevNode:
     def __init__(
         self, program: str | os.PathLike[str] | None = None, *, settings: Mapping[str, str] | None = None
     ) -> None:
-        program = program or os.environ.get("CONCORDATD") or "concordatd"
+        program = program or os.environ.get("CONCORDATD") or _installed_program()
         sets = [f"--set={key}={value}" for key, value in {**SETTINGS, **(settings or {})}.items()]
         self._file = tempfile.TemporaryFile()  # noqa: SIM115 - stop() closes it. A full pipe would block the node
         self._log = ""

@@ -35,6 +35,13 @@ def _is_claim(transaction: Mapping[str, Any]) -> bool:
     return has_form and (is_empty_abort or MOVED_TO in transaction.get("metadata", ()))
 
 
+def _key_of(xid: str, key: object) -> str:
+    """Accepts only text, because the text of another value may differ between processes and languages."""
+    if key is not None and not isinstance(key, str):
+        raise TypeError(f"the key must be a str, not {type(key).__name__}: write str(key) for a number")
+    return key or xid
+
+
 class _Groups(Generic[C]):
     _kind: ClassVar[type[Any]]
 
@@ -82,10 +89,10 @@ class _Groups(Generic[C]):
     async def _route(self, xid: str, key: str | None) -> Route[C]:
         if fixed := self._fixed(xid):
             return fixed
-        owner = ranked(self._groups, key or xid)[0]
+        owner = ranked(self._groups, _key_of(xid, key))[0]
         if not owner.adding:
             return self._in(owner, xid)
-        previous = established_owner(self._groups, key or xid)
+        previous = established_owner(self._groups, _key_of(xid, key))
         old, body = self._in(previous, xid), codec.encode({**CLAIM, "metadata": {MOVED_TO: owner.name}})
         path = f"/v1/transactions/{old.xid}"
         response = await old.client._exchange.request("PUT", path, body, expects=("state", "outcome"))
@@ -96,7 +103,8 @@ class _Groups(Generic[C]):
 
     async def _find(self, xid: str, key: str | None) -> Route[C] | None:
         fixed, is_claimed = self._fixed(xid), False
-        for route in [fixed] if fixed else [self._in(group, xid) for group in ranked(self._groups, key or xid)]:
+        order = ranked(self._groups, _key_of(xid, key))
+        for route in [fixed] if fixed else [self._in(group, xid) for group in order]:
             if status := await route.client._exchange.status(route.xid):
                 if not _is_claim(status.answer):
                     return route
