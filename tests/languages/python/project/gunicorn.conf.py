@@ -1,7 +1,7 @@
 import atexit
 
 worker_class = "gthread"
-threads = 32
+threads = 48
 
 
 def post_worker_init(worker):

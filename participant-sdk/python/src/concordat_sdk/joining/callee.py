@@ -31,7 +31,7 @@ MAX_RESPONSE = 1 << 20
 MAX_CALLERS = 16
 STATUSES = {"invalid-xid": 400, "endpoint-does-not-join": 400, "response-too-large": 500, "unavailable": 503}
 REDIRECTS = (301, 302, 303, 307, 308)
-NEEDS_THREADS = "a joined request waits for a call of the coordinator: give the server threads (gunicorn --threads 32)"
+NEEDS_THREADS = "a joined request waits for a call of the coordinator: give the server threads (gunicorn --threads 48)"
 
 
 class _HandlerFailed(Exception):
