@@ -4896,6 +4896,65 @@ paths:
                   value:
                     status: 503
                     retry_after_ms: 100
+  /v1/branches/batch:
+    servers:
+    - url: '{base_url}'
+      description: A participant, as it is registered.
+      variables:
+        base_url:
+          default: http://127.0.0.1:8080
+    post:
+      operationId: participantRequestBatch
+      tags:
+      - participant
+      summary: Many requests in one
+      description: 'Coordinators from 0.5.0 send this form of a batch to participants whose answers carry Concordat-Batch:
+        requests. Run the requests at the same time, each as if it had arrived alone. One of them may wait for a lock that
+        a prepare of the same batch holds. So answer when some have ended and then none for 50 ms, and let the others go
+        on. For these, answer a prepare with status 503 and retry_after_ms, and any other call with status 500. The
+        coordinator repeats them, and sends work without batches for up to a minute.'
+      security:
+      - {}
+      - participantSecret: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RequestBatch'
+            examples:
+              two:
+                value:
+                  requests:
+                  - path: /v1/branches/g0-7-42/0/commit
+                    headers: {}
+                    body: '{"operation": "commit", "epoch": 1001, "attempt": 1}'
+                  - path: /v1/branches/g0-7-44/0/prepare
+                    headers:
+                      concordat-work: 0d91347dbb9845f5
+                    body: '{"operation": "prepare", "epoch": 1001, "attempt": 1, "payload": {"order": 18}}'
+      responses:
+        '200':
+          description: Each request has an answer.
+          headers:
+            Concordat-Batch:
+              $ref: '#/components/headers/Batch'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BatchAnswer'
+              examples:
+                two:
+                  value:
+                    answers:
+                    - status: 200
+                      outcome: committed
+                    - status: 200
+                      vote: 'yes'
+        '400':
+          $ref: '#/components/responses/NotUnderstood'
+        '401':
+          $ref: '#/components/responses/NotACoordinator'
   /v1/branches/{xid}/{branch}:
     servers:
     - url: '{base_url}'
@@ -5248,11 +5307,13 @@ components:
       schema:
         type: string
     Batch:
-      description: '1: this participant also takes POST /v1/branches:batch.'
+      description: 'This participant also takes batches. 1 offers POST /v1/branches:batch, and requests offers POST
+        /v1/branches/batch.'
       schema:
         type: string
         enum:
         - '1'
+        - requests
   responses:
     InvalidRequest:
       description: The request is malformed; nothing happened.
@@ -8008,6 +8069,33 @@ components:
           items:
             $ref: '#/components/schemas/BatchedBranchRequest'
           maxItems: 256
+    RequestBatch:
+      type: object
+      required:
+      - requests
+      properties:
+        requests:
+          type: array
+          minItems: 1
+          maxItems: 256
+          items:
+            type: object
+            required:
+            - path
+            - headers
+            - body
+            properties:
+              path:
+                type: string
+                description: The path of the single call, without the path of the base URL. The method is POST.
+              headers:
+                type: object
+                additionalProperties:
+                  type: string
+                description: The headers of the single call, with names in lower case. Only the batch has Authorization.
+              body:
+                type: string
+                description: The JSON text of the single call.
     BatchAnswer:
       type: object
       required:

@@ -36,6 +36,7 @@ concordat_add_library(
             calls/call_requests.cpp
             calls/circuit_breaker.cpp
             calls/header_fields.cpp
+            calls/http_requests.cpp
             calls/participant_caller.cpp
             console/console_answer.cpp
             cluster/cluster_replies.cpp

@@ -34,6 +34,9 @@ type Options struct {
 	// MaxQueued limits the calls that wait up to 500 ms for one of these places. The default is 64. With a negative
 	// value no call waits.
 	MaxQueued int
+	// Batches lets coordinators send several calls in one request, which saves processor time under load. The context
+	// of such a call has no values of the HTTP request.
+	Batches bool
 	// Grace is the time after which the service asks for the outcome of a prepared branch. The default is 5 s.
 	Grace time.Duration
 	// Log receives warnings and errors. The default is slog.Default().
@@ -115,6 +118,7 @@ type Participants[Tx any] struct {
 	isStarted      atomic.Bool
 	isStopping     atomic.Bool
 	isStoreChecked atomic.Bool
+	batched        atomic.Int32 // unfinished calls of batches
 	cannotJoinOnce sync.Once
 }
 

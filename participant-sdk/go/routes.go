@@ -32,10 +32,29 @@ var (
 
 // ServeHTTP answers the calls of coordinators and other participants below /v1/branches/.
 func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http.Request) {
-	// A coordinator that gives up must not interrupt PREPARE TRANSACTION: the driver would close the connection.
-	ctx := p.options.Propagator.extract(context.WithoutCancel(request.Context()), request.Header)
+	var status int
 	var answer string
-	c, err := p.readCall(response, request)
+	if p.options.Batches && isBatch(request) {
+		status, answer = p.answerBatch(response, request)
+	} else {
+		c, err := p.readCall(response, request)
+		// A coordinator that gives up must not interrupt PREPARE TRANSACTION: the driver would close the connection.
+		status, answer = p.answerCall(context.WithoutCancel(request.Context()), c, err)
+	}
+	if p.options.Batches {
+		response.Header().Set("Concordat-Batch", "requests")
+	}
+	response.Header().Set("Content-Type", "application/json")
+	response.Header().Set("Content-Length", strconv.Itoa(len(answer)))
+	response.WriteHeader(status)
+	_, _ = io.WriteString(response, answer)
+}
+
+// answerCall carries a call out, unless reading it has failed with err.
+func (p *Participants[Tx]) answerCall(ctx context.Context, c *call, err error) (status int, answer string) {
+	if c != nil {
+		ctx = p.options.Propagator.extract(ctx, c.header)
+	}
 	if err == nil {
 		answer, err = p.admit(ctx, c)
 	}
@@ -44,12 +63,9 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 		failure = p.answerError(ctx, c, err)
 		answer = mustJSON(failure)
 	}
-	status := summarize(answer).Status
+	status = summarize(answer).Status
 	p.protocol.metrics.countStatus(status, failure.isOverload)
-	response.Header().Set("Content-Type", "application/json")
-	response.Header().Set("Content-Length", strconv.Itoa(len(answer)))
-	response.WriteHeader(status)
-	_, _ = io.WriteString(response, answer)
+	return status, answer
 }
 
 func (p *Participants[Tx]) answerError(ctx context.Context, c *call, err error) (failure httpError) {
@@ -70,31 +86,34 @@ func (p *Participants[Tx]) answerError(ctx context.Context, c *call, err error) 
 
 // readCall checks the request. It returns a call with each error that is no httpError.
 func (p *Participants[Tx]) readCall(response http.ResponseWriter, request *http.Request) (*call, error) {
-	c, err := parsePath(request)
+	c, err := parsePath(request.Method, request.URL.Path, request.Header)
 	if err != nil {
 		return nil, err
 	}
 	// Other participants do not know the secret. They show the capability, which the database compares.
-	isOrder := slices.Contains(orders, c.operation)
-	if isOrder {
+	if slices.Contains(orders, c.operation) {
 		if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
 			return c, err
 		}
 	}
+	body, err := readBody(response, request)
+	if err != nil {
+		return nil, err
+	}
+	return c, parseBody(c, body)
+}
+
+func readBody(response http.ResponseWriter, request *http.Request) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(response, request.Body, maxBodyBytes))
 	if err != nil {
 		return nil, httpError{Status: http.StatusRequestEntityTooLarge, Reason: err.Error()}
 	}
-	if len(body) > 0 && json.Unmarshal(body, &c.body) != nil || c.body == nil || isOrder && !isValidOrder(c) {
-		reason := "the body is no JSON object, lacks operation or epoch, or names another operation than the path"
-		return nil, httpError{Status: http.StatusBadRequest, Reason: reason}
-	}
-	return c, nil
+	return body, nil
 }
 
-func parsePath(request *http.Request) (*call, error) {
-	c := &call{body: map[string]json.RawMessage{}, header: request.Header}
-	parts := route.FindStringSubmatch(request.URL.Path)
+func parsePath(method, path string, header http.Header) (*call, error) {
+	c := &call{body: map[string]json.RawMessage{}, header: header}
+	parts := route.FindStringSubmatch(path)
 	if parts != nil {
 		c.XID, c.operation = parts[1], strings.TrimPrefix(parts[3], "ballots/")
 		c.Branch, _ = strconv.Atoi(parts[2])
@@ -102,14 +121,23 @@ func parsePath(request *http.Request) (*call, error) {
 	if parts == nil || c.Branch > maxBranch {
 		return nil, httpError{Status: http.StatusNotFound, Reason: "no such path"}
 	}
-	method := http.MethodPost
+	needed := http.MethodPost
 	if c.operation == "" {
-		c.operation, method = "status", http.MethodGet
+		c.operation, needed = "status", http.MethodGet
 	}
-	if request.Method != method {
-		return nil, httpError{Status: http.StatusMethodNotAllowed, Reason: "this path needs the method " + method}
+	if method != needed {
+		return nil, httpError{Status: http.StatusMethodNotAllowed, Reason: "this path needs the method " + needed}
 	}
 	return c, nil
+}
+
+func parseBody(c *call, body []byte) error {
+	isOrder := slices.Contains(orders, c.operation)
+	if len(body) > 0 && json.Unmarshal(body, &c.body) != nil || c.body == nil || isOrder && !isValidOrder(c) {
+		reason := "the body is no JSON object, lacks operation or epoch, or names another operation than the path"
+		return httpError{Status: http.StatusBadRequest, Reason: reason}
+	}
+	return nil
 }
 
 func isValidOrder(c *call) bool {
@@ -132,9 +160,13 @@ func (p *Participants[Tx]) admit(ctx context.Context, c *call) (string, error) {
 			return p.protocol.answer(ctx, c)
 		}
 	}
-	busy := later(busyDelay, "the service is busy")
-	busy.isOverload = true
-	return "", busy
+	return "", busy()
+}
+
+func busy() httpError {
+	failure := later(busyDelay, "the service is busy")
+	failure.isOverload = true
+	return failure
 }
 
 func (p *Participants[Tx]) takesWork() bool {

@@ -1,7 +1,7 @@
 #pragma once
 
-// When prepares for a participant travel alone instead of in batches, because one of a batch had to
-// wait.
+// When calls for a participant travel alone instead of in batches, because a call of a batch had to
+// wait or the batch was rejected.
 //
 // Why it begins short and doubles: rows that everybody wants stay popular, and each batch that
 // finds out costs all of its transactions a moment. A participant that was merely slow looks the

@@ -17,6 +17,13 @@ bool travels_alone(const core::ParticipantCall& call) {
     return call.key.operation == core::Operation::seal || call.plain || has_metadata_headers(call);
 }
 
+/// Only calls of one side share a batch. In a batch of operations, a header tells of all whether
+/// they belong to sagas. In a batch of requests, decisions would end while the work is still
+/// queued, and the participant would take that for a wait on a lock.
+bool side_of(const core::ParticipantCall& call, BatchForm form) {
+    return form == BatchForm::requests ? !may_wait(call.key) : is_of_saga(call);
+}
+
 } // namespace
 
 std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) {
@@ -35,22 +42,23 @@ std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) 
     return groups;
 }
 
-std::size_t sort_for_batches(CallGroup& group, bool is_contended) {
+std::size_t sort_for_batches(CallGroup& group, BatchForm form, bool is_contended) {
     const auto rest = std::partition(
         group.calls.begin(), group.calls.end(), [&](const core::ParticipantCall* call) {
             return travels_alone(*call) || (is_contended && may_wait(call->key));
         });
-    // A header tells of the whole batch whether it is of sagas.
     std::partition(rest, group.calls.end(),
-                   [](const core::ParticipantCall* call) { return is_of_saga(*call); });
+                   [form](const core::ParticipantCall* call) { return side_of(*call, form); });
     return static_cast<std::size_t>(rest - group.calls.begin());
 }
 
-std::size_t batch_size(CallSpan calls, std::size_t most_calls, std::size_t most_payload_bytes) {
+std::size_t batch_size(CallSpan calls, BatchForm form, std::size_t most_calls,
+                       std::size_t most_payload_bytes) {
     const std::size_t most = std::min({most_calls, wire::max_batch, calls.size()});
     std::size_t count = 0;
     std::size_t payload_bytes = 0;
-    for (; count < most && is_of_saga(*calls[count]) == is_of_saga(*calls.front()); ++count) {
+    const bool side = side_of(*calls.front(), form);
+    for (; count < most && side_of(*calls[count], form) == side; ++count) {
         payload_bytes += calls[count]->payload ? calls[count]->payload->size() : 0;
         if (payload_bytes > most_payload_bytes) {
             break;

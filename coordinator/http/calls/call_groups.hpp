@@ -5,6 +5,7 @@
 #include "coordinator/core/participant_calls.hpp"
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <vector>
@@ -12,6 +13,13 @@
 namespace concordat::http {
 
 using CallSpan = std::span<core::ParticipantCall* const>;
+
+/// What a participant has offered.
+enum class BatchForm : std::uint8_t {
+    none,
+    operations, ///< POST /v1/branches:batch
+    requests,   ///< POST /v1/branches/batch
+};
 
 /// The calls for one participant at one address. Groups of a turn may go to different threads.
 struct CallGroup {
@@ -24,10 +32,10 @@ struct CallGroup {
 
 /// Puts the calls in front that cannot be part of a batch, and counts them. `is_contended`: so are
 /// those that may wait for a lock.
-[[nodiscard]] std::size_t sort_for_batches(CallGroup& group, bool is_contended);
+[[nodiscard]] std::size_t sort_for_batches(CallGroup& group, BatchForm form, bool is_contended);
 
 /// How many of the first calls make one batch; at least one.
-[[nodiscard]] std::size_t batch_size(CallSpan calls, std::size_t most_calls,
+[[nodiscard]] std::size_t batch_size(CallSpan calls, BatchForm form, std::size_t most_calls,
                                      std::size_t most_payload_bytes);
 
 [[nodiscard]] inline bool is_of_saga(const core::ParticipantCall& call) noexcept {

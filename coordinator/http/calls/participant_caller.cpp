@@ -3,14 +3,12 @@
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"
-#include "coordinator/http/calls/header_fields.hpp"
+#include "coordinator/http/calls/http_requests.hpp"
 #include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/answers.hpp"
 #include "coordinator/http/plain/requests.hpp"
 #include "participant-sdk/base/failpoint/operation_kinds.hpp"
-#include "participant-sdk/base/tracing/trace_headers.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
-#include "participant-sdk/base/wire/json_value.hpp"
 
 #include <algorithm>
 #include <array>
@@ -26,7 +24,6 @@ constexpr std::size_t max_known_targets = 4096;
 constexpr std::size_t max_counted_participants = 256;
 /// Who puts a decision off for so long is not merely busy.
 constexpr std::chrono::seconds long_delay{1};
-constexpr const char* batch_path = "/v1/branches:batch";
 constexpr const char* batch_header = "Concordat-Batch";
 
 std::size_t body_limit(const CallerOptions& options) {
@@ -139,15 +136,6 @@ tracing::Span begin_span(core::ParticipantCall& call) {
     return span;
 }
 
-void add_trace_headers(const TraceContext& trace, transport::Headers& headers) {
-    if (!trace.traceparent.empty()) {
-        headers.add(tracing::parent_header, trace.traceparent);
-    }
-    if (!trace.tracestate.empty()) {
-        headers.add(tracing::state_header, trace.tracestate);
-    }
-}
-
 void end_span(tracing::Span& span, const core::CallResult& result) {
     if (const auto* refused = std::get_if<core::CallResult::Refused>(&result.answer)) {
         span.fail(refused->reason);
@@ -157,14 +145,6 @@ void end_span(tracing::Span& span, const core::CallResult& result) {
         span.fail(later->detail);
     }
     span = {};
-}
-
-std::chrono::milliseconds longest_timeout(CallSpan calls) {
-    core::Duration longest{std::chrono::milliseconds{1}};
-    for (const core::ParticipantCall* call : calls) {
-        longest = std::max(longest, call->timeout);
-    }
-    return std::chrono::ceil<std::chrono::milliseconds>(longest);
 }
 
 /// Calls to the same place may share connections and travel together. `joined` may hold the result.
@@ -284,15 +264,18 @@ void ParticipantCaller::send_group(CallGroup group) {
         fail(calls, "the participant's base_url cannot be used", false);
         return;
     }
+    const BatchForm form = target->batch_form.load(std::memory_order_relaxed);
+    const auto now = BatchPause::Clock::now();
     const std::size_t alone =
-        target->takes_batches.load(std::memory_order_relaxed)
-            ? sort_for_batches(group, target->prepares_alone.is_on(BatchPause::Clock::now()))
-            : calls.size();
+        form == BatchForm::none || target->all_alone.is_on(now)
+            ? calls.size()
+            : sort_for_batches(group, form, target->prepares_alone.is_on(now));
     std::size_t sent = 0;
     while (sent < calls.size()) {
-        const std::size_t count = sent < alone ? 1
-                                               : batch_size(calls.subspan(sent), options_.max_batch,
-                                                            options_.max_batch_payload_bytes);
+        const std::size_t count = sent < alone
+                                      ? 1
+                                      : batch_size(calls.subspan(sent), form, options_.max_batch,
+                                                   options_.max_batch_payload_bytes);
         const CallSpan part = calls.subspan(sent, count);
         sent += count;
         if (!target->breaker.allow(CircuitBreaker::Clock::now())) {
@@ -306,27 +289,17 @@ void ParticipantCaller::send_group(CallGroup group) {
         } else if (part.size() == 1) {
             send_one(target, *part.front());
         } else {
-            send_batch(target, part);
+            send_batch(target, part, form);
         }
     }
 }
 
 void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall& call) {
     const wire::BranchRequest body = branch_request(call, options_.coordinators);
-    transport::OutboundRequest request;
-    request.target = target->url.base_path + wire::target_of(body);
-    request.body = wire::encode(body);
-    request.timeout = std::chrono::ceil<std::chrono::milliseconds>(call.timeout);
     Asked asked{.participant = call.participant.value(), .keys = {}, .spans = {}};
     asked.spans.push_back(begin_span(call));
-    add_trace_headers(asked.spans.front().context(), request.headers);
-    add_metadata_headers(call, request.headers);
-    if (is_of_saga(call)) {
-        request.headers.add(wire::results_header, "1");
-    }
-    if (body.operation == wire::Operation::prepare) {
-        request.headers.add(wire::work_header, wire::digest_of_value(body.payload));
-    }
+    transport::OutboundRequest request = single_request(call, body, asked.spans.front().context());
+    request.target.insert(0, target->url.base_path);
     asked.keys.push_back(std::move(call.key));
     CONCORDAT_FAILPOINT("leader.send.*.before", name_of(body.operation));
     send(target, std::move(request), std::move(asked));
@@ -362,34 +335,26 @@ void ParticipantCaller::send_plain(const TargetPtr& target, core::ParticipantCal
     send_as_it_is(target, std::move(*request), std::move(asked));
 }
 
-void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls) {
+void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, BatchForm form) {
     batched_operations_.fetch_add(calls.size(), std::memory_order_relaxed);
-    std::vector<wire::BranchRequest> bodies;
-    bodies.reserve(calls.size());
     Asked asked{
         .participant = calls.front()->participant.value(), .keys = {}, .spans = {}, .batch = true};
-    asked.keys.reserve(calls.size());
-    for (const core::ParticipantCall* call : calls) {
-        bodies.push_back(branch_request(*call, options_.coordinators));
-    }
-    transport::OutboundRequest request;
-    request.target = target->url.base_path + batch_path;
-    request.body = wire::encode_batch(bodies);
-    request.timeout = longest_timeout(calls);
+    std::vector<wire::BranchRequest> bodies;
     std::vector<TraceContext> traces;
+    bodies.reserve(calls.size());
     traces.reserve(calls.size());
+    asked.keys.reserve(calls.size());
     asked.spans.reserve(calls.size());
     for (core::ParticipantCall* call : calls) {
+        bodies.push_back(branch_request(*call, options_.coordinators));
         asked.spans.push_back(begin_span(*call));
         asked.keys.push_back(std::move(call->key));
         traces.push_back(asked.spans.back().context());
     }
-    if (is_of_saga(*calls.front())) { // and so are all others
-        request.headers.add(wire::results_header, "1");
-    }
-    if (const std::string all = tracing::write_traces(traces); !all.empty()) {
-        request.headers.add(tracing::batch_traces_header, all);
-    }
+    transport::OutboundRequest request = form == BatchForm::requests
+                                             ? batch_of_requests(calls, bodies, traces)
+                                             : batch_of_operations(calls, bodies, traces);
+    request.target.insert(0, target->url.base_path);
     CONCORDAT_FAILPOINT("leader.send.*.before", failpoint::kinds_of(bodies));
     send(target, std::move(request), std::move(asked));
     CONCORDAT_FAILPOINT("leader.send.*.after", failpoint::kinds_of(bodies));
@@ -516,18 +481,24 @@ void ParticipantCaller::tell_troubles(Target& target, const std::string& partici
 
 void ParticipantCaller::note_batch_support(Target& target, const transport::Response& response,
                                            bool batch) {
-    if (response.headers.find(batch_header) == "1" && response.status < 400) {
-        target.takes_batches.store(true, std::memory_order_relaxed);
-    } else if (batch && response.status >= 400 && response.status < 500) {
-        // Replaced by a version without batches, or the batch was too large for it.
-        target.takes_batches.store(false, std::memory_order_relaxed);
+    const auto offer = response.headers.find(batch_header);
+    if (batch && response.status != 200 && response.status != 503) {
+        // A replica takes no batches, the batch was too large, or a gateway does not pass it on.
+        target.batch_form.store(BatchForm::none, std::memory_order_relaxed);
+        target.all_alone.begin(BatchPause::Clock::now());
+    } else if (response.status < 400 && (offer == "1" || offer == "requests")) {
+        target.batch_form.store(offer == "1" ? BatchForm::operations : BatchForm::requests,
+                                std::memory_order_relaxed);
     }
 }
 
 void ParticipantCaller::note_waiting(Target& target, const std::vector<core::CallResult>& results) {
     const bool had_to_wait = std::ranges::any_of(results, [](const core::CallResult& result) {
+        // A commit in one phase that still runs has an unknown effect.
         return may_wait(result.key) &&
-               std::holds_alternative<core::CallResult::Later>(result.answer);
+               (std::holds_alternative<core::CallResult::Later>(result.answer) ||
+                (result.has_response &&
+                 std::holds_alternative<core::CallResult::Unknown>(result.answer)));
     });
     if (had_to_wait) {
         target.prepares_alone.begin(BatchPause::Clock::now());

@@ -7,13 +7,12 @@
 // Calls of plain services travel alone, as coordinator/http/plain makes them. A call that cannot
 // be repeated gets a new connection, because a server may close a kept one under it.
 //
-// Calls handed over together for the same participant travel as one POST /v1/branches:batch when
-// there is more than one of them and the participant announced support (header
-// `Concordat-Batch: 1` on any earlier answer).
+// Calls handed over together for the same participant travel as one batch if an earlier answer has
+// offered that. The header Concordat-Batch of that answer names the form of the batch.
 //
-// A batch is answered as a whole, and one of its prepares may wait for a lock that another one has
-// taken. So once prepares of a batch had to wait, those for this participant travel alone for a
-// while.
+// A batch is answered as a whole, and its work may wait for a lock that one of its prepares has
+// taken. So once work of a batch had to wait, the work for this participant travels alone for a
+// while. After a rejected batch all calls do: a gateway may pass the offer and block the path.
 
 #include "coordinator/core/duration_histogram.hpp"
 #include "coordinator/core/participant_calls.hpp"
@@ -118,8 +117,9 @@ private:
         const transport::BaseUrl url;
         CircuitBreaker breaker;
         TroubleRecord troubles;
-        std::atomic<bool> takes_batches{false};
+        std::atomic<BatchForm> batch_form{BatchForm::none};
         BatchPause prepares_alone;
+        BatchPause all_alone;
     };
     using TargetPtr = std::shared_ptr<Target>;
     using Operations = std::vector<core::Operation>;
@@ -139,7 +139,7 @@ private:
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);
     void send_one(const TargetPtr& target, core::ParticipantCall& call);
-    void send_batch(const TargetPtr& target, CallSpan calls);
+    void send_batch(const TargetPtr& target, CallSpan calls, BatchForm form);
     void send_plain(const TargetPtr& target, core::ParticipantCall& call);
     /// Why it must not be sent; or empty, and it has its secrets.
     [[nodiscard]] std::string add_secret_headers(const core::ParticipantCall& call,

@@ -16,6 +16,8 @@ service = Participants(
     PsycopgStore(pool.connection),
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=f"http://127.0.0.1:{port}",
+    secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+    batches=True,
 )
 
 

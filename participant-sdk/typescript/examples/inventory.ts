@@ -18,6 +18,7 @@ const service = new Participants(new PgStore(pool), {
   coordinators: (process.env.CONCORDAT_COORDINATORS ?? "").split(",").filter(Boolean),
   url: `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
+  batches: true,
 });
 
 service.on("inventory", async (client, { sku, quantity }: Goods) => {

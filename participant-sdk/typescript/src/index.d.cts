@@ -60,6 +60,11 @@ export interface ParticipantOptions {
   maxPrepares?: number | undefined;
   /** How many calls wait up to 500 ms for one of these places. Default: 64. */
   maxQueued?: number | undefined;
+  /**
+   * Lets coordinators send several calls in one request, which saves processor time under load. Such a call does not run
+   * in the asynchronous context of the HTTP request. Default: false.
+   */
+  batches?: boolean | undefined;
   /** Milliseconds until the service asks for the outcome of a prepared branch. Default: 5000. */
   grace?: number | undefined;
   /** Milliseconds for which `stop()` waits for prepared branches. Default: 10,000. */

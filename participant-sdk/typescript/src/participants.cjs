@@ -1,6 +1,7 @@
 // The participants of a service: their functions, their routes, and their start and stop.
+const { Batches, isBatch } = require("./batches.cjs");
 const { outsideBranch } = require("./context.cjs");
-const { TryLater, Unavailable } = require("./errors.cjs");
+const { TryLater, Unavailable, describe } = require("./errors.cjs");
 const { Exchange } = require("./exchange.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./failures.cjs");
 const { GroupList } = require("./group_list.cjs");
@@ -36,6 +37,8 @@ const NOT_DONE = new Map([
 const SHARED_POOL =
   "decisions use the application's pool, and stand still while it is full: pass a second store as `decisions`";
 
+const notAuthorized = () => reply(401, "the secret is missing or wrong");
+
 /** Reads the arguments of on() and undo(). @param {Schemas | Work} first @param {Work} [second] @returns {Work} */
 function typed(first, second) {
   if (typeof first === "function" && second === undefined) return first;
@@ -54,6 +57,8 @@ class Participants {
   #protocol;
   #reservations;
   #recovery;
+  #batches;
+  #replyHeaders;
   #works = new Pending();
   /** @type {Promise<void> | undefined} */
   #started;
@@ -71,6 +76,16 @@ class Participants {
     this.#protocol = new Protocol(store, options, maxPrepares);
     this.#reservations = new Reservations(this.#protocol);
     this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
+    this.#batches = options.batches
+      ? new Batches(
+          ({ path, headers, body }) => this.#serveCall("POST", path, headers, body, true),
+          () => this.#busy(),
+        )
+      : undefined;
+    this.#replyHeaders = {
+      "Content-Type": "application/json",
+      ...(this.#batches && { "Concordat-Batch": "requests" }),
+    };
   }
 
   /** @param {string} name @param {Schemas | Work} schemas @param {Work} [work] */
@@ -132,6 +147,10 @@ class Participants {
     const { isStopping } = this.#recovery;
     this.#protocol.metrics.count("notDone", "overloaded");
     return `the service is ${isStopping ? "stopping" : "busy"}`;
+  }
+
+  #busy() {
+    return reply(503, this.#overload(), { retry_after_ms: 50 });
   }
 
   async problem() {
@@ -198,13 +217,32 @@ class Participants {
    * @returns {Promise<Reply>}
    */
   async serve(method, path, headers, body = "") {
+    if (!this.#batches || !isBatch(method, path)) return this.#serveCall(method, path, headers, body, false);
+    try {
+      if (!(await isAuthorized(this.#secretFile, headers.authorization ?? ""))) return notAuthorized();
+    } catch (error) {
+      this.#protocol.log.error(`concordat: ${describe(error)}`);
+      return reply(500, describe(error));
+    }
+    return this.#batches.serve(body);
+  }
+
+  /**
+   * @param {string} method
+   * @param {string} path
+   * @param {IncomingHttpHeaders} headers
+   * @param {unknown} body
+   * @param {boolean} isBatched the batch has shown the secret
+   * @returns {Promise<Reply>}
+   */
+  async #serveCall(method, path, headers, body, isBatched) {
     const route = readRoute(method, path);
     if ("status" in route) return route;
     const { isOrder, ...target } = route;
     try {
       // Other participants do not know the secret. They show the capability, which the database compares.
-      if (isOrder && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
-        return reply(401, "the secret is missing or wrong");
+      if (isOrder && !isBatched && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
+        return notAuthorized();
       const content = readBody(body, isOrder ? target.operation : undefined, this.#options.json);
       if (content) return await this.#admit({ ...target, ...content, headers });
       return reply(
@@ -237,7 +275,7 @@ class Participants {
     try {
       const hasPlace = !this.#recovery.isStopping && this.#keepsPlace(await this.#places.takeSoon());
       if (hasPlace) return await this.#work(() => this.#answer(call));
-      return reply(503, this.#overload(), { retry_after_ms: 50 });
+      return this.#busy();
     } finally {
       this.#protocol.entries.withdraw(call);
     }
@@ -293,7 +331,7 @@ class Participants {
       request.headers,
       content,
     );
-    response.writeHead(status, { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(body) });
+    response.writeHead(status, { ...this.#replyHeaders, "Content-Length": Buffer.byteLength(body) });
     response.end(body);
   };
 
@@ -302,7 +340,7 @@ class Participants {
     const [path, headers] = [new URL(request.url).pathname, Object.fromEntries(request.headers)];
     const content = await readStream(request.body ?? []);
     const { status, body } = await this.#serveContent(request.method, path, headers, content);
-    return new Response(body, { status, headers: { "Content-Type": "application/json" } });
+    return new Response(body, { status, headers: this.#replyHeaders });
   };
 
   /** @param {string} method @param {string} path @param {IncomingHttpHeaders} headers @param {unknown} content */

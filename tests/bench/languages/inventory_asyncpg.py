@@ -17,7 +17,8 @@ async def main() -> None:
     port = int(os.environ["PORT"])
     pool = await asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=16, max_size=16)
     coordinators = os.environ["CONCORDAT_COORDINATORS"].split(",")
-    service = AsyncParticipants(AsyncpgStore(pool), coordinators=coordinators, url=f"http://127.0.0.1:{port}")
+    url = f"http://127.0.0.1:{port}"
+    service = AsyncParticipants(AsyncpgStore(pool), coordinators=coordinators, url=url, batches=True)
 
     @service.on("inventory")
     async def take(connection: Any, goods: Any) -> None:

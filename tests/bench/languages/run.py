@@ -81,9 +81,10 @@ class Bench:
         command = (self.folder / "alone", f"-database={url}", f"-rows={ROWS}", f"-prepare={prepares}")
         return lambda clients, seconds: figures_of(*command, f"-clients={clients}", f"-time={seconds}s")
 
-    def library(self, language: str) -> Load:
+    def library(self, language: str, has_batches: bool) -> Load:
         (self.folder / language).mkdir()
-        cluster = self.stack.enter_context(Cluster(1, self.folder / language))
+        settings = {} if has_batches else {"participants.max_batch": "1"}
+        cluster = self.stack.enter_context(Cluster(1, self.folder / language, settings))
         cluster.start()
         if self.way == "joined":
             return self.joined(language, cluster)
@@ -188,7 +189,9 @@ def row(name: str, rounds: list[dict[str, Figures]]) -> str:
 
 def compare(bench: Bench, chosen: argparse.Namespace) -> None:
     has_cpp = (bench.kind, bench.way) != ("mysql", "joined")
-    loads = {ALONE: bench.alone()} | {name: bench.library(name) for name in ["cpp"] * has_cpp + chosen.languages}
+    loads = {ALONE: bench.alone()}
+    for name in ["cpp"] * has_cpp + chosen.languages:
+        loads[name] = bench.library(name, has_batches=name == "cpp" or not chosen.no_batches)
     for name, load in loads.items():
         load(max(chosen.clients), WARM_UP_SECONDS.get(name, 1.5))
     for clients in chosen.clients:
@@ -207,6 +210,7 @@ def main() -> None:
     parser.add_argument("--clients", type=int, nargs="+", default=[32])
     parser.add_argument("--seconds", type=float, default=3, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--no-batches", action="store_true", help="only the C++ SDK gets batches")
     chosen = parser.parse_args()
     print(f"machine: {machine()}", flush=True)
     for kind in chosen.databases:

@@ -77,7 +77,12 @@ class Scenes:
         self.application, self.kept, self.detached = application, None, []
         is_async = application.is_async
         self.service = (sdk.AsyncParticipants if is_async else sdk.Participants)(
-            application.store, grace=0.3, stop_timeout=60, name=name, **several or {"coordinators": coordinators}
+            application.store,
+            grace=0.3,
+            stop_timeout=60,
+            batches=True,
+            name=name,
+            **several or {"coordinators": coordinators},
         )
         self.client, self.http = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name), http
         self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store)

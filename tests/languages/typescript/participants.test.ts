@@ -1,5 +1,6 @@
 // The library on pg: its guard, its hooks, its test kit, bad input, and what the page shows.
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -210,6 +211,25 @@ test("the work has a span in the coordinator's trace, and its event names that s
   const taken = await rows("DELETE FROM concordat_outbox RETURNING headers ->> 'traceparent'");
   assert.deepEqual(taken, [[`00-${trace}-${spanId}-01`]]);
   await provider.shutdown();
+});
+
+test("batches need the option, and their calls run outside the request", async () => {
+  const tenants = new AsyncLocalStorage<string>();
+  const body = JSON.stringify({ operation: "commit-one-phase", epoch: 1 });
+  const requests = [{ path: `/v1/branches/${randomUUID()}/0/commit-one-phase`, headers: {}, body }];
+  const post = async (options: ParticipantOptions) => {
+    const service = serviceWith(() => tenants.getStore() ?? "none", options);
+    const request = new Request("http://shop/v1/branches/batch", {
+      method: "POST",
+      body: JSON.stringify({ requests }),
+    });
+    const response = await tenants.run("acme", () => service.fetch(request));
+    const { answers } = (await response.json()) as { answers?: { result: string }[] };
+    await service.stop();
+    return [response.status, response.headers.get("concordat-batch"), answers?.[0]?.result];
+  };
+  assert.deepEqual(await post({}), [404, null, undefined]);
+  assert.deepEqual(await post({ batches: true }), [200, "requests", "none"]);
 });
 
 test("an empty secret admits no call, and no secret gets a warning", async () => {

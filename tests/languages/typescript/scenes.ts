@@ -169,7 +169,7 @@ async function serve(store: string, { port, database, participant, coordinators,
   const app = (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
   const actor = new Actor(name, app);
   const nodes = groups ? { groups, url: `http://127.0.0.1:${port}` } : { coordinators };
-  const settings = { store: app.store, name: participant, ...nodes, grace: 300, stopTimeout: 60_000 };
+  const settings = { store: app.store, name: participant, ...nodes, grace: 300, stopTimeout: 60_000, batches: true };
   const { service, joining, endpoints } = await serverOf(name, settings, actor.handle);
   const withoutDatabase = new Client(coordinators).joining(participant);
   actor.joining = joining;

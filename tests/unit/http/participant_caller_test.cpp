@@ -6,6 +6,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 
 #include <gtest/gtest.h>
+#include <nlohmann/json.hpp>
 
 #include <condition_variable>
 #include <functional>
@@ -79,6 +80,23 @@ protected:
         std::unique_lock lock(mutex_);
         EXPECT_TRUE(arrived_.wait_for(lock, 10s, [&] { return results_.size() >= count; }));
         return std::exchange(results_, {});
+    }
+
+    /// Sends a call, a pair, a call and a pair. True if only the first pair was a batch. The pause
+    /// is short, so a machine that stands still gets further attempts.
+    bool travel_alone_after_a_batch(core::Operation operation) {
+        for (int attempt = 0; attempt < 5; ++attempt) {
+            make_caller({});
+            for (const std::size_t count : {1U, 2U, 1U, 2U}) {
+                caller_->call(std::vector(count, call("x-1", operation)));
+                static_cast<void>(wait_for(count));
+            }
+            caller_->stop();
+            if (caller_->figures().batched_operations == 2) {
+                return true;
+            }
+        }
+        return false;
     }
 
     static transport::Response yes(bool batches) {
@@ -316,6 +334,95 @@ TEST_F(ParticipantCallerTest, sends_prepares_alone_after_one_of_a_batch_had_to_w
     EXPECT_EQ(targets, (std::multiset<std::string>{"/base/v1/branches/x-2/0/prepare",
                                                    "/base/v1/branches/x-4/0/prepare",
                                                    "/base/v1/branches:batch"}));
+}
+
+// The libraries get each call as it would arrive alone, with the payload byte for byte.
+TEST_F(ParticipantCallerTest, sends_whole_requests_in_a_batch_if_that_form_is_offered) {
+    answer_ = [](const transport::Request& request) {
+        transport::Response response = yes(false);
+        response.headers.add("Concordat-Batch", "requests");
+        if (request.target.ends_with("/batch")) {
+            response.body =
+                R"({"answers":[{"status":200,"vote":"no"},{"status":503,"retry_after_ms":0}]})";
+        }
+        return response;
+    };
+    make_caller({});
+    core::ParticipantCall step = call("x-1");
+    step.protocol = core::Protocol::saga;
+    step.payload = std::make_shared<const std::string>(R"([1.10,  "\"\\ é"])");
+    caller_->call({step});
+    static_cast<void>(wait_for(1));
+    core::ParticipantCall other = step;
+    other.key.xid = core::Xid{"x-2"};
+    caller_->call({step, other});
+    const auto results = wait_for(2);
+    ASSERT_EQ(asked_.size(), 2U);
+    EXPECT_EQ(asked_[1].target, "/base/v1/branches/batch");
+    const nlohmann::json requests = nlohmann::json::parse(asked_[1].body).at("requests");
+    const nlohmann::json alone{{"path", "/v1/branches/x-1/0/prepare"},
+                               {"headers",
+                                {{"traceparent", step.traceparent},
+                                 {"concordat-results", "1"},
+                                 {"concordat-work", *asked_[0].headers.find("Concordat-Work")}}},
+                               {"body", asked_[0].body}};
+    EXPECT_EQ(requests.at(0), alone);
+    EXPECT_EQ(requests.at(1).at("path"), "/v1/branches/x-2/0/prepare");
+    EXPECT_TRUE(std::holds_alternative<CallResult::Voted>(results.at(0).answer));
+    EXPECT_TRUE(std::holds_alternative<CallResult::Later>(results.at(1).answer));
+}
+
+// The answer to a commit would wait for work that is still queued at the participant.
+TEST_F(ParticipantCallerTest, keeps_decisions_apart_from_work_in_batches_of_requests) {
+    answer_ = [](const transport::Request&) {
+        transport::Response response = yes(false);
+        response.headers.add("Concordat-Batch", "requests");
+        return response;
+    };
+    make_caller({});
+    caller_->call({call("x-0")});
+    static_cast<void>(wait_for(1));
+    caller_->call({call("x-1"), call("x-2", core::Operation::commit),
+                   call("x-3", core::Operation::commit_one_phase),
+                   call("x-4", core::Operation::abort)});
+    static_cast<void>(wait_for(4));
+    std::set<std::set<std::string>> batches;
+    for (const transport::Request& batch : std::span(asked_).subspan(1)) {
+        std::set<std::string> paths;
+        const nlohmann::json body = nlohmann::json::parse(batch.body);
+        for (const nlohmann::json& request : body.at("requests")) {
+            paths.insert(request.at("path").get<std::string>());
+        }
+        batches.insert(paths);
+    }
+    const std::set<std::string> work{"/v1/branches/x-1/0/prepare",
+                                     "/v1/branches/x-3/0/commit-one-phase"};
+    const std::set<std::string> decisions{"/v1/branches/x-2/0/commit", "/v1/branches/x-4/0/abort"};
+    EXPECT_EQ(batches, (std::set{work, decisions}));
+}
+
+// A gateway may block the path of batches, while each single answer offers them again.
+TEST_F(ParticipantCallerTest, sends_calls_alone_for_a_while_after_a_rejected_batch) {
+    for (const int status : {302, 403, 502}) {
+        answer_ = [status](const transport::Request& request) {
+            transport::Response response = yes(true);
+            response.status = request.target.ends_with(":batch") ? status : 200;
+            return response;
+        };
+        EXPECT_TRUE(travel_alone_after_a_batch(core::Operation::commit)) << status;
+    }
+}
+
+// A slow step would hold up each batch, and would be repeated each time.
+TEST_F(ParticipantCallerTest, sends_steps_alone_after_one_of_a_batch_was_still_running) {
+    answer_ = [](const transport::Request& request) {
+        transport::Response response = yes(true);
+        response.body = request.target.ends_with(":batch")
+                            ? R"({"answers":[{"status":200,"outcome":"committed"},{"status":500}]})"
+                            : R"({"status":200,"outcome":"committed"})";
+        return response;
+    };
+    EXPECT_TRUE(travel_alone_after_a_batch(core::Operation::commit_one_phase));
 }
 
 // A batch never outgrows what participants take as a body.

@@ -43,6 +43,7 @@ func main() {
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),
+		Batches:      true,
 	}).On("inventory", concordat.Step(take, putBack)).Start()
 	if _, err := pool.Exec(ctx, table); err != nil {
 		log.Fatal(err)

@@ -37,10 +37,15 @@ async def uninterrupted(coroutine: Coroutine[Any, Any, T], is_async: bool = True
     """Awaits a coroutine that goes on if the caller is cancelled."""
     if not is_async:
         return await coroutine
-    task = asyncio.create_task(coroutine)
+    return await asyncio.shield(detached(coroutine))
+
+
+def detached(coroutine: Coroutine[Any, Any, T], context: contextvars.Context | None = None) -> asyncio.Task[T]:
+    """Starts a task that goes on without a reference to it."""
+    task = asyncio.create_task(coroutine, context=context)
     _shielded.add(task)
     task.add_done_callback(_shielded.discard)
-    return await asyncio.shield(task)
+    return task
 
 
 async def call_function(function: Callable[[T], Any], argument: T, is_async: bool) -> Any:

@@ -26,6 +26,8 @@ class Options(TypedDict, total=False):
     max_prepares: how many branches do their work at the same time. Default: 8.
     max_queued: how many calls wait up to 0.5 s for one of these places. Under WSGI each keeps a thread of the server.
         Default: twice max_prepares, and 64 for AsyncParticipants.
+    batches: True lets coordinators send several calls in one request, which saves processor time under load. Such a
+        call runs on a thread or task of the library, without the state that middleware has set. Default: False.
     max_parts: how many joined requests and callers work or wait at the same time. Keep it below the server's number of
         threads. Default: three times max_prepares, and 1000 for AsyncParticipants.
     deadline: the seconds for which a joined transaction repeats a request that no coordinator answers. Default: 30.
@@ -46,6 +48,7 @@ class Options(TypedDict, total=False):
     tls: ssl.SSLContext | None
     max_prepares: int
     max_queued: int | None
+    batches: bool
     max_parts: int | None
     deadline: float
     grace: float
@@ -75,12 +78,14 @@ class Settings:
     prepared_transactions: bool = True
     ignored_tables: Collection[str] = ()
     max_queued: int | None = None
+    batches: bool = False
 
     def __post_init__(self) -> None:
         if isinstance(self.ignored_tables, str):
             raise TypeError("ignored_tables is a list, not one text: write ['search_index']")
-        if not isinstance(self.prepared_transactions, bool):
-            raise TypeError(f"prepared_transactions must be True or False, not {self.prepared_transactions!r}")
+        for name in ("prepared_transactions", "batches"):
+            if not isinstance(value := getattr(self, name), bool):
+                raise TypeError(f"{name} must be True or False, not {value!r}")
         if self.groups:
             object.__setattr__(self, "groups", checked(self.groups))
             if base_urls(self.coordinators):

@@ -6,12 +6,13 @@ import asyncio
 import contextlib
 import contextvars
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Unpack
 
 from concordat_sdk import web
+from concordat_sdk.batches import Batches
 from concordat_sdk.calls import Call, Reply
-from concordat_sdk.concurrency import Blocking, run, uninterrupted
+from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
 from concordat_sdk.connections import MAX_CONNECTIONS
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.options import Options, Settings
@@ -40,6 +41,12 @@ class Participants(Service[Tx]):
         threads = 2 * max(self._settings.max_prepares, 1) + self._runtime.max_queued
         self._work_threads = ThreadPoolExecutor(threads, "concordat-work")
         self._decision_threads = ThreadPoolExecutor(2 * MAX_CONNECTIONS, "concordat-decisions")
+
+        def start(call: Call) -> Future[Reply]:
+            return self._start_on_thread(call, self._outside_requests.copy())
+
+        self._batches = Batches(self._runtime.scheduler, start, self._put_off)
+        self._batches_in_loop = Batches(Tasks(), lambda call: asyncio.wrap_future(start(call)), self._put_off)
 
     def start(self) -> None:
         """Registers the participants and starts recovery in the background. Logs what is wrong with the setup.
@@ -94,7 +101,7 @@ class Participants(Service[Tx]):
     def serve(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answers a request below /v1/branches, for any framework. The names of the headers must be in lower case."""
         self._resume_after_fork()
-        return run(self._serve(self._read(method, path, headers, body)))
+        return run(self._serve_incoming(self._read(method, path, headers, body), self._batches))
 
     def carry_out(self, call: Call) -> Reply:
         """Carries out a call without HTTP and without the secret, and waits for its hooks. It is for tests."""
@@ -102,23 +109,25 @@ class Participants(Service[Tx]):
 
     def wsgi(self, environ: Mapping[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         """Serves the routes as a WSGI application. Mount it at /v1/branches."""
-        return web.serve_wsgi(self.serve, environ, start_response)
+        return web.serve_wsgi(self.serve, self.reply_headers, environ, start_response)
 
     async def asgi(self, scope: Mapping[str, Any], receive: web.Receive, send: web.Send) -> None:
         """Serves the routes as an ASGI application, on threads of its own. Mount it at /v1/branches."""
-        await web.serve_asgi(self._serve_on_thread, scope, receive, send)
+        await web.serve_asgi(self._serve_on_thread, self.reply_headers, scope, receive, send)
 
     async def _serve_on_thread(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
-        call = self._read(method, path, headers, body)
-        if isinstance(call, Reply):
-            return call
+        incoming = self._read(method, path, headers, body)
+        if isinstance(incoming, Call):
+            return await asyncio.wrap_future(self._start_on_thread(incoming, contextvars.copy_context()))
+        return await self._serve_incoming(incoming, self._batches_in_loop)
 
+    def _start_on_thread(self, call: Call, context: contextvars.Context) -> Future[Reply]:
         def serve() -> Reply:
             self._resume_after_fork()
             return run(self._serve(call))
 
         threads = self._work_threads if self._runtime.protocol.uses_pool(call) else self._decision_threads
-        return await asyncio.get_running_loop().run_in_executor(threads, contextvars.copy_context().run, serve)
+        return threads.submit(context.run, serve)
 
     def _active_runtime(self) -> Runtime:
         self._resume_after_fork()
@@ -139,6 +148,14 @@ class AsyncParticipants(Service[Tx]):
     def __init__(self, store: AsyncStore[Tx], **options: Unpack[Options]) -> None:
         super().__init__(Adapter(store, is_async=True), Settings(**options))
         self._first_check: asyncio.Task[None] | None = None
+
+    def _reset(self) -> None:
+        super()._reset()
+
+        def start(call: Call) -> asyncio.Task[Reply]:
+            return detached(self._serve(call), self._outside_requests.copy())
+
+        self._batches = Batches(self._runtime.scheduler, start, self._put_off)
 
     def start(self) -> None:
         """Registers the participants and starts recovery in the running loop. See `Participants.start`."""
@@ -180,7 +197,7 @@ class AsyncParticipants(Service[Tx]):
 
         If the caller is cancelled, the call goes on. So its connection returns to the pool, and its hooks run.
         """
-        return await uninterrupted(self._serve(self._read(method, path, headers, body)))
+        return await uninterrupted(self._serve_incoming(self._read(method, path, headers, body), self._batches))
 
     async def carry_out(self, call: Call) -> Reply:
         """Carries out a call without HTTP and without the secret, and waits for its hooks. It is for tests."""
@@ -188,4 +205,4 @@ class AsyncParticipants(Service[Tx]):
 
     async def asgi(self, scope: Mapping[str, Any], receive: web.Receive, send: web.Send) -> None:
         """Serves the routes as an ASGI application. Mount it at /v1/branches."""
-        await web.serve_asgi(self.serve, scope, receive, send)
+        await web.serve_asgi(self.serve, self.reply_headers, scope, receive, send)

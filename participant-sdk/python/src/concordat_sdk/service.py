@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import logging
 import os
 import threading
@@ -10,9 +11,10 @@ import time
 import weakref
 from collections.abc import AsyncIterator, Callable, Mapping
 from dataclasses import replace
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics, secret, tracing
+from concordat_sdk.batches import Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
 from concordat_sdk.functions import Function, Functions, Reservation
@@ -28,6 +30,7 @@ from concordat_sdk.store import Adapter, Tx
 log = logging.getLogger("concordat")
 
 Decorated = TypeVar("Decorated", bound=Callable[..., Any])
+Incoming: TypeAlias = Call | list[Call | Reply] | Reply  # a call, a batch, or the rejection of either
 NOT_DONE = {409: "refused", 500: "unknown", 503: "later"}
 OUTER_TRANSACTION = "the work of a branch needs a transaction of its own, but this thread is inside another one"
 HOOK_SECONDS = 60  # that a test waits for hooks
@@ -37,12 +40,17 @@ _inherited: list[Runtime] = []  # closing their connections in a child would end
 
 
 class Service(Generic[Tx]):
-    """The base of both kinds of services. `metrics()` returns the service's metrics as Prometheus text."""
+    """The base of both kinds of services. `metrics()` returns the service's metrics as Prometheus text.
+
+    `reply_headers` has the headers to send with each reply of `serve`. They offer batches.
+    """
 
     def __init__(self, store: Adapter, settings: Settings) -> None:
         if not isinstance(settings.coordinators, str):  # start() rejects a string
             settings = replace(settings, coordinators=list(settings.coordinators))
         self.metrics = metrics.Metrics(metrics.SERVICE_SERIES)
+        self.reply_headers = {"Concordat-Batch": "requests"} if settings.batches else {}
+        self._outside_requests = contextvars.copy_context()  # each call of a batch gets a copy
         self._store = store
         self._settings = settings
         self._functions = Functions(joined=settings.name)
@@ -168,17 +176,21 @@ class Service(Generic[Tx]):
         recovery = self._recovery
         return await self._own_problem() or (recovery.problem() if recovery else None)
 
-    def _read(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Call | Reply:
+    def _read(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Incoming:
         """Authenticates and parses a request. Other participants show a capability, which the database compares."""
-        if path.rsplit("/", 1)[-1] in ORDERS:
+        has_several = self._settings.batches and is_batch(method, path)
+        if has_several or path.rsplit("/", 1)[-1] in ORDERS:
             rejected = secret.check_secret(self._settings.secret_file, headers.get("authorization", ""))
             if rejected:
                 return rejected
-        return read_call(method, path, headers, body)
+        return read_batch(body) if has_several else read_call(method, path, headers, body)
 
-    async def _serve(self, call: Call | Reply) -> Reply:
-        if isinstance(call, Reply):
-            return call
+    async def _serve_incoming(self, incoming: Incoming, batches: Batches) -> Reply:
+        if isinstance(incoming, Reply):
+            return incoming
+        return await (batches.answer(incoming) if isinstance(incoming, list) else self._serve(incoming))
+
+    async def _serve(self, call: Call) -> Reply:
         if not call.is_work:
             return await self._answer_and_count(call)
         branches, has_place = self._runtime.branches, False
@@ -190,8 +202,12 @@ class Service(Generic[Tx]):
             if has_place:
                 branches.end_work()
             self._runtime.protocol.entries.withdraw(call)
-        self.metrics.record(metrics.NOT_DONE, "later" if branches.is_stopping else "overloaded")
-        return later("the service is stopping" if branches.is_stopping else "the service is busy")
+        return self._put_off()
+
+    def _put_off(self) -> Reply:
+        is_stopping = self._runtime.branches.is_stopping
+        self.metrics.record(metrics.NOT_DONE, "later" if is_stopping else "overloaded")
+        return later("the service is stopping" if is_stopping else "the service is busy")
 
     async def _answer_and_count(self, call: Call) -> Reply:
         try:

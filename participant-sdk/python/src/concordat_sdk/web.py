@@ -40,19 +40,26 @@ def read_wsgi_body(environ: Mapping[str, Any]) -> bytes:
 
 
 def serve_wsgi(
-    serve: Callable[..., Reply], environ: Mapping[str, Any], start_response: Callable[..., Any]
+    serve: Callable[..., Reply],
+    reply_headers: Mapping[str, str],
+    environ: Mapping[str, Any],
+    start_response: Callable[..., Any],
 ) -> Iterable[bytes]:
     """Passes a WSGI request to `serve(method, path, headers, body)`."""
     headers = wsgi_headers(environ)
     reply = serve(environ["REQUEST_METHOD"], environ.get("PATH_INFO", ""), headers, read_wsgi_body(environ))
     text = reply.body.encode()
-    sent = [("Content-Type", "application/json"), ("Content-Length", str(len(text)))]
+    sent = [("Content-Type", "application/json"), ("Content-Length", str(len(text))), *reply_headers.items()]
     start_response(f"{reply.status} {HTTPStatus(reply.status).phrase}", sent)
     return [text]
 
 
 async def serve_asgi(
-    serve: Callable[..., Awaitable[Reply]], scope: Mapping[str, Any], receive: Receive, send: Send
+    serve: Callable[..., Awaitable[Reply]],
+    reply_headers: Mapping[str, str],
+    scope: Mapping[str, Any],
+    receive: Receive,
+    send: Send,
 ) -> None:
     """Passes an ASGI request to `serve(method, path, headers, body)`."""
     body, has_more = b"", True
@@ -64,5 +71,6 @@ async def serve_asgi(
     reply = await serve(scope["method"], scope["path"], headers, body)
     text = reply.body.encode()
     sent = [(b"content-type", b"application/json"), (b"content-length", str(len(text)).encode())]
+    sent += [(name.lower().encode(), value.encode()) for name, value in reply_headers.items()]
     await send({"type": "http.response.start", "status": reply.status, "headers": sent})
     await send({"type": "http.response.body", "body": text})

@@ -24,7 +24,10 @@ def view(service: Participants[Any]) -> Callable[..., HttpResponse]:
         # Django reads no body without a length.
         body = request.body if request.META.get("CONTENT_LENGTH") else request.body or read_wsgi_body(request.META)
         reply = service.serve(request.method or "", request.path, headers, body)
-        return _response(reply.body, reply.status, "application/json")
+        response = _response(reply.body, reply.status, "application/json")
+        for name, value in service.reply_headers.items():
+            response[name] = value
+        return response
 
     branches.concordat_service = service  # type: ignore[attr-defined]  # for the middleware
     return _exempt(branches)

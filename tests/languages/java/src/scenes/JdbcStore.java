@@ -81,6 +81,7 @@ final class JdbcStore {
         }
         Participants service =
                 builder.grace(Duration.ofMillis(300))
+                        .batches(true)
                         .stopTimeout(Duration.ofMinutes(1))
                         .json(SceneService.JSON)
                         .transactions(store.transactions())

@@ -178,6 +178,31 @@ class JdbcTest {
         assertThat(others.getRequest()).isSameAs(request);
     }
 
+    @Test
+    void batchesNeedTheOptionAndRunOutsideTheirRequest() {
+        String batch =
+                """
+                {"requests": [{"path": "/%s/0/commit-one-phase", "headers": {},
+                               "body": "{\\"operation\\": \\"commit-one-phase\\", \\"epoch\\": 1}"}]}
+                """
+                        .formatted(UUID.randomUUID());
+        assertThat(post("/v1/branches/batch", batch).status()).isEqualTo(404);
+        assertThat(service.replyHeaders()).isEmpty();
+
+        InheritableThreadLocal<String> tenant = new InheritableThreadLocal<>();
+        try (Participants batched = Participants.builder(database).batches(true).build()) {
+            batched.on("tenants", JsonNode.class, (connection, payload) -> "of " + tenant.get());
+            tenant.set("acme");
+            Reply reply =
+                    batched.serve(
+                            "POST",
+                            "/v1/branches/batch",
+                            header -> null,
+                            new ByteArrayInputStream(batch.getBytes(StandardCharsets.UTF_8)));
+            assertThat(reply.body()).contains("\"of null\"");
+        }
+    }
+
     private Reply post(String path, String body) {
         return service.serve(
                 "POST",

@@ -116,7 +116,11 @@ public final class Participants implements AutoCloseable {
                         options.grace);
         recovery = new Recovery(settings, protocol, database, functions, hooks, metrics);
         readiness = new Readiness(secrets, database, store, functions);
-        routes = new Routes(secrets, this::answer);
+        routes =
+                new Routes(
+                        secrets,
+                        this::answer,
+                        options.takesBatches ? new Batches(this::putOff) : null);
     }
 
     /**
@@ -315,6 +319,11 @@ public final class Participants implements AutoCloseable {
         return routes.serve(method, path, header, body);
     }
 
+    /** Returns the headers to send with each answer of {@link #serve}. They offer batches. */
+    public Map<String, String> replyHeaders() {
+        return routes.batches() == null ? Map.of() : Map.of("Concordat-Batch", "requests");
+    }
+
     private Reply answer(Call call) {
         if (!call.isWork()) {
             return answerAndCount(call, null);
@@ -395,6 +404,7 @@ public final class Participants implements AutoCloseable {
         private SSLContext tls;
         private int maxPrepares = 8;
         private int maxQueued = 64;
+        private boolean takesBatches;
         private boolean mayPrepare = true;
         private List<String> ignoredTables = List.of();
         private Duration grace = Duration.ofSeconds(5);
@@ -476,6 +486,16 @@ public final class Participants implements AutoCloseable {
          */
         public Builder maxQueued(int number) {
             maxQueued = number;
+            return this;
+        }
+
+        /**
+         * Lets coordinators send several calls in one request, which saves processor time under
+         * load. The default is off. Such a call runs on a thread of the library, without the state
+         * that filters have set for the HTTP request.
+         */
+        public Builder batches(boolean areOn) {
+            takesBatches = areOn;
             return this;
         }
 

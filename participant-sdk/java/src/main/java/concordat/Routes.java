@@ -12,53 +12,88 @@ import java.util.regex.Matcher;
 
 /**
  * Checks the path, the secret and the body of an HTTP request, and passes it on as a call.
- * Thread-safe.
+ * `batches` is null if the service takes none. Thread-safe.
  */
-record Routes(Secrets secrets, Function<Call, Reply> service) {
+record Routes(Secrets secrets, Function<Call, Reply> service, Batches batches) {
     private static final int MOST_BYTES = 1 << 20;
+    private static final Reply NO_PATH = Reply.refusal(404, "no such path");
+    private static final Reply WRONG_METHOD = Reply.refusal(405, "another method is needed");
+    private static final Reply NO_JSON = Reply.refusal(400, "the body is no JSON");
+
+    private record Route(String xid, int branch, String operation) {
+        /** Returns null for an unknown path. */
+        static Route of(String path) {
+            Matcher parts = Call.ROUTE.matcher(path);
+            if (!parts.matches() || Integer.parseInt(parts.group(2)) > 65535) {
+                return null;
+            }
+            String operation =
+                    parts.group(3) == null ? "status" : parts.group(3).replace("ballots/", "");
+            return new Route(parts.group(1), Integer.parseInt(parts.group(2)), operation);
+        }
+
+        String method() {
+            return operation.equals("status") ? "GET" : "POST";
+        }
+
+        boolean isOrder() {
+            return Call.ORDERS.contains(operation);
+        }
+    }
 
     Reply serve(String method, String path, UnaryOperator<String> header, InputStream body) {
-        Matcher route = Call.ROUTE.matcher(path);
-        if (!route.matches() || Integer.parseInt(route.group(2)) > 65535) {
-            return Reply.refusal(404, "no such path");
-        }
-        String operation =
-                route.group(3) == null ? "status" : route.group(3).replace("ballots/", "");
-        if (!method.equals(operation.equals("status") ? "GET" : "POST")) {
-            return Reply.refusal(405, "another method is needed");
+        boolean isBatch = batches != null && Batches.isBatch(method, path);
+        Route route = Route.of(path);
+        if (!isBatch && (route == null || !method.equals(route.method()))) {
+            return route == null ? NO_PATH : WRONG_METHOD;
         }
         try {
-            if (Call.ORDERS.contains(operation) && !secrets.accept(header.apply("Authorization"))) {
+            if ((isBatch || route.isOrder()) && !secrets.accept(header.apply("Authorization"))) {
                 return Reply.refusal(401, "the secret is missing or wrong");
             }
             byte[] text = body.readNBytes(MOST_BYTES + 1);
             if (text.length > MOST_BYTES) {
                 return Reply.refusal(413, "the body has more than " + MOST_BYTES + " bytes");
             }
-            JsonNode members = text.length == 0 ? Json.object() : Json.MAPPER.readTree(text);
-            if (!(members instanceof ObjectNode object) || !fits(operation, object)) {
-                return Reply.refusal(
-                        400,
-                        "the body is no JSON object, lacks operation or epoch, or "
-                                + "names another operation than the path");
-            }
-            return service.apply(
-                    Call.of(
-                            operation,
-                            route.group(1),
-                            Integer.parseInt(route.group(2)),
-                            object,
-                            header));
+            return isBatch
+                    ? batches.serve(parse(text), this::serveBatched)
+                    : answer(route, header, parse(text));
         } catch (JsonProcessingException e) {
-            return Reply.refusal(400, "the body is no JSON");
+            return NO_JSON;
         } catch (IOException e) {
             return Reply.refusal(500, Failure.of(e).reason());
         }
     }
 
-    private static boolean fits(String operation, ObjectNode body) {
-        return !Call.ORDERS.contains(operation)
-                || (body.path("operation").asText().equals(operation)
+    private Reply serveBatched(String path, UnaryOperator<String> header, byte[] text) {
+        Route route = Route.of(path);
+        if (route == null || !route.method().equals("POST")) {
+            return route == null ? NO_PATH : WRONG_METHOD;
+        }
+        try {
+            return answer(route, header, parse(text));
+        } catch (IOException e) {
+            return NO_JSON;
+        }
+    }
+
+    private static JsonNode parse(byte[] text) throws IOException {
+        return text.length == 0 ? Json.object() : Json.MAPPER.readTree(text);
+    }
+
+    private Reply answer(Route route, UnaryOperator<String> header, JsonNode members) {
+        if (!(members instanceof ObjectNode body) || !fits(route, body)) {
+            return Reply.refusal(
+                    400,
+                    "the body is no JSON object, lacks operation or epoch, or "
+                            + "names another operation than the path");
+        }
+        return service.apply(Call.of(route.operation(), route.xid(), route.branch(), body, header));
+    }
+
+    private static boolean fits(Route route, ObjectNode body) {
+        return !route.isOrder()
+                || (body.path("operation").asText().equals(route.operation())
                         && body.path("epoch").canConvertToExactIntegral());
     }
 }

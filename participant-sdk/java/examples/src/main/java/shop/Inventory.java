@@ -26,6 +26,7 @@ public class Inventory {
                 "true"); // or each answer takes 40 ms longer, up to Java 20
         int port = Integer.parseInt(System.getenv("PORT"));
         String authorities = System.getenv("CONCORDAT_CA_FILE");
+        String secret = System.getenv("CONCORDAT_SECRET_FILE");
         HikariDataSource database = new HikariDataSource();
         database.setJdbcUrl(System.getenv("JDBC_DATABASE_URL"));
         database.setMaximumPoolSize(16);
@@ -35,6 +36,8 @@ public class Inventory {
                         .coordinators(System.getenv("CONCORDAT_COORDINATORS").split(","))
                         .url("http://127.0.0.1:" + port)
                         .tls(authorities == null ? null : Tls.trusting(Path.of(authorities)))
+                        .secretFile(secret == null ? null : Path.of(secret))
+                        .batches(true)
                         .build();
         service.on(
                 "inventory",

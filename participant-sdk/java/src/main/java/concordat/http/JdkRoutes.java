@@ -32,6 +32,7 @@ public final class JdkRoutes implements HttpHandler {
                             exchange.getRequestBody());
             byte[] body = reply.body().getBytes(StandardCharsets.UTF_8);
             exchange.getResponseHeaders().set("Content-Type", "application/json");
+            participants.replyHeaders().forEach(exchange.getResponseHeaders()::set);
             exchange.sendResponseHeaders(reply.status(), body.length);
             exchange.getResponseBody().write(body);
         }

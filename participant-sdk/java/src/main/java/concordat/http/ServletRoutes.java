@@ -52,6 +52,7 @@ public final class ServletRoutes implements Filter {
                         call.getRequestURI(),
                         call::getHeader,
                         call.getInputStream());
+        participants.replyHeaders().forEach(((HttpServletResponse) response)::setHeader);
         send((HttpServletResponse) response, "application/json", reply);
     }
 

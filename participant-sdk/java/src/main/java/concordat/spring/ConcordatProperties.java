@@ -30,6 +30,7 @@ record ConcordatProperties(
         String caFile,
         @DefaultValue("8") int maxPrepares,
         @DefaultValue("64") int maxQueued,
+        boolean batches,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
@@ -45,6 +46,7 @@ record ConcordatProperties(
                 .tls(tls())
                 .maxPrepares(maxPrepares)
                 .maxQueued(maxQueued)
+                .batches(batches)
                 .preparedTransactions(preparedTransactions)
                 .ignoredTables(ignoredTables.toArray(String[]::new))
                 .grace(grace)

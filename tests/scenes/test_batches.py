@@ -1,0 +1,166 @@
+"""Several calls arrive in one request. The C++ SDK takes another form of batch, and has tests of its own."""
+
+import json
+import uuid
+
+import psycopg
+import pytest
+import stage
+from stack import call
+from stage import new_id, repeat
+
+pytestmark = pytest.mark.timeout(func_only=True)
+
+STEP = {"concordat-results": "1"}
+MOST_CALLS = 256
+INVALID = {"path": "/v1/branches/no/such/path", "headers": {}, "body": "{}"}
+
+
+@pytest.fixture
+def play(request, stores):
+    libraries = [store for store in stores if not store.name.startswith("cpp/")]
+
+    def play(scene, is_chosen=lambda _: True):
+        stage.play(filter(is_chosen, libraries), request.node.originalname.removeprefix("test_"), scene)
+
+    return play
+
+
+def request_for(store, operation, xid, *actions, branch=0, headers=None):
+    body = {"operation": operation, "epoch": 1, "attempt": 1, "participant": store.participant}
+    if operation == "prepare":
+        body |= {"capability": "4f2a", "coordinators": [store.group.url]}
+    if operation == "commit-one-phase":
+        store.group.in_one_phase.add(xid)
+    body["payload"] = {"do": actions}
+    return {"path": f"/v1/branches/{xid}/{branch}/{operation}", "headers": headers or {}, "body": json.dumps(body)}
+
+
+def send(store, requests, headers=None):
+    return call("POST", f"{store.url}/v1/branches/batch", {"requests": requests}, 60, headers)
+
+
+def answers_to(store, *requests, headers=None):
+    """Repeats the batch, as a coordinator repeats its calls, until no call is put off or still running."""
+
+    def is_final(answer):
+        assert answer.status == 200, answer.text
+        return all(one["status"] < 500 for one in answer.member("answers"))
+
+    return repeat(lambda: send(store, requests, headers), is_final).member("answers")
+
+
+def test_answers_offer_batches(play):
+    @play
+    def _(store):
+        assert store.work("commit-one-phase", new_id()).headers.get("concordat-batch") == "requests"
+
+
+def test_each_call_of_a_batch_has_its_own_answer_and_effect(play):
+    def scene(store):
+        xid = new_id()
+        answers = answers_to(
+            store,
+            request_for(store, "prepare", xid, ["insert", f"{xid}-kept"]),
+            request_for(store, "prepare", xid, ["insert", f"{xid}-dropped"], branch=1),
+            request_for(store, "prepare", xid, ["insert", f"{xid}-no"], ["refuse", 'a "no" \\ ü'], branch=2),
+            INVALID,
+            INVALID | {"path": "/v1/branches/batch"},
+            request_for(store, "prepare", xid, branch=3) | {"body": "["},
+        )
+        assert [one.get("vote", one["status"]) for one in answers] == ["yes", "yes", "no", 404, 404, 400]
+        assert (answers[2]["reason"], store.items(xid)) == ('a "no" \\ ü', [])
+        answers = answers_to(store, request_for(store, "commit", xid), request_for(store, "abort", xid, branch=1))
+        assert [one["outcome"] for one in answers] == ["committed", "aborted"]
+        assert store.items(xid) == [f"{xid}-kept"]
+
+    play(scene, lambda store: store.prepares)
+
+
+def test_a_call_of_a_batch_sees_only_its_own_headers(play):
+    @play
+    def _(store):
+        xid, traces = new_id(), [uuid.uuid4().hex for _ in range(3)]
+        parents = [{"traceparent": f"00-{trace}-00f067aa0ba902b7-01"} for trace in traces]
+        requests = [
+            request_for(
+                store, "commit-one-phase", xid, ["publish", xid, str(n), 1], ["describe"], branch=n, headers=STEP | own
+            )
+            for n, own in enumerate(parents[:2])
+        ]
+        answers = answers_to(store, *requests, headers=parents[2] | {"X-Tenant": "acme"})
+        results = [one["result"] for one in answers]
+        assert [(one["branch"], one["is_step"], one.get("tenant") or "") for one in results] == [
+            (0, True, ""),
+            (1, True, ""),
+        ]
+        events = {key: parent.split("-")[1] for key, _, parent in store.dialect.events(xid)}
+        assert events == {"0": traces[0], "1": traces[1]}
+
+
+def test_a_batch_does_not_wait_for_calls_that_wait_for_its_own_prepare(play):
+    """The commit that frees the row needs the vote, which is in the same answer. The waiting calls go on.
+
+    On a machine that stands still they meet their lock time-out, or find no place. The scene then begins again.
+    """
+
+    def has_answered_early(store):
+        xid = new_id()
+        store.sql(f"INSERT INTO item (id) VALUES ('{xid}')")
+        take = ["sql", f"UPDATE item SET quantity = quantity + 1 WHERE id = '{xid}'"]
+        store.prepare(xid, take)
+        requests = [
+            request_for(store, "prepare", xid, take),
+            request_for(store, "prepare", xid, take, branch=1),
+            request_for(store, "commit-one-phase", xid, take, branch=2),
+        ]
+        vote, prepare, step = send(store, requests).member("answers")
+        store.end("commit", xid)
+        has_voted = answers_to(store, requests[1])[0].get("vote") == "yes"
+        store.end("commit" if has_voted else "abort", xid, branch=1)
+        has_committed = answers_to(store, requests[2])[0]["outcome"] == "committed"
+        assert store.sql(f"SELECT quantity FROM item WHERE id = '{xid}'") == [(1 + has_voted + has_committed,)]
+        return (vote.get("vote"), prepare, step, has_voted, has_committed) == (
+            "yes",
+            {"status": 503, "retry_after_ms": 0, "reason": "still running"},
+            {"status": 500, "reason": "still running"},  # 503 would say that the step has no effect
+            True,
+            True,
+        )
+
+    def scene(store):
+        assert any(has_answered_early(store) for _ in range(3))
+
+    play(scene, lambda store: store.prepares)
+
+
+def test_an_invalid_batch_has_no_effect(play):
+    @play
+    def _(store):
+        xid = new_id()
+        good = request_for(store, "commit-one-phase", xid, ["insert", xid])
+        wrong = [None, 7, {}, *(good | change for change in ({"body": {}}, {"path": 1}, {"headers": None}))]
+        for requests in (None, {"0": good}, [], [good] * (MOST_CALLS + 1), *([good, one] for one in wrong)):
+            assert send(store, requests).status == 400, requests
+        assert call("GET", f"{store.url}/v1/branches/batch").status == 404
+        assert store.state(xid) == "unknown"
+
+
+def test_unfinished_calls_of_batches_are_limited(play, stores):
+    """A coordinator repeats calls that still run, so a database that stands still would let them pile up."""
+    chosen = {store.service: store for store in stores if store.kind == "postgresql"}.values()
+
+    def scene(store):
+        xid = new_id()
+        waiting = [request_for(store, "learn", xid)] * (MOST_CALLS - 1)
+        with psycopg.connect(store.dialect.url) as session:
+            session.execute("INSERT INTO concordat_branch (xid, branch) VALUES (%s, 0)", (xid,))
+
+            def is_full():
+                answers = send(store, [INVALID, *waiting]).member("answers")
+                return any(one["reason"] == "the service is busy" for one in answers)
+
+            assert any(is_full() for _ in range(3))
+        assert answers_to(store, waiting[0]) == [{"status": 200}]
+
+    play(scene, lambda store: store in chosen)
