@@ -1,5 +1,6 @@
 #include "participant-sdk/base/transport/descriptors.hpp"
 
+#include <fcntl.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -32,6 +33,10 @@ void raise_descriptor_limit() noexcept {
         limit.rlim_cur = wanted;
         static_cast<void>(setrlimit(RLIMIT_NOFILE, &limit)); // it works with fewer, too
     }
+}
+
+void close_on_exec(int descriptor) noexcept {
+    static_cast<void>(::fcntl(descriptor, F_SETFD, FD_CLOEXEC));
 }
 
 bool is_kept_for_others(int descriptor, DescriptorUse use) noexcept {

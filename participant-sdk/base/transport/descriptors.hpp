@@ -12,6 +12,9 @@ namespace concordat::transport {
 // must not: select() cannot take descriptors from 1,024 on.
 void raise_descriptor_limit() noexcept;
 
+// Keeps a socket from the programs that this process starts. Asio leaves it open for them.
+void close_on_exec(int descriptor) noexcept;
+
 enum class DescriptorUse : std::uint8_t { client, call };
 
 // Is this new descriptor one of those kept for others? The system gives the lowest free number, so

@@ -60,6 +60,7 @@ void Dialler::try_next() {
     if (unopened) {
         boost::asio::post(loop_.context(), [answer, unopened] { answer(unopened); });
     } else {
+        close_on_exec(socket.native_handle());
         socket.async_connect(endpoint, answer);
     }
     const bool is_last = sockets_.size() == endpoints_.size();

@@ -126,6 +126,7 @@ std::expected<void, std::string> Server::State::listen() {
     acceptor = std::make_unique<detail::Acceptor>(threads.loop(0).context());
     acceptor->open(endpoint.protocol(), error);
     if (!error) {
+        close_on_exec(acceptor->native_handle());
         acceptor->set_option(boost::asio::socket_base::reuse_address(true), error);
     }
     if (!error) {
@@ -204,6 +205,7 @@ void Server::State::set_deadline() {
 }
 
 void Server::State::accepted(detail::Socket socket, std::size_t index) {
+    close_on_exec(socket.native_handle());
     error_code error;
     const auto remote = socket.remote_endpoint(error);
     if (error) {

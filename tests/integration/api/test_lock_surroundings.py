@@ -120,3 +120,11 @@ def test_a_job_waits_for_coordinators_that_come_late(jobs, tmp_path):
         late.start()
         assert job.wait(60) == 0
     assert jobs.lines() == ["done"]
+
+
+def test_the_command_inherits_no_connection_to_the_group(jobs):
+    """A daemon that the command leaves behind would keep that connection open."""
+    job = jobs.start("for file in /proc/$$/fd/*; do readlink $file; done > out; true")
+    assert job.wait(30) == 0
+    assert [name for name in jobs.lines() if name.startswith("pipe:")]
+    assert [name for name in jobs.lines() if name.startswith("socket:")] == []

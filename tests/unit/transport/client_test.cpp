@@ -1,7 +1,9 @@
 #include "participant-sdk/base/transport/client.hpp"
 #include "tests/unit/transport/client_fixture.hpp"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <atomic>
@@ -20,6 +22,25 @@ using test::ok_answer;
 using test::post;
 using test::RawSocket;
 using test::ScriptedServer;
+
+// A program that a service starts would keep its port and its connections after the service's end.
+TEST_F(ClientTest, leaves_no_socket_to_child_processes) {
+    const auto inheritable_sockets = [] {
+        int count = 0;
+        for (int descriptor = 0; descriptor < 1024; ++descriptor) {
+            struct stat status{};
+            const bool is_socket = ::fstat(descriptor, &status) == 0 && S_ISSOCK(status.st_mode);
+            count += is_socket && ::fcntl(descriptor, F_GETFD) == 0 ? 1 : 0;
+        }
+        return count;
+    };
+    const int before = inheritable_sockets();
+    Server server(threads_, {}, [](Request&&, Responder respond) { respond({}); });
+    ASSERT_TRUE(server.start().has_value());
+    client({});
+    ASSERT_TRUE(exchange({false, "127.0.0.1", server.port()}, post("/", "x")).has_value());
+    EXPECT_EQ(inheritable_sockets(), before);
+}
 
 // The request arrives as it was given, the answer comes back whole, and the connection is reused.
 TEST_F(ClientTest, exchanges_messages_on_one_kept_connection) {
