@@ -20,13 +20,16 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <expected>
 #include <filesystem>
 #include <optional>
 #include <semaphore>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <vector>
 
 namespace {
@@ -160,9 +163,17 @@ std::vector<std::string> complete(Flags& flags) {
 }
 
 /// A temporary data directory for --dev; removed at exit by the caller.
-std::string make_dev_directory() {
-    std::string path = (std::filesystem::temp_directory_path() / "concordat-dev-XXXXXX").string();
-    return mkdtemp(path.data()) == nullptr ? std::string{} : path;
+std::expected<std::string, std::string> make_dev_directory() {
+    const char* named = std::getenv("TMPDIR");
+    const std::string parent = named == nullptr || *named == '\0' ? "/tmp" : named;
+    std::string path = parent + "/concordat-dev-XXXXXX";
+    if (mkdtemp(path.data()) == nullptr) {
+        const std::string why = std::generic_category().message(errno);
+        return std::unexpected(fmt::format("--dev cannot make its data directory in {}: {}; set "
+                                           "TMPDIR to a writable folder, or use --data",
+                                           parent, why));
+    }
+    return path;
 }
 
 /// On SIGHUP. What is wrong changes nothing.
@@ -338,11 +349,14 @@ int start(Flags& flags) {
 }
 
 int start_in_dev_directory(Flags& flags) {
-    const std::string directory = make_dev_directory();
-    flags.sources.flags.emplace_back("node.data_directory", directory);
+    const auto directory = make_dev_directory();
+    if (!directory) {
+        return usage_error({directory.error()});
+    }
+    flags.sources.flags.emplace_back("node.data_directory", *directory);
     const int status = start(flags);
     std::error_code ignored;
-    std::filesystem::remove_all(directory, ignored);
+    std::filesystem::remove_all(*directory, ignored);
     return status;
 }
 

@@ -36,3 +36,11 @@ def test_a_wrong_file_begins_no_group(tmp_path):
                               capture_output=True, text=True, check=False, timeout=30)
         assert done.returncode != 0 and complaint in done.stderr, done
     assert list(tmp_path.iterdir()) == []
+
+
+def test_a_node_for_development_names_a_temporary_folder_that_it_cannot_use(tmp_path):
+    (tmp_path / "file").touch()
+    for folder in (tmp_path / "missing", tmp_path / "file", "/proc"):
+        done = subprocess.run(["env", f"TMPDIR={folder}", program("concordatd"), "--dev", "--check-config"],
+                              capture_output=True, text=True, check=False, timeout=30)
+        assert done.returncode == 2 and f"in {folder}: " in done.stderr and "set TMPDIR" in done.stderr, done
