@@ -12,9 +12,8 @@ from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.httpx import instrument
 from fastapi import FastAPI
 
-pool = asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=1, max_size=10)
 service = AsyncParticipants(
-    AsyncpgStore(pool),
+    AsyncpgStore(lambda: app.state.pool),
     name="orders",
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=os.environ.get("SERVICE_URL"),
@@ -23,14 +22,14 @@ service = AsyncParticipants(
 
 
 @asynccontextmanager
-async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-    async with pool:
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=1, max_size=10) as app.state.pool:
         service.start()
         yield
         await service.stop()
 
 
-app = FastAPI(lifespan=lifespan)
+app: FastAPI = FastAPI(lifespan=lifespan)
 app.add_middleware(JoiningMiddleware, service=service, joins=["POST /orders/{order}"])
 
 

@@ -12,8 +12,9 @@ from fastapi import FastAPI
 from pydantic import BaseModel, PositiveInt
 
 coordinators = os.environ["CONCORDAT_COORDINATORS"].split(",")
-pool = asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=1, max_size=10)
-service = AsyncParticipants(AsyncpgStore(pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL"))
+service = AsyncParticipants(
+    AsyncpgStore(lambda: app.state.pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL")
+)
 transactions = AsyncClient(coordinators)
 
 
@@ -30,14 +31,14 @@ async def place(connection: asyncpg.Connection, order: Order) -> None:
 
 
 @asynccontextmanager
-async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
-    async with pool:
+async def lifespan(app: FastAPI) -> AsyncIterator[None]:
+    async with asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=1, max_size=10) as app.state.pool:
         service.start()
         yield
         await service.stop()
 
 
-app = FastAPI(lifespan=lifespan)
+app: FastAPI = FastAPI(lifespan=lifespan)
 app.mount("/v1/branches", service.asgi)
 
 

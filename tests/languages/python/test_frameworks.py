@@ -81,8 +81,10 @@ def test_fastapi_with_asyncpg(database: psycopg.Connection, node: Node, monkeypa
     monkeypatch.delenv("SERVICE_URL", raising=False)
     node.answers = [(200, {"state": "committed", "outcome": "committed"})]
 
+    # uvicorn may import the application before it starts its loop.
+    example = runpy.run_path(str(SOURCE / "participant-sdk/python/examples/orders_async.py"))
+
     async def main() -> None:
-        example = runpy.run_path(str(SOURCE / "participant-sdk/python/examples/orders_async.py"))
         async with example["lifespan"](example["app"]):
             await prepare_and_commit(example["app"])
             assert await post(example["app"], "/orders", ORDER | {"price": "0.10"}) == "A-1"

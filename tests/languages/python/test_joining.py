@@ -32,11 +32,12 @@ def example(monkeypatch, node):
     monkeypatch.delenv("SERVICE_URL", raising=False)
     answer_with(node, 200)
 
+    names = runpy.run_path(str(SOURCE / "participant-sdk/python/examples/joining.py"))  # before a loop runs
+
     async def main(test):
-        names = runpy.run_path(str(SOURCE / "participant-sdk/python/examples/joining.py"))
         transport = httpx.ASGITransport(names["app"], root_path="/api")
         client = httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1/api")
-        async with names["lifespan"](None), AsyncJoinedRehearsal(names["service"]) as rehearsal:
+        async with names["lifespan"](names["app"]), AsyncJoinedRehearsal(names["service"]) as rehearsal:
             await test(names, client, rehearsal)
 
     return lambda test: asyncio.run(main(test))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import AsyncIterator, Coroutine, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 
@@ -19,12 +19,17 @@ from concordat_sdk.store import Value, is_connection_lost, numbered
 class AsyncpgStore:
     """Runs the work on the service's pool. The function gets the connection.
 
+    `pool` may be a function that returns the pool, because a pool must be created in the loop that uses it.
     `pool_timeout` is the number of seconds that the work waits for a connection.
     """
 
-    def __init__(self, pool: asyncpg.Pool, *, pool_timeout: float = 5) -> None:
-        self._pool = pool
+    def __init__(self, pool: asyncpg.Pool | Callable[[], asyncpg.Pool], *, pool_timeout: float = 5) -> None:
+        self._get_pool = pool if callable(pool) and not hasattr(pool, "acquire") else lambda: pool
         self._pool_timeout = pool_timeout
+
+    @property
+    def _pool(self) -> Any:
+        return self._get_pool()
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[asyncpg.Connection]:
