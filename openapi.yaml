@@ -4909,10 +4909,10 @@ paths:
       - participant
       summary: Many requests in one
       description: 'Coordinators from 0.5.0 send this form of a batch to participants whose answers carry Concordat-Batch:
-        requests. Run the requests at the same time, each as if it had arrived alone. One of them may wait for a lock that
-        a prepare of the same batch holds. So answer when some have ended and then none for 50 ms, and let the others go
-        on. For these, answer a prepare with status 503 and retry_after_ms, and any other call with status 500. The
-        coordinator repeats them, and sends work without batches for up to a minute.'
+        requests. Prepares travel alone. Run the requests at the same time, each as if it had arrived alone. One
+        of them may wait for a lock whose release needs the answer to another. So answer when some have ended and then none for 50 ms, and let the others go
+        on. Answer these with status 500. The
+        coordinator repeats them, and sends steps without batches for up to a minute.'
       security:
       - {}
       - participantSecret: []
@@ -4929,10 +4929,10 @@ paths:
                   - path: /v1/branches/g0-7-42/0/commit
                     headers: {}
                     body: '{"operation": "commit", "epoch": 1001, "attempt": 1}'
-                  - path: /v1/branches/g0-7-44/0/prepare
+                  - path: /v1/branches/g0-7-44/0/abort
                     headers:
-                      concordat-work: 0d91347dbb9845f5
-                    body: '{"operation": "prepare", "epoch": 1001, "attempt": 1, "payload": {"order": 18}}'
+                      traceparent: 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
+                    body: '{"operation": "abort", "epoch": 1001, "attempt": 1}'
       responses:
         '200':
           description: Each request has an answer.
@@ -4950,7 +4950,7 @@ paths:
                     - status: 200
                       outcome: committed
                     - status: 200
-                      vote: 'yes'
+                      outcome: aborted
         '400':
           $ref: '#/components/responses/NotUnderstood'
         '401':

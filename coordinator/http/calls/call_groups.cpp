@@ -12,13 +12,17 @@
 namespace concordat::http {
 namespace {
 
-/// Earlier versions of participants refuse a whole batch that has a seal.
-bool travels_alone(const core::ParticipantCall& call) {
-    return call.key.operation == core::Operation::seal || call.plain || has_metadata_headers(call);
+/// Earlier versions of participants refuse a whole batch that has a seal. In a library, a prepare
+/// that outlasts its batch would hold its locks without a vote. Its repetition needs a place there,
+/// and the prepares that wait for these locks can take all places.
+bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
+    const core::Operation operation = call.key.operation;
+    return operation == core::Operation::seal || call.plain || has_metadata_headers(call) ||
+           (form == BatchForm::requests && operation == core::Operation::prepare);
 }
 
 /// Only calls of one side share a batch. In a batch of operations, a header tells of all whether
-/// they belong to sagas. In a batch of requests, decisions would end while the work is still
+/// they belong to sagas. In a batch of requests, decisions would end while steps are still
 /// queued, and the participant would take that for a wait on a lock.
 bool side_of(const core::ParticipantCall& call, BatchForm form) {
     return form == BatchForm::requests ? !may_wait(call.key) : is_of_saga(call);
@@ -45,7 +49,7 @@ std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) 
 std::size_t sort_for_batches(CallGroup& group, BatchForm form, bool is_contended) {
     const auto rest = std::partition(
         group.calls.begin(), group.calls.end(), [&](const core::ParticipantCall* call) {
-            return travels_alone(*call) || (is_contended && may_wait(call->key));
+            return travels_alone(*call, form) || (is_contended && may_wait(call->key));
         });
     std::partition(rest, group.calls.end(),
                    [form](const core::ParticipantCall* call) { return side_of(*call, form); });

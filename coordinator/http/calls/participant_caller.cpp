@@ -428,9 +428,6 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
         results[i].has_response = result.has_value();
         end_span(asked.spans[i], results[i]);
     }
-    if (result && !asked.function) {
-        note_batch_support(*target, *result, asked.batch);
-    }
     if (asked.batch) {
         note_waiting(*target, results);
     }
@@ -441,6 +438,9 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     const auto unknown = std::count_if(results.begin(), results.end(), is_unknown);
     unknown_results_.fetch_add(static_cast<std::uint64_t>(unknown), std::memory_order_relaxed);
     const bool is_answered = result && static_cast<std::size_t>(unknown) < results.size();
+    if (result && !asked.function) {
+        note_batch_support(*target, *result, asked.batch, is_answered);
+    }
     count(asked, is_answered);
     if (!is_answered && !(asked.function && result && plain::shows_service_is_up(*result))) {
         target->breaker.failed(asked.called, CircuitBreaker::Clock::now());
@@ -480,9 +480,11 @@ void ParticipantCaller::tell_troubles(Target& target, const std::string& partici
 }
 
 void ParticipantCaller::note_batch_support(Target& target, const transport::Response& response,
-                                           bool batch) {
+                                           bool batch, bool is_answered) {
     const auto offer = response.headers.find(batch_header);
-    if (batch && response.status != 200 && response.status != 503) {
+    const bool is_taken = offer ? response.status == 200 || response.status == 503
+                                : response.status == 200 && is_answered;
+    if (batch && !is_taken) {
         // A replica takes no batches, the batch was too large, or a gateway does not pass it on.
         target.batch_form.store(BatchForm::none, std::memory_order_relaxed);
         target.all_alone.begin(BatchPause::Clock::now());

@@ -153,7 +153,8 @@ private:
                        const std::vector<core::CallResult>& results,
                        const transport::Client::Result& answer);
     void count(const Asked& asked, bool is_answered);
-    static void note_batch_support(Target& target, const transport::Response& response, bool batch);
+    static void note_batch_support(Target& target, const transport::Response& response, bool batch,
+                                   bool is_answered);
     static void note_waiting(Target& target, const std::vector<core::CallResult>& results);
     void fail(CallSpan calls, const std::string& detail, bool is_held_back);
     void deliver(std::vector<core::CallResult> results);

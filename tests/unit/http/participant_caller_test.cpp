@@ -343,12 +343,12 @@ TEST_F(ParticipantCallerTest, sends_whole_requests_in_a_batch_if_that_form_is_of
         response.headers.add("Concordat-Batch", "requests");
         if (request.target.ends_with("/batch")) {
             response.body =
-                R"({"answers":[{"status":200,"vote":"no"},{"status":503,"retry_after_ms":0}]})";
+                R"({"answers":[{"status":200,"outcome":"aborted"},{"status":503,"retry_after_ms":0}]})";
         }
         return response;
     };
     make_caller({});
-    core::ParticipantCall step = call("x-1");
+    core::ParticipantCall step = call("x-1", core::Operation::commit_one_phase);
     step.protocol = core::Protocol::saga;
     step.payload = std::make_shared<const std::string>(R"([1.10,  "\"\\ é"])");
     caller_->call({step});
@@ -360,16 +360,32 @@ TEST_F(ParticipantCallerTest, sends_whole_requests_in_a_batch_if_that_form_is_of
     ASSERT_EQ(asked_.size(), 2U);
     EXPECT_EQ(asked_[1].target, "/base/v1/branches/batch");
     const nlohmann::json requests = nlohmann::json::parse(asked_[1].body).at("requests");
-    const nlohmann::json alone{{"path", "/v1/branches/x-1/0/prepare"},
-                               {"headers",
-                                {{"traceparent", step.traceparent},
-                                 {"concordat-results", "1"},
-                                 {"concordat-work", *asked_[0].headers.find("Concordat-Work")}}},
-                               {"body", asked_[0].body}};
+    const nlohmann::json alone{
+        {"path", "/v1/branches/x-1/0/commit-one-phase"},
+        {"headers", {{"traceparent", step.traceparent}, {"concordat-results", "1"}}},
+        {"body", asked_[0].body}};
     EXPECT_EQ(requests.at(0), alone);
-    EXPECT_EQ(requests.at(1).at("path"), "/v1/branches/x-2/0/prepare");
-    EXPECT_TRUE(std::holds_alternative<CallResult::Voted>(results.at(0).answer));
+    EXPECT_EQ(requests.at(1).at("path"), "/v1/branches/x-2/0/commit-one-phase");
+    EXPECT_TRUE(std::holds_alternative<CallResult::Decided>(results.at(0).answer));
     EXPECT_TRUE(std::holds_alternative<CallResult::Later>(results.at(1).answer));
+}
+
+// A prepare that outlasts its batch holds its locks without a vote. Its repetition would need one
+// of the library's places, and other prepares take them all while they wait for these locks.
+TEST_F(ParticipantCallerTest, puts_no_prepare_into_a_batch_of_requests) {
+    answer_ = [](const transport::Request&) {
+        transport::Response response = yes(false);
+        response.headers.add("Concordat-Batch", "requests");
+        return response;
+    };
+    make_caller({});
+    caller_->call({call("x-0")});
+    static_cast<void>(wait_for(1));
+    caller_->call({call("x-1"), call("x-2"), call("x-3", core::Operation::commit),
+                   call("x-4", core::Operation::commit)});
+    static_cast<void>(wait_for(4));
+    EXPECT_EQ(caller_->figures().batched_operations, 2U);
+    EXPECT_EQ(asked_.size(), 4U);
 }
 
 // The answer to a commit would wait for work that is still queued at the participant.
@@ -382,9 +398,9 @@ TEST_F(ParticipantCallerTest, keeps_decisions_apart_from_work_in_batches_of_requ
     make_caller({});
     caller_->call({call("x-0")});
     static_cast<void>(wait_for(1));
-    caller_->call({call("x-1"), call("x-2", core::Operation::commit),
-                   call("x-3", core::Operation::commit_one_phase),
-                   call("x-4", core::Operation::abort)});
+    caller_->call(
+        {call("x-1", core::Operation::commit_one_phase), call("x-2", core::Operation::commit),
+         call("x-3", core::Operation::commit_one_phase), call("x-4", core::Operation::abort)});
     static_cast<void>(wait_for(4));
     std::set<std::set<std::string>> batches;
     for (const transport::Request& batch : std::span(asked_).subspan(1)) {
@@ -395,7 +411,7 @@ TEST_F(ParticipantCallerTest, keeps_decisions_apart_from_work_in_batches_of_requ
         }
         batches.insert(paths);
     }
-    const std::set<std::string> work{"/v1/branches/x-1/0/prepare",
+    const std::set<std::string> work{"/v1/branches/x-1/0/commit-one-phase",
                                      "/v1/branches/x-3/0/commit-one-phase"};
     const std::set<std::string> decisions{"/v1/branches/x-2/0/commit", "/v1/branches/x-4/0/abort"};
     EXPECT_EQ(batches, (std::set{work, decisions}));
@@ -403,11 +419,12 @@ TEST_F(ParticipantCallerTest, keeps_decisions_apart_from_work_in_batches_of_requ
 
 // A gateway may block the path of batches, while each single answer offers them again.
 TEST_F(ParticipantCallerTest, sends_calls_alone_for_a_while_after_a_rejected_batch) {
-    for (const int status : {302, 403, 502}) {
+    for (const int status : {200, 302, 403, 502, 503}) {
         answer_ = [status](const transport::Request& request) {
-            transport::Response response = yes(true);
-            response.status = request.target.ends_with(":batch") ? status : 200;
-            return response;
+            transport::Response page;
+            page.status = status;
+            page.body = "<html>";
+            return request.target.ends_with(":batch") ? page : yes(true);
         };
         EXPECT_TRUE(travel_alone_after_a_batch(core::Operation::commit)) << status;
     }
