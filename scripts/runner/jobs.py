@@ -22,6 +22,7 @@ _PROGRAMS = Targets(
         *(f"tests/integration/{folder}/all" for folder in ("api", "postgres", "relay", "upgrades", "mysql")),
         "tests/fault/crash_points/all",
         "hot_paths",
+        "concordat_load",
         "concordat_relay_ceiling",
         "concordat_launcher",
     ),
