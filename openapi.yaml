@@ -4910,9 +4910,9 @@ paths:
       summary: Many requests in one
       description: 'Coordinators from 0.5.0 send this form of a batch to participants whose answers carry Concordat-Batch:
         requests. Prepares travel alone. Run the requests at the same time, each as if it had arrived alone. One
-        of them may wait for a lock whose release needs the answer to another. So answer when some have ended and then none for 50 ms, and let the others go
-        on. Answer these with status 500. The
-        coordinator repeats them, and sends steps without batches for up to a minute.'
+        that waits for a lock must not delay the others. So answer when some have ended and then none for 50 ms, and let the
+        others go on. Answer these with status 500. The coordinator repeats them, and sends steps without batches for up to a
+        minute.'
       security:
       - {}
       - participantSecret: []

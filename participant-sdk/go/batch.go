@@ -12,6 +12,7 @@ import (
 const (
 	maxBatched    = 256 // calls in one batch, and unfinished calls of all batches
 	batchPatience = 50 * time.Millisecond
+	stillRunning  = `{"status": 500, "reason": "still running"}` // 503 would say that the call has no effect
 )
 
 // batchedRequest is one call in the body of POST /v1/branches/batch.
@@ -52,8 +53,8 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 	return batch.Requests, nil
 }
 
-// answerBatch runs the calls at the same time. A call may wait for a lock of another one, whose commit needs this
-// answer. So it answers when some calls have ended and then none for a while. The remaining calls go on.
+// answerBatch runs the calls at the same time. A call that waits for a lock must not delay the
+// others. So it answers when some calls have ended and then none for a while. The remaining calls go on.
 func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *http.Request) (int, string) {
 	requests, err := p.readBatch(response, request)
 	if err != nil {
@@ -61,7 +62,7 @@ func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *ht
 	}
 	answers, ended := make([]string, len(requests)), make(chan placedAnswer, len(requests))
 	for position, one := range requests {
-		answers[position] = stillRunning(one.Path)
+		answers[position] = stillRunning
 		go func() { ended <- placedAnswer{position, p.answerBatched(one)} }()
 	}
 	collect(answers, ended)
@@ -102,12 +103,4 @@ func (p *Participants[Tx]) answerBatched(request batchedRequest) (answer string)
 	}
 	_, answer = p.answerCall(ctx, c, err)
 	return answer
-}
-
-// stillRunning is the answer to a call that has not ended. Only for a prepare may it say that nothing is done.
-func stillRunning(path string) string {
-	if strings.HasSuffix(path, "/"+prepare) {
-		return `{"status": 503, "retry_after_ms": 0, "reason": "still running"}`
-	}
-	return `{"status": 500, "reason": "still running"}`
 }

@@ -2,6 +2,7 @@
 
 import json
 import uuid
+from functools import partial
 
 import psycopg
 import pytest
@@ -28,8 +29,6 @@ def play(request, stores):
 
 def request_for(store, operation, xid, *actions, branch=0, headers=None):
     body = {"operation": operation, "epoch": 1, "attempt": 1, "participant": store.participant}
-    if operation == "prepare":
-        body |= {"capability": "4f2a", "coordinators": [store.group.url]}
     if operation == "commit-one-phase":
         store.group.in_one_phase.add(xid)
     body["payload"] = {"do": actions}
@@ -41,13 +40,20 @@ def send(store, requests, headers=None):
 
 
 def answers_to(store, *requests, headers=None):
-    """Repeats the batch, as a coordinator repeats its calls, until no call is put off or still running."""
+    """Sends a batch, and repeats each call that was put off or still running. A batch of one waits for its call."""
+
+    def answers(*some):
+        batch = send(store, some, headers)
+        assert batch.status == 200, batch.text
+        return batch.member("answers")
 
     def is_final(answer):
-        assert answer.status == 200, answer.text
-        return all(one["status"] < 500 for one in answer.member("answers"))
+        return answer["status"] < 500
 
-    return repeat(lambda: send(store, requests, headers), is_final).member("answers")
+    return [
+        answer if is_final(answer) else repeat(lambda request=request: answers(request)[0], is_final)
+        for request, answer in zip(requests, answers(*requests), strict=True)
+    ]
 
 
 def test_answers_offer_batches(play):
@@ -56,20 +62,28 @@ def test_answers_offer_batches(play):
         assert store.work("commit-one-phase", new_id()).headers.get("concordat-batch") == "requests"
 
 
-def test_each_call_of_a_batch_has_its_own_answer_and_effect(play):
-    def scene(store):
+def test_each_step_of_a_batch_has_its_own_answer_and_effect(play):
+    @play
+    def _(store):
         xid = new_id()
+        step = partial(request_for, store, "commit-one-phase", xid)
         answers = answers_to(
             store,
-            request_for(store, "prepare", xid, ["insert", f"{xid}-kept"]),
-            request_for(store, "prepare", xid, ["insert", f"{xid}-dropped"], branch=1),
-            request_for(store, "prepare", xid, ["insert", f"{xid}-no"], ["refuse", 'a "no" \\ ü'], branch=2),
+            step(["insert", f"{xid}-kept"]),
+            step(["insert", f"{xid}-dropped"], ["refuse", 'a "no" \\ ü'], branch=1),
             INVALID,
             INVALID | {"path": "/v1/branches/batch"},
-            request_for(store, "prepare", xid, branch=3) | {"body": "["},
+            step(branch=2) | {"body": "["},
         )
-        assert [one.get("vote", one["status"]) for one in answers] == ["yes", "yes", "no", 404, 404, 400]
-        assert (answers[2]["reason"], store.items(xid)) == ('a "no" \\ ü', [])
+        assert [one.get("outcome", one["status"]) for one in answers] == ["committed", "aborted", 404, 404, 400]
+        assert (answers[1]["reason"], store.items(xid)) == ('a "no" \\ ü', [f"{xid}-kept"])
+
+
+def test_each_decision_of_a_batch_has_its_own_answer_and_effect(play):
+    def scene(store):
+        xid = new_id()
+        store.prepare(xid, ["insert", f"{xid}-kept"])
+        store.prepare(xid, ["insert", f"{xid}-dropped"], branch=1)
         answers = answers_to(store, request_for(store, "commit", xid), request_for(store, "abort", xid, branch=1))
         assert [one["outcome"] for one in answers] == ["committed", "aborted"]
         assert store.items(xid) == [f"{xid}-kept"]
@@ -98,35 +112,20 @@ def test_a_call_of_a_batch_sees_only_its_own_headers(play):
         assert events == {"0": traces[0], "1": traces[1]}
 
 
-def test_a_batch_does_not_wait_for_calls_that_wait_for_its_own_prepare(play):
-    """The commit that frees the row needs the vote, which is in the same answer. The waiting calls go on.
-
-    On a machine that stands still they meet their lock time-out, or find no place. The scene then begins again.
-    """
+def test_a_batch_does_not_wait_for_a_step_that_waits_for_a_lock(play):
+    """The step goes on. On a machine that stands still it meets its lock time-out, and the scene begins again."""
 
     def has_answered_early(store):
         xid = new_id()
         store.sql(f"INSERT INTO item (id) VALUES ('{xid}')")
         take = ["sql", f"UPDATE item SET quantity = quantity + 1 WHERE id = '{xid}'"]
         store.prepare(xid, take)
-        requests = [
-            request_for(store, "prepare", xid, take),
-            request_for(store, "prepare", xid, take, branch=1),
-            request_for(store, "commit-one-phase", xid, take, branch=2),
-        ]
-        vote, prepare, step = send(store, requests).member("answers")
+        waiting = request_for(store, "commit-one-phase", xid, take, branch=1)
+        _, early = send(store, [INVALID, waiting]).member("answers")
         store.end("commit", xid)
-        has_voted = answers_to(store, requests[1])[0].get("vote") == "yes"
-        store.end("commit" if has_voted else "abort", xid, branch=1)
-        has_committed = answers_to(store, requests[2])[0]["outcome"] == "committed"
-        assert store.sql(f"SELECT quantity FROM item WHERE id = '{xid}'") == [(1 + has_voted + has_committed,)]
-        return (vote.get("vote"), prepare, step, has_voted, has_committed) == (
-            "yes",
-            {"status": 503, "retry_after_ms": 0, "reason": "still running"},
-            {"status": 500, "reason": "still running"},  # 503 would say that the step has no effect
-            True,
-            True,
-        )
+        has_committed = answers_to(store, waiting)[0]["outcome"] == "committed"
+        assert store.sql(f"SELECT quantity FROM item WHERE id = '{xid}'") == [(1 + has_committed,)]
+        return has_committed and early == {"status": 500, "reason": "still running"}
 
     def scene(store):
         assert any(has_answered_early(store) for _ in range(3))

@@ -10,6 +10,7 @@ const { reply } = require("./routes.cjs");
 const MOST_CALLS = 256; // in one batch, and unfinished in all batches
 const PATIENCE = 50;
 const ROUTE = /(?:^|\/branches)\/batch$/;
+const STILL_RUNNING = reply(500, "still running"); // 503 would say that the call has no effect
 
 /** @param {string} method @param {string} path */
 const isBatch = (method, path) => method === "POST" && ROUTE.test(path.split("?")[0] ?? "");
@@ -29,10 +30,6 @@ const isRequest = (one) =>
   isObject(one) &&
   isObject(one.headers) &&
   [one.path, one.body, ...Object.values(one.headers)].every((text) => typeof text === "string");
-
-/** Only for a prepare may the answer say that nothing is done. @param {BatchedRequest} request */
-const stillRunning = ({ path }) =>
-  path.endsWith("/prepare") ? reply(503, "still running", { retry_after_ms: 0 }) : reply(500, "still running");
 
 class Batches {
   /** The context in which the service was made. Calls run in it, so they share nothing that middleware has made. */
@@ -60,7 +57,7 @@ class Batches {
   }
 
   /**
-   * Runs the calls at the same time. A call may wait for a lock of another one, whose commit needs this answer. So the
+   * Runs the calls at the same time. A call that waits for a lock must not delay the others. So the
    * wait ends when some calls have ended and then none for a while. The remaining calls go on.
    * @param {BatchedRequest[]} requests
    * @returns {Promise<Reply[]>}
@@ -71,7 +68,7 @@ class Batches {
     /** @type {NodeJS.Timeout | undefined} */
     let patience;
     return new Promise((resolve) => {
-      const finish = () => resolve(requests.map((request) => ended.get(request) ?? stillRunning(request)));
+      const finish = () => resolve(requests.map((request) => ended.get(request) ?? STILL_RUNNING));
       for (const request of requests)
         void this.#start(request).then((answer) => {
           ended.set(request, answer);

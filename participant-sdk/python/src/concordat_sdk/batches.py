@@ -13,9 +13,7 @@ from concordat_sdk.concurrency import Scheduler
 
 MAX_CALLS = 256  # in one batch, and unfinished in all batches
 PATIENCE_SECONDS = 0.05
-# Only for a prepare may the answer say that nothing is done.
-PREPARE_RUNS = Reply(503, '{"status": 503, "retry_after_ms": 0, "reason": "still running"}')
-CALL_RUNS = rejection(500, "still running")
+STILL_RUNNING = rejection(500, "still running")  # 503 would say that the call has no effect
 INTERRUPTED = rejection(500, "the call was interrupted")
 
 
@@ -54,7 +52,7 @@ class Batches:
     async def answer(self, calls: list[Call | Reply]) -> Reply:
         """Runs the calls at the same time.
 
-        A call may wait for a lock of another one, whose commit needs this answer. So the answer leaves when some calls
+        A call that waits for a lock must not delay the others. So the answer leaves when some calls
         have ended and then none for a while. The remaining calls go on.
         """
         progress = _Progress(self._scheduler, len(calls))
@@ -66,7 +64,7 @@ class Batches:
             else:
                 progress.end(position, self._busy())
         ended = await progress.wait()
-        bodies = [(ended.get(position) or _still_running(call)).body for position, call in enumerate(calls)]
+        bodies = [ended.get(position, STILL_RUNNING).body for position in range(len(calls))]
         return Reply(200, f'{{"answers": [{", ".join(bodies)}]}}')
 
     def _run(self, call: Call, position: int, progress: _Progress) -> None:
@@ -106,7 +104,3 @@ class _Progress:
             if self._last_end is not None:
                 seconds = self._last_end + PATIENCE_SECONDS - time.monotonic()
         return self._replies
-
-
-def _still_running(call: Call | Reply) -> Reply:
-    return PREPARE_RUNS if isinstance(call, Call) and call.operation == "prepare" else CALL_RUNS

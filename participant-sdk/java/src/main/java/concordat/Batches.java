@@ -29,10 +29,8 @@ final class Batches {
     private static final long PATIENCE_MILLIS = 50;
     private static final long IDLE_SECONDS = 10;
 
-    // Only for a prepare may the answer say that nothing is done.
-    private static final String PREPARE_RUNS =
-            "{\"status\": 503, \"retry_after_ms\": 0, \"reason\": \"still running\"}";
-    private static final String CALL_RUNS = Reply.refusal(500, "still running").body();
+    // 503 would say that the call has no effect.
+    private static final String STILL_RUNNING = Reply.refusal(500, "still running").body();
 
     private final Supplier<Reply> busy;
     private final ClassLoader loader = Thread.currentThread().getContextClassLoader();
@@ -74,8 +72,7 @@ final class Batches {
         for (int i = 0; i < answers.length; i++) {
             int position = i;
             JsonNode request = requests.get(position);
-            boolean isPrepare = request.get("path").asText().endsWith("/prepare");
-            answers[position] = isPrepare ? PREPARE_RUNS : CALL_RUNS;
+            answers[position] = STILL_RUNNING;
             try {
                 threads.execute(() -> ended.add(new Ended(position, answer(request, single))));
             } catch (RejectedExecutionException e) {
@@ -112,8 +109,8 @@ final class Batches {
     }
 
     /**
-     * A call may wait for a lock of another one, whose commit needs this answer. So the wait ends
-     * when some calls have ended and then none for a while. The remaining calls go on.
+     * A call that waits for a lock must not delay the others. So the wait ends when some calls have
+     * ended and then none for a while. The remaining calls go on.
      */
     private static void collect(String[] answers, BlockingQueue<Ended> ended) {
         try {
