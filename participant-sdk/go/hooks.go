@@ -40,6 +40,13 @@ func (t *tracker) keep(key branchKey, hooks hooks) {
 	t.prepared[key] = preparedBranch{hooks, time.Now()}
 }
 
+func (t *tracker) has(key branchKey) bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	_, isKept := t.prepared[key]
+	return isKept
+}
+
 // size counts the branches that wait for their outcome or run their hooks.
 func (t *tracker) size() int {
 	t.mutex.Lock()

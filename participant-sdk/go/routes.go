@@ -145,9 +145,10 @@ func isValidOrder(c *call) bool {
 	return c.member("operation") == c.operation && json.Unmarshal(c.body["epoch"], &epoch) == nil && epoch != nil
 }
 
-// admit lets new work wait for a place, or puts it off. It lets all other calls through.
+// admit lets new work wait for a place, or puts it off. It lets all other calls through. One of these is the repeated
+// prepare of a prepared branch, because the work in all places may wait for its locks.
 func (p *Participants[Tx]) admit(ctx context.Context, c *call) (string, error) {
-	if !c.isWork() || c.isJoined() {
+	if !c.isWork() || c.isJoined() || c.operation == prepare && p.protocol.tracker.has(c.branchKey) {
 		return p.protocol.answer(ctx, c)
 	}
 	if p.protocol.canShareEntry(c) {

@@ -28,7 +28,8 @@ class Burst:
     def __init__(self, store):
         self.store, self.holder, self.xid, self.answers = store, new_id(), new_id(), {}
         store.sql(f"INSERT INTO item (id) VALUES ('{self.holder}')")
-        store.prepare(self.holder, ["sql", f"UPDATE item SET version = 7 WHERE id = '{self.holder}'"])
+        self.hold = ["sql", f"UPDATE item SET version = 7 WHERE id = '{self.holder}'"]
+        store.prepare(self.holder, self.hold)
         self.open = {branch: http.client.HTTPConnection("127.0.0.1", store.port, timeout=60) for branch in range(CALLS)}
         for connection in self.open.values():
             connection.connect()
@@ -89,3 +90,19 @@ def test_no_call_waits_long_for_a_place(libraries):
 
     for store in libraries:
         assert any(is_refused_in_time(store) for _ in range(3)), store.name
+
+
+def test_a_lost_vote_is_repeated_without_a_place(libraries):
+    """The work in all places waits for the branch, and the coordinator waits for its vote.
+
+    On a machine that stands still the repetition can find no connection in time, so the scene repeats.
+    """
+
+    def has_voted_at_once(store):
+        burst = Burst(store)
+        burst.read(CALLS - PLACES)
+        repeated = store.send("prepare", burst.holder, attempt=2, payload={"do": [burst.hold]})
+        burst.release()
+        return repeated.status == 200 and repeated.member("vote") == "yes"
+
+    assert [store.name for store in libraries if not any(has_voted_at_once(store) for _ in range(3))] == []

@@ -270,7 +270,8 @@ class Participants {
   async #admit(call) {
     // The branch of a vote may be prepared, so no error refuses it.
     if (isVote(call)) return this.#answer(call).catch((error) => this.#failed(call, error, false));
-    if (!isWork(call)) return this.#answer(call);
+    // A repeated prepare needs no place, because the work in all places may wait for the locks of its branch.
+    if (!isWork(call) || (call.operation === "prepare" && this.#protocol.prepared.has(call))) return this.#answer(call);
     this.#protocol.announce(call);
     try {
       const hasPlace = !this.#recovery.isStopping && this.#keepsPlace(await this.#places.takeSoon());

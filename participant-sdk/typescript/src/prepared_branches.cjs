@@ -30,6 +30,11 @@ class PreparedBranches {
     return this.#branches.size;
   }
 
+  /** @param {BranchId} id */
+  has(id) {
+    return this.#branches.has(nameOf(id));
+  }
+
   /** @param {BranchId} id @param {Hooks} hooks */
   add({ xid, branch }, hooks) {
     this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks });

@@ -21,11 +21,11 @@ test("the bank installs the tables, is ready, and waits for its branch before it
     app.use("/v1/branches", app.get(Participants).handler);
     await app.listen(0, "127.0.0.1");
     const [source, base] = [app.get(DataSource), await app.getUrl()];
-    const post = (operation: string, xid: string) =>
+    const post = (operation: string, xid: string, account = "ada") =>
       fetch(`${base}/v1/branches/${xid}/0/${operation}`, {
         method: "POST",
         headers: { "Content-Type": "application/json", Connection: "close" },
-        body: JSON.stringify({ operation, epoch: 1, payload: { account: "ada", amount: 0 } }),
+        body: JSON.stringify({ operation, epoch: 1, payload: { account, amount: 0 } }),
       });
     let closed;
     try {
@@ -42,7 +42,8 @@ test("the bank installs the tables, is ready, and waits for its branch before it
       assert.deepEqual(await source.query("SELECT balance FROM account"), [{ balance: 10 }]);
       assert.equal((await post("prepare", "last")).status, 200);
       closed = app.close();
-      await until(async () => (await post("prepare", "last")).status === 503);
+      await until(async () => (await post("commit-one-phase", "new", "nobody")).status === 503);
+      assert.equal(((await (await post("prepare", "last")).json()) as any).vote, "yes");
       assert.equal((await post("commit", "last")).status, 200);
     } finally {
       await (closed ?? app.close());

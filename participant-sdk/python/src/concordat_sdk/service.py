@@ -191,9 +191,10 @@ class Service(Generic[Tx]):
         return await (batches.answer(incoming) if isinstance(incoming, list) else self._serve(incoming))
 
     async def _serve(self, call: Call) -> Reply:
-        if not call.is_work:
-            return await self._answer_and_count(call)
         branches, has_place = self._runtime.branches, False
+        # A repeated prepare needs no place, because the work in all places may wait for the locks of its branch.
+        if not call.is_work or (call.operation == "prepare" and branches.is_kept(call.xid, call.branch)):
+            return await self._answer_and_count(call)
         try:
             self._runtime.protocol.announce(call)
             if has_place := await branches.take_place_soon():

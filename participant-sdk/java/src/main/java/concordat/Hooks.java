@@ -62,6 +62,12 @@ final class Hooks {
         }
     }
 
+    /** Tells whether this process has prepared the call's branch, and waits for its outcome. */
+    synchronized boolean isPrepared(Call call) {
+        Kept branch = kept.get(call.key());
+        return branch != null && branch.isCertain;
+    }
+
     /** Runs the hooks of a branch that this process has just committed or rolled back. */
     void decided(Call call, boolean isCommitted) {
         Kept branch;

@@ -325,7 +325,8 @@ public final class Participants implements AutoCloseable {
     }
 
     private Reply answer(Call call) {
-        if (!call.isWork()) {
+        // A repeated prepare needs no place: the work in all places may wait for its branch.
+        if (!call.isWork() || (call.isPrepare() && hooks.isPrepared(call))) {
             return answerAndCount(call, null);
         }
         try (Entries.Entry entry = protocol.announce(call)) {
