@@ -42,7 +42,7 @@ class Reader:
             .replace("127.0.0.1:5433", f"127.0.0.1:{self.postgres.port}")
             .replace("/path/to/concordat", str(self.folder / "repository"))
         )
-        log = self.folder / "printed"
+        log, of_other_tests = self.folder / "printed", set(self.postgres.prepared_transactions())
         with log.open("w") as output:
             shell = subprocess.Popen(
                 ["bash", "-ec", commands],
@@ -57,7 +57,11 @@ class Reader:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 shell.wait(1200)
             assert shell.returncode == status, log.read_text()
-            wait_until(lambda: not self.postgres.prepared_transactions(), "all branches end", explain=log.read_text)
+            wait_until(
+                lambda: of_other_tests.issuperset(self.postgres.prepared_transactions()),
+                "all branches end",
+                explain=log.read_text,
+            )
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(shell.pid, signal.SIGKILL)
