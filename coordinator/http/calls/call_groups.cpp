@@ -13,8 +13,8 @@ namespace concordat::http {
 namespace {
 
 /// Earlier versions of participants refuse a whole batch that has a seal. In a library, a prepare
-/// that outlasts its batch would hold its locks without a vote. Its repetition needs a place there,
-/// and the prepares that wait for these locks can take all places.
+/// that outlasts its batch would hold its locks without a vote. At another replica its repetition
+/// needs a place, and the prepares that wait for these locks can take all places.
 bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
     const core::Operation operation = call.key.operation;
     return operation == core::Operation::seal || call.plain || has_metadata_headers(call) ||
