@@ -179,14 +179,13 @@ JOBS = (
         _SIMULATOR,
         background=True,
     ),
-    # The demo calls ninja itself, and two of them must not work in one folder.
+    # The demo has a build of its own, which finds these targets in the compiler's cache.
     Job(
         "demo",
         Pytest(("demo",), options=("--timeout=1500",)),
         ("pytest", "demo"),
         _PROGRAMS,
         after=("fetch-broker",),
-        behind=("build-simulator",),
     ),
     Job("lint", lint, ("lint",), wants=(needs.history,), background=True),
     Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,), background=True),

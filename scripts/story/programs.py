@@ -12,13 +12,13 @@ from pathlib import Path
 from voice import DemoFailure, say
 
 SOURCE = Path(__file__).resolve().parents[2]
-BUILD = SOURCE / "build" / "release"
+BUILD = SOURCE / "build" / "demo"
 FIRST = ("concordatd", "order-service", "inventory-service")
 LATER = ("concordat", "trip-service", "concordat-relay", "shipping-service", "kafka_probe")
 
 
 def configure() -> None:
-    command = ("cmake", "--preset", "release", "-DCONCORDAT_BUILD_TESTS=ON")  # kafka_probe belongs to the tests
+    command = ("cmake", "--preset", "demo", "-DCONCORDAT_BUILD_TESTS=ON")  # kafka_probe belongs to the tests
     done = subprocess.run(command, cwd=SOURCE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         raise DemoFailure(f"cmake failed\n{done.stdout}")

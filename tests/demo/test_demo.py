@@ -62,7 +62,6 @@ def test_the_whole_story_is_played_and_nothing_is_left(folder):
     assert [part for part, title in zip(CHAPTERS, titles) if part not in title] == []
     assert "each order that exists has one event and one shipment" in played.stdout
     assert "through the cut, every article adds up" in played.stdout
-    assert "Compiling" not in played.stdout, "the job has built all programs"
     assert processes_with(folder) == []
     assert list(folder.iterdir()) == []
 
