@@ -24,8 +24,8 @@ foreach(layer_list IN LISTS layer_lists)
             set(covered TRUE)
         endif()
     endforeach()
-    # tests/package holds separate projects that are configured against an installed tree.
-    if(covered OR folder MATCHES "^package(/|$)")
+    # tests/package/consumer is a separate project that is configured against an installed tree.
+    if(covered OR folder STREQUAL "package/consumer")
         continue()
     endif()
     set(folder_options ${options})

@@ -53,7 +53,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "scripts/demo": ("demo",),
     "scripts/package": ("languages", "package"),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
-    "tests/processor_time.py": ("costs", "models"),
+    "tests/harness/processor_time.py": ("costs", "models"),
     "tests/fault/conftest.py": ("faults", "crash-points"),
     "tests/integration/postgres/programs/": ("postgres", "scenes"),
     "tests/unit/": ("unit-sanitized",),
@@ -61,7 +61,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "tests/fuzz/": ("fuzz",),
     "tests/simulation/": ("simulation", "models"),
     "tests/bench/hot_paths/": ("costs",),
-    **dict.fromkeys(("helm/", "tests/helm/", "tests/bench/", "tests/kubernetes/", "tests/linearizability/"), ()),
+    **dict.fromkeys(("helm/", "tests/helm/", "tests/bench/", "tests/kubernetes/", "tests/fault/linearizability/"), ()),
 }
 # These check files of a kind, wherever the files are.
 _BY_SUFFIX = {

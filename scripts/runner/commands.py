@@ -18,7 +18,7 @@ from .schedule import Console, Work
 BUILD = SOURCE / "build"
 RESULTS = BUILD / "results"
 PYTHON = BUILD / "venv/bin/python"
-HARNESS = SOURCE / "tests/integration/harness"
+HARNESS = SOURCE / "tests/harness"
 # Each Python process would otherwise compile the harness, the library and its tests again.
 BYTECODE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/bytecode"
 RELEASE, SANITIZED = "release", "asan"  # presets of CMake

@@ -37,7 +37,7 @@ _NO_CLOCK = ("--timeout=0",)
 _ALL_LANGUAGES = ("python", "java", "typescript", "go")
 
 QUICK = (
-    Job("house", Pytest(("house",)), ("pytest", "house")),
+    Job("house", Pytest(("house",), without=("house/test_formatting.py",)), ("pytest", "house")),
     Job("helm", Pytest(("helm",), without=("helm/rendered",)), ("pytest",)),
     Job(
         "api",
@@ -106,7 +106,7 @@ JOBS = (
     ),
     Job(
         "faults",
-        Pytest(("fault",), without=("fault/crash_points",), workers=2),
+        Pytest(("fault",), without=("fault/crash_points", "fault/linearizability"), workers=2),
         ("pytest", "postgres", "networks", "http", "proxies"),
         _PROGRAMS,
         wants=(needs.namespaces,),
@@ -191,7 +191,7 @@ JOBS = (
     Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,), background=True),
     Job(
         "formatters",
-        Pytest(("formatting",)),
+        Pytest(("house/test_formatting.py",)),
         ("pytest", "format"),
         behind=("format",),
         wants=(needs.history,),

@@ -18,7 +18,7 @@ import time
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(SOURCE / "tests" / "integration" / "harness"))
+sys.path.insert(0, str(SOURCE / "tests" / "harness"))
 sys.dont_write_bytecode = True
 
 from authority import DemoCertificates  # noqa: E402

@@ -31,7 +31,7 @@ from statistics import median
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from stack import Cluster, Node, call, free_ports, program, register_participant, wait_until
 

@@ -1,12 +1,6 @@
 """What generated clients talk to: a real node with a fake participant, as it is and as a later version may be."""
 
-import sys
-from pathlib import Path
-
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
-
 from fake_participant import FakeParticipant
 from later_version import LaterVersion
 from ports import free_ports

@@ -15,7 +15,6 @@ import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, expect, sync_playwright
 
 SOURCE = Path(os.environ["CONCORDAT_SOURCE_DIR"])
-sys.path.insert(0, str(SOURCE / "tests/integration/harness"))
 
 from fake_participant import FakeParticipant, answer
 from stack import STEADY, Cluster, call, free_ports, register_participant, wait_until

@@ -9,15 +9,11 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 import urllib.request
 
 import pytest
 import yaml
 from needs import SOURCE
-
-sys.path.insert(0, str(SOURCE / "tests/integration/harness"))
-
 from ports import free_ports
 from process_watch import poll
 

@@ -1,16 +1,11 @@
 """Fixtures of the fault tests: nodes on free ports, and the witness that sees every breach of the protocol."""
 
-import sys
-from pathlib import Path
-
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
-
-from clients import FAST  # noqa: E402
-from run_seed import generator  # noqa: E402
-from stack import Cluster, register_participant  # noqa: E402
-from witness import Witness  # noqa: E402
+from clients import FAST
+from run_seed import generator
+from stack import Cluster, register_participant
+from witness import Witness
 
 
 @pytest.fixture

@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
-import banned  # noqa: E402
-import documents  # noqa: E402
-import fences  # noqa: E402
-import seeded_bugs  # noqa: E402
-import shape  # noqa: E402
-from cpp_scanner import functions  # noqa: E402
-from source_tree import SourceTree  # noqa: E402
+import banned
+import documents
+import fences
+import seeded_bugs
+import shape
+from cpp_scanner import functions
+from source_tree import SourceTree
 
 CHECKS = {**fences.CHECKS, **shape.CHECKS, **banned.CHECKS, **documents.CHECKS, **seeded_bugs.CHECKS}
 BAD_TREES = [

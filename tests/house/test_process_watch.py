@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 
-HARNESS = Path(__file__).resolve().parents[1] / "integration" / "harness"
-sys.path.append(str(HARNESS))
+HARNESS = Path(__file__).resolve().parents[1] / "harness"
 
 import process_watch
 from process_watch import ProcessEnded, Watch

@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
-HARNESS = TESTS / "integration" / "harness"
-FOLDERS = ("integration", "fault", "services", "linearizability", "languages")
+HARNESS = TESTS / "harness"
+FOLDERS = ("harness", "integration", "fault", "package/services", "languages")
 # The global generator, a generator without a seed, and hash(), which differs from process to process.
 UNSEEDED = re.compile(r"(?<![\w.])(random\.([a-z_]+\(|SystemRandom|Random\(\))|hash\()")
 # run_seed.py draws the seed. Ports must differ between runs that have the same seed.

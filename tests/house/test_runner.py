@@ -18,7 +18,7 @@ from runner.schedule import Console, Job, Schedule
 from runner.seeds import Seeds, seed_of
 
 # Only scripts/campaign runs these. The job `languages` runs the tests of the Python library by a pytest of their own.
-ELSEWHERE = ("helm/rendered/", "kubernetes/", "linearizability/", "languages/python/")
+ELSEWHERE = ("helm/rendered/", "kubernetes/", "fault/linearizability/", "languages/python/")
 
 
 def run(*command, **environment):
@@ -159,7 +159,7 @@ def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, ca
         ("participant-sdk/src/mysql/session.cpp", {"mysql", "unit-sanitized", "lint"}),
         ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
         ("tests/integration/relay/README.md", {"relay"}),
-        ("tests/integration/harness/stack.py", set(NAMES)),
+        ("tests/harness/stack.py", set(NAMES)),
         ("something/new", set(NAMES)),
     ],
 )

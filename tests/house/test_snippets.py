@@ -1,16 +1,11 @@
 """Every fenced block of README.md and the pages for users has a test. snippets.txt says which."""
 
-import sys
 from collections.abc import Iterator
 from fnmatch import fnmatch
-from pathlib import Path
 from typing import NamedTuple
 
-import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/harness"))
-
 import manual
+import pytest
 
 TABLE = "tests/house/snippets.txt"
 ALL = "*"

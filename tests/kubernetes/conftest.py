@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from pathlib import Path
 
 import needs
 import pytest
 from cluster import IMAGE, SOURCE
-
-sys.path.insert(0, str(SOURCE / "tests/integration/harness"))
-
 from released import VERSIONS
 
 

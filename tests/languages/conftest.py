@@ -5,14 +5,9 @@ from __future__ import annotations
 import itertools
 import os
 import subprocess
-import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "harness"))
-
 from language import LANGUAGES, Language
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, free_ports, program

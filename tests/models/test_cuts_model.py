@@ -1,12 +1,6 @@
 """A confirmed cut has no half transaction in any order of events, and none of its rules can be left out."""
 
-import sys
-from pathlib import Path
-
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
 from consistent_cuts import RULES, SCENES, explore
 
 MUTANTS = [

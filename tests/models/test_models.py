@@ -4,13 +4,10 @@ from __future__ import annotations
 
 import re
 import resource
-import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 import catalogue
 import checker

@@ -1,13 +1,8 @@
 """The rules of plain steps keep the books equal in every order of events, and none of them can be left out."""
 
 import itertools
-import sys
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
 from plain_steps import KINDS, RULES, Model, explore
 
 MODELS = [Model(*two) for two in itertools.product(KINDS, repeat=2)] + [Model(kind, kind, pivot) for kind in KINDS for pivot in (*KINDS, "contract")]

@@ -1,14 +1,10 @@
 """The limits that keep a search or a count from running forever."""
 
 import sys
-from pathlib import Path
 from subprocess import PIPE
 
-import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-
 import processor_time
+import pytest
 
 
 def test_a_process_that_computes_too_long_is_ended():

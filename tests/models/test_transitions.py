@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import os
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
-import check_traces  # noqa: E402
-import checker  # noqa: E402
-import transitions  # noqa: E402
+import check_traces
+import checker
+import transitions
 
 SIZES = (
     ("1pc", 1, 0, ("L=3",)),

@@ -11,8 +11,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/harness"))
-
 from certificates import Certificates
 from collector import Collector
 from fake_participant import FakeParticipant

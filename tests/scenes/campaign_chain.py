@@ -11,7 +11,7 @@ from postgres import PostgresCluster
 from replicas import USUAL_STORES, create_template, replicas, start
 from run_seed import generator, generator_for
 from stack import Cluster, call, register_participant, wait_until
-from stage import Stub
+from stub import Stub
 
 COUNT = int(os.environ.get("CONCORDAT_TRANSACTIONS", "2000"))
 PURCHASES_PER_KILL = 33

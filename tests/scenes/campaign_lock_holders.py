@@ -15,7 +15,7 @@ from run_seed import generator
 from stack import SOURCE, Cluster, call
 from test_held_locks import Owner
 
-sys.path.insert(0, str(SOURCE / "tests" / "linearizability"))
+sys.path.insert(0, str(SOURCE / "tests/fault/linearizability"))
 
 from lock_history import LOCKS, TTL_SECONDS, Hold, LockClient, LockHistory
 

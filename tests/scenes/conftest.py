@@ -9,8 +9,7 @@ from pathlib import Path
 
 import pytest
 
-for folder in ("harness", "postgres"):
-    sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / folder))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/postgres"))
 
 import stage
 from mysql_server import MysqlServer

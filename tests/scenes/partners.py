@@ -4,7 +4,8 @@ from collections import defaultdict
 from dataclasses import dataclass
 
 from stack import call, register_participant, wait_until
-from stage import Stub, new_id
+from stage import new_id
+from stub import Stub
 
 LOST = (0, None)
 

@@ -3,7 +3,8 @@
 import pytest
 from partners import LOST
 from stack import wait_until
-from stage import Stub, new_id
+from stage import new_id
+from stub import Stub
 
 pytestmark = pytest.mark.timeout(func_only=True)
 PAGE = (200, "<h1>Welcome</h1>")

@@ -8,7 +8,8 @@ from urllib.parse import quote
 import pytest
 from partners import LOST, Request
 from stack import call, wait_until
-from stage import Stub, new_id
+from stage import new_id
+from stub import Stub
 
 pytestmark = pytest.mark.timeout(func_only=True)
 

@@ -5,7 +5,8 @@ import time
 import pytest
 from partners import Request
 from stack import Cluster, call, register_participant, wait_until
-from stage import Stub, new_id
+from stage import new_id
+from stub import Stub
 from test_branches import reservation
 
 pytestmark = pytest.mark.timeout(func_only=True)

@@ -10,14 +10,10 @@ from __future__ import annotations
 import json
 import os
 import re
-import sys
 from pathlib import Path
 
-import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-
 import processor_time
+import pytest
 
 PROGRAM = Path(os.environ.get("CONCORDAT_BUILD_DIR", "build/release")).resolve() / "bin" / "hot_paths"
 RECORDED = Path(__file__).with_name("costs.json")

@@ -25,7 +25,7 @@ from pathlib import Path
 from statistics import median
 
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "integration" / "harness"))
+sys.path.insert(0, str(HERE.parents[1] / "harness"))
 
 from ports import free_ports
 from stack import Cluster, Node, call, metric, program, wait_until

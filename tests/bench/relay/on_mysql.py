@@ -22,7 +22,7 @@ from pathlib import Path
 
 from run import KAFKA_TOPIC, PARTITIONS, SOURCE, Run, ceiling, drain, latency, percentile, real_kafka, write_steadily
 
-sys.path.insert(0, str(SOURCE / "tests/integration/harness"))
+sys.path.insert(0, str(SOURCE / "tests/harness"))
 
 from mysql_server import MysqlServer
 from relay_process import MockCluster, Relay

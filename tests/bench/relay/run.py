@@ -31,7 +31,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(SOURCE / "tests" / "integration" / "harness"))
+sys.path.insert(0, str(SOURCE / "tests" / "harness"))
 sys.path.insert(0, str(SOURCE / "tests" / "integration" / "relay"))
 
 PARTITIONS = 4

@@ -65,7 +65,7 @@ def test_another_process_draws_the_same():
               "from crash_choice import draw\n"
               "from crash_matrix import all_cases\n"
               "print(*(case.label for case in draw(all_cases(), 5)))")
-    folders = [Path(__file__).parent, Path(__file__).parents[2] / "integration" / "harness"]
+    folders = [Path(__file__).parent, Path(__file__).parents[2] / "harness"]
     command = [sys.executable, "-c", source, *map(str, folders)]
     told = subprocess.run(command, capture_output=True, text=True, check=True)
     assert told.stdout.split() == [case.label for case in draw(all_cases(), 5)]

@@ -2,14 +2,10 @@
 
 import re
 import shlex
-import sys
-
-import yaml
-from rendering import SOURCE, named, render
-
-sys.path.append(str(SOURCE / "tests/integration/harness"))
 
 import manual
+import yaml
+from rendering import SOURCE, named, render
 
 PAGE = "docs/operating/kubernetes.md"
 NEED_A_CLUSTER = ("--wait", "--reset-then-reuse-values")

@@ -1,17 +1,13 @@
 """Fixtures of the API tests: one node for all tests, fake participants, and calls that check every answer."""
 
 import itertools
-import sys
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
-from api_client import Api  # noqa: E402
-from fake_participant import FakeParticipant  # noqa: E402
-from openapi import Specification  # noqa: E402
-from stack import Cluster, register_participant  # noqa: E402
+from api_client import Api
+from fake_participant import FakeParticipant
+from openapi import Specification
+from stack import Cluster, register_participant
 
 _names = itertools.count(1)
 

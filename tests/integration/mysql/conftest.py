@@ -11,7 +11,7 @@ from pathlib import Path
 import needs
 import pytest
 
-for folder in ("harness", "relay", "postgres", "mysql"):
+for folder in ("relay", "postgres", "mysql"):
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / folder))
 
 from kafka import KafkaBroker

@@ -1,19 +1,15 @@
 """Fixtures of the order tests: PostgreSQL, three nodes and both services, once for all tests of this folder."""
 
 import itertools
-import sys
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
-from collector import Collector  # noqa: E402
-from events import Events  # noqa: E402
-from kafka import KafkaBroker  # noqa: E402
-from postgres import UNSYNCED, PostgresCluster  # noqa: E402
-from shop import Order, Shop  # noqa: E402
-from stack import Cluster  # noqa: E402
+from collector import Collector
+from events import Events
+from kafka import KafkaBroker
+from postgres import UNSYNCED, PostgresCluster
+from shop import Order, Shop
+from stack import Cluster
 
 STOCK = {"lamp": 1000, "chair": 1000, "desk": 5}
 BALANCES = {"ada": 100_000, "ben": 100_000, "cleo": 50}

@@ -1,19 +1,14 @@
 """Fixtures of the branch tests: one PostgreSQL for all, a database per test, and processes that end with it."""
 
 import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
-from branch_process import Database, FakeCoordinator  # noqa: E402
-from postgres import UNSYNCED, PostgresCluster  # noqa: E402
-from sql_service import Calls  # noqa: E402
-from stack import program  # noqa: E402
+from branch_process import Database, FakeCoordinator
+from postgres import UNSYNCED, PostgresCluster
+from sql_service import Calls
+from stack import program
 
 
 @pytest.fixture(scope="session")

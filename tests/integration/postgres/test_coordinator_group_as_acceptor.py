@@ -5,17 +5,13 @@ with the group.
 """
 
 import json
-import sys
 import threading
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
-from branch_process import wait_until  # noqa: E402
-from fake_participant import FakeParticipant, answer  # noqa: E402
-from stack import Cluster, call, register_participant  # noqa: E402
+from branch_process import wait_until
+from fake_participant import FakeParticipant, answer
+from stack import Cluster, call, register_participant
 
 NOT_YET = answer(503, retry_after_ms=50)
 DEAD = answer(500)

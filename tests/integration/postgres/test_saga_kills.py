@@ -1,15 +1,10 @@
 """Sagas of three services while everything is killed, one after the other: each ends as its client was told."""
 
 import itertools
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
 from branch_process import wait_until
 from run_seed import generator, generator_for
 from stack import Cluster, call, register_participant

@@ -1,15 +1,11 @@
 """Quorum 3PC with real coordinators that disappear: participants and coordinators must tell the same story."""
 
-import sys
 import threading
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
-from branch_process import wait_until  # noqa: E402
-from stack import Cluster, call, register_participant  # noqa: E402
+from branch_process import wait_until
+from stack import Cluster, call, register_participant
 
 
 @pytest.fixture

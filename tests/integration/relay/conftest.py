@@ -6,21 +6,17 @@
 import itertools
 import os
 import subprocess
-import sys
 from pathlib import Path
 
 import psycopg
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-sys.path.insert(0, str(Path(__file__).resolve().parent))
-
-from deliveries import assert_in_order, first_deliveries, values_by_key  # noqa: E402, F401 - for the tests
-from kafka import KafkaBroker  # noqa: E402
-from postgres import UNSYNCED, PostgresCluster  # noqa: E402
-from relay_process import (  # noqa: E402
+from deliveries import assert_in_order, first_deliveries, values_by_key  # noqa: F401 - for the tests
+from kafka import KafkaBroker
+from postgres import UNSYNCED, PostgresCluster
+from relay_process import (
     PATIENCE_SECONDS, PROGRAMS, SOURCE, Relay, Worker, probe, records, wait_until)
-from victims import SOON_BACK  # noqa: E402
+from victims import SOON_BACK
 
 NUMBERS = itertools.count(1)
 # Everybody may do everything, except where kafka_probe permits less.

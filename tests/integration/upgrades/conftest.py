@@ -1,12 +1,6 @@
 """Fixtures of the upgrade tests: an installation whose programs are those of a released version."""
 
-import sys
-from pathlib import Path
-
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
-
 import released
 from events import Events
 from kafka import KafkaBroker

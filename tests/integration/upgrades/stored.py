@@ -4,7 +4,7 @@
 
 As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
 
-    PYTHONPATH=scripts:tests/integration/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.4.0
+    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.4.0
 """
 
 from __future__ import annotations

@@ -6,10 +6,8 @@ The suite of all languages also loads this file, without the library on its path
 from __future__ import annotations
 
 import os
-import sys
 import uuid
 from collections.abc import Iterator
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -69,7 +67,6 @@ def node() -> Iterator[object]:
 @pytest.fixture(scope="session")
 def coordinators(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
     """The URL of a real node, in a list."""
-    sys.path.append(str(Path(__file__).resolve().parents[2] / "integration" / "harness"))
     from stack import Cluster
 
     with Cluster(1, tmp_path_factory.mktemp("coordinator"), {"log.fsync": "false"}) as cluster:

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import flask
 import MySQLdb
+import needs
 import pymysql
 import pytest
 import sqlalchemy as sa
@@ -29,16 +30,12 @@ from concordat_sdk.mysql import MySQLStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, AsyncRehearsal, JoinedRehearsal, Rehearsal
-from sqlalchemy.ext.asyncio import create_async_engine
-from support import ORDER, SOURCE, orders_on, send, wait_until
-from test_migrations import manage, migrate_with_alembic
-
-sys.path += [str(SOURCE / "scripts"), str(SOURCE / "tests/integration/harness")]
-
-import needs
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
+from sqlalchemy.ext.asyncio import create_async_engine
 from stack import call, free_ports
+from support import ORDER, SOURCE, orders_on, send, wait_until
+from test_migrations import manage, migrate_with_alembic
 
 TAKE = "UPDATE stock SET quantity = quantity - 1 WHERE sku = 'lamp'"
 ONE_CONNECTION = {"pool_size": 1, "max_overflow": 0, "pool_reset_on_return": None}

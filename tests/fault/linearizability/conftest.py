@@ -1,15 +1,11 @@
-"""What the histories need: the harness of real processes, the witness, and the checker, built by Go's ordinary client."""
+"""The checker of histories, built by Go's ordinary client."""
 
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "integration" / "harness"), str(HERE.parent / "fault")]
-
-from run_seed import generator
 
 
 @pytest.fixture(scope="session")
@@ -22,8 +18,3 @@ def checker(tmp_path_factory):
         return subprocess.run([program, *files], capture_output=True, text=True, check=False)
 
     return check
-
-
-@pytest.fixture
-def rng(request):
-    return generator(request.node.name)

@@ -5,7 +5,7 @@
 Each program is built once and kept in the user's cache (XDG_CACHE_HOME), for all clones of a machine. From any process; one
 builds, the others wait. As a program, this file builds:
 
-    PYTHONPATH=scripts tests/integration/harness/released.py f02bd46 concordatd order-service
+    PYTHONPATH=scripts tests/harness/released.py f02bd46 concordatd order-service
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "operating" / "postgresql.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "operating" / "postgresql.md"
 
 
 def rights_of(role):

@@ -28,7 +28,7 @@ from process_watch import Watch, poll
 START_SECONDS = 240  # a broker takes two; many at once on a busy machine take their time
 STOP_SECONDS = 30
 FETCH_ATTEMPTS = 3  # as for the other packages, see scripts/setup
-SOURCE = Path(__file__).resolve().parents[3]
+SOURCE = Path(__file__).resolve().parents[2]
 
 VERSION = os.environ.get("CONCORDAT_KAFKA", "3.9.1")
 # All clones of a user share it.

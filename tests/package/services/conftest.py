@@ -1,13 +1,6 @@
 """PostgreSQL and one coordinator node for the services of this folder."""
 
-import sys
-from pathlib import Path
-
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/harness"))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "package"))
-
 from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster
 

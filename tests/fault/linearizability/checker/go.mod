@@ -1,4 +1,4 @@
-module concordat/tests/linearizability/checker
+module concordat/tests/fault/linearizability/checker
 
 go 1.21
 

@@ -1,5 +1,5 @@
 // Command checker says whether histories of clients are linearizable. Each file holds one operation a line, as
-// tests/linearizability/history.py writes them. Exit status 1: a transaction has no possible order; it is printed.
+// tests/fault/linearizability/history.py writes them. Exit status 1: a transaction has no possible order; it is printed.
 package main
 
 import (

@@ -17,7 +17,7 @@ from pathlib import Path
 import jsonschema
 import yaml
 
-SPECIFICATION = Path(__file__).resolve().parents[3] / "openapi.yaml"
+SPECIFICATION = Path(__file__).resolve().parents[2] / "openapi.yaml"
 
 
 def _known(_, values, instance, schema):

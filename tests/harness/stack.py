@@ -33,7 +33,7 @@ from pathlib import Path
 from ports import free_ports
 from process_watch import StackFailure, Watch, block, poll
 
-SOURCE = Path(__file__).resolve().parents[3]
+SOURCE = Path(__file__).resolve().parents[2]
 DEADLINE_SECONDS = 60.0
 # Settings of a group whose leader must stay, also if it stands still for seconds.
 STEADY = {"log.election_timeout": "7s", "log.heartbeat_interval": "250ms", "log.fsync": "false"}

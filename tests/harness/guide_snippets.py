@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-GUIDES = Path(__file__).resolve().parents[3] / "docs" / "guides"
+GUIDES = Path(__file__).resolve().parents[2] / "docs" / "guides"
 
 
 def snippets(page: str, language: str) -> list[str]:

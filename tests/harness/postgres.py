@@ -42,7 +42,7 @@ STOP_SECONDS = 60
 UNSYNCED = {"fsync": "off"}
 
 
-EMPTY_CLUSTERS = Path(__file__).resolve().parents[3] / "build" / "postgres"
+EMPTY_CLUSTERS = Path(__file__).resolve().parents[2] / "build" / "postgres"
 
 
 def copy_files(source, target):
