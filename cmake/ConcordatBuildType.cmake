@@ -72,8 +72,12 @@ if(CONCORDAT_SANITIZER STREQUAL "address")
 elseif(CONCORDAT_SANITIZER STREQUAL "thread")
     add_compile_options(-fsanitize=thread -fno-omit-frame-pointer)
     add_link_options(-fsanitize=thread)
-    # Boost.Asio fences are not understood by the thread sanitizer; gcc says so as a warning.
-    target_compile_options(concordat_build_options INTERFACE -Wno-tsan)
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+        # Boost.Asio fences are not understood by the thread sanitizer; gcc says so as a warning.
+        target_compile_options(concordat_build_options INTERFACE -Wno-tsan)
+    else()
+        add_compile_definitions(__SANITIZE_THREAD__=1) # as gcc does; the simulator's fibers read it
+    endif()
 elseif(NOT CONCORDAT_SANITIZER STREQUAL "none")
     message(FATAL_ERROR "CONCORDAT_SANITIZER must be address, thread or none")
 endif()
