@@ -122,7 +122,7 @@ offer_backports() {
 # Debian enables and starts the server of a package when it installs it. The tests start servers of their own instead.
 enabled_servers() {
     local server
-    for server in postgresql pgbouncer nginx haproxy krb5-kdc krb5-admin-server; do
+    for server in postgresql pgbouncer nginx haproxy prometheus krb5-kdc krb5-admin-server; do
         [[ ! -L "/etc/systemd/system/multi-user.target.wants/$server.service" ]] || printf '%s\n' "$server"
     done
 }

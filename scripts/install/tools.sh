@@ -10,19 +10,33 @@ links="$root/build/tools/bin"
 # The callers have the links on their PATH, and this file must see the machine's own programs.
 PATH="${PATH//"$links:"/}"
 
+# Prints the user's own program of this name. An older one of Debian may come before it on the scripts' PATH.
+own() { PATH="${PATH_OF_USER//"$links:"/}" command -v "$1"; }
+
+use_own() { # command...
+    local name program
+    mkdir -p "$links"
+    for name in "$@"; do
+        if program="$(own "$name")" && [[ ! "$program" -ef "$(command -v "$name")" ]]; then
+            ln -sf "$program" "$links/$name"
+        else
+            rm -f "$links/$name"
+        fi
+    done
+}
+
 is_at_least() { [[ "$1" =~ ^[0-9] ]] && dpkg --compare-versions "$1" ge "$2"; }
 
 has_micromamba() { command -v micromamba >/dev/null; }
 
 install_go() {
     local version
-    version="$(cd / && go env GOVERSION 2>/dev/null)" || true
+    version="$(cd / && "$(own go)" env GOVERSION 2>/dev/null)" || true
     version="${version%% *}"
     if is_at_least "${version#go}" 1.25; then
-        rm -f "$links"/{go,gofmt}
-        if ! command -v gofmt >/dev/null; then # go is a link, without its neighbour
-            mkdir -p "$links"
-            ln -s "$(go env GOROOT)/bin/gofmt" "$links/gofmt"
+        use_own go gofmt
+        if ! own gofmt >/dev/null; then # go is a link, without its neighbour
+            ln -s "$("$(own go)" env GOROOT)/bin/gofmt" "$links/gofmt"
         fi
     elif has_micromamba; then
         install_once go-1.26 from_conda_forge go-nocgo=1.26
@@ -35,9 +49,9 @@ install_go() {
 
 install_node() {
     local version npm=lib/node_modules/npm/bin
-    version="$(node --version 2>/dev/null)" || true
-    if is_at_least "${version#v}" 20.19 && command -v npm >/dev/null; then
-        rm -f "$links"/{node,npm,npx}
+    version="$("$(own node)" --version 2>/dev/null)" || true
+    if is_at_least "${version#v}" 20.19 && own npm >/dev/null; then
+        use_own node npm npx
     elif has_micromamba; then
         install_once node-20 from_conda_forge 'nodejs>=20.19,<21'
         link node-20 node=bin/node npm=$npm/npm-cli.js npx=$npm/npx-cli.js
@@ -55,6 +69,15 @@ install_mysql() {
     fi
 }
 
+install_helm() {
+    if has_micromamba; then
+        install_once helm-3.19 from_conda_forge kubernetes-helm=3.19
+    else
+        install_once helm-3.19 from_go_module helm.sh/helm/v3/cmd/helm@v3.19.0
+    fi
+    link helm-3.19 helm=bin/helm
+}
+
 install_once() { # name source package
     locked "$cache/$1" install_unless_complete "$cache/$1" "$2" "$3"
 }
@@ -70,6 +93,8 @@ install_unless_complete() { # folder source package
 from_conda_forge() { # folder package
     download micromamba micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "$2"
 }
+
+from_go_module() { download go env PATH="$links:$PATH" GOBIN="$1/bin" go install "$2"; } # folder package
 
 from_pypi() { pip_install "$root/build/venv" --target "$1" "$2"; } # folder package
 
