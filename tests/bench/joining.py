@@ -12,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-for part in ("integration/postgres", "harness", "scenes"):
+for part in ("harness", "scenes"):
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / part))
 
 from postgres import PostgresCluster

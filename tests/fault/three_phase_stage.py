@@ -11,20 +11,17 @@ Threads: one owner; Watch has a thread of its own between its construction and s
 from __future__ import annotations
 
 import contextlib
-import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration" / "postgres"))
-
-import psycopg  # noqa: E402
-from branch_process import Database  # noqa: E402
-from clients import FAST  # noqa: E402
-from postgres import PostgresCluster  # noqa: E402
-from process_watch import block  # noqa: E402
-from stack import Cluster, call, register_participant, wait_until  # noqa: E402
+import psycopg
+from branch_process import Database
+from clients import FAST
+from postgres import PostgresCluster
+from process_watch import block
+from stack import Cluster, call, register_participant, wait_until
 
 GATE = 7  # key of the advisory lock that votes of the last participant wait for
 POLL_SECONDS = 0.05

@@ -34,7 +34,8 @@ from ports import free_ports
 from process_watch import StackFailure, Watch, block, poll
 
 SOURCE = Path(__file__).resolve().parents[2]
-DEADLINE_SECONDS = 60.0
+# No condition takes so long, even where compilers have all processors. A run that expects failures may set less.
+DEADLINE_SECONDS = float(os.environ.get("CONCORDAT_PATIENCE", "90"))
 # Settings of a group whose leader must stay, also if it stands still for seconds.
 STEADY = {"log.election_timeout": "7s", "log.heartbeat_interval": "250ms", "log.fsync": "false"}
 _POLL_SECONDS = 0.02
@@ -53,12 +54,15 @@ def program(name: str) -> Path:
     return path
 
 
-def wait_until(condition, what: str, seconds: float = DEADLINE_SECONDS, explain=None):
-    """Polls until the condition returns something true, and returns that. The pauses grow with the time that passes."""
+def wait_until(condition, what, seconds: float = DEADLINE_SECONDS, explain=None):
+    """Polls until the condition returns something true, and returns that. The pauses grow with the time that passes.
+
+    `what` is the text of the failure, or a function that returns it then. `explain` returns more lines for it.
+    """
     if value := poll(condition, seconds, _POLL_SECONDS):
         return value
     detail = explain() if explain else ""
-    raise StackFailure(f"waited {seconds:.0f} s in vain: {what}\n{detail}")
+    raise StackFailure(f"waited {seconds:.0f} s in vain: {what() if callable(what) else what}\n{detail}")
 
 
 # ------------------------------------------------------------------------------------------------ HTTP

@@ -6,13 +6,14 @@ import json
 import os
 import secrets
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+
+from stack import wait_until
 
 SOURCE = Path(__file__).resolve().parents[2]
 CHART = SOURCE / "helm/concordat"
@@ -42,13 +43,6 @@ def run(*command: str | Path, text: str = "", seconds: float = 300, codes: tuple
     if done.returncode not in codes:
         raise AssertionError(f"{' '.join(map(str, command))}\n{done.stdout}\n{done.stderr}")
     return done.stdout
-
-
-def wait_until(condition: Callable[[], bool], what: str, seconds: float = 180) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"after {seconds:.0f} s still not: {what}"
-        time.sleep(0.5)
 
 
 @cache

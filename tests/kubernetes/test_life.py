@@ -9,7 +9,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from cluster import CHART, IMAGE, Release, run, unique, wait_until
+from cluster import CHART, IMAGE, Release, run, unique
+from stack import wait_until
 
 # A client that repeats nothing may see one failure in so many.
 ORDERS_FOR_A_FAILURE = 1000
@@ -77,7 +78,7 @@ def test_nobody_notices_a_drained_machine(shop):
     with shop.orders("drain") as report:
         run("kubectl", "drain", machine, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=50s")
     run("kubectl", "uncordon", machine)
-    wait_until(lambda: shop.voters() == [1, 2, 3], "three nodes vote again")
+    wait_until(lambda: shop.voters() == [1, 2, 3], "three nodes vote again", 180)
     assert is_right(report)
     assert report["repeated"] * ORDERS_FOR_A_FAILURE <= report["sent"]
 
@@ -110,7 +111,7 @@ def test_the_group_follows_the_pods(start):
     for number, (count, change) in enumerate(steps, 1):
         with release.orders(f"step-{number}-to-{count}") as report:
             change()
-            wait_until(lambda wanted=count: release.has(wanted), f"step {number}: the group has {count} nodes")
+            wait_until(lambda wanted=count: release.has(wanted), f"step {number}: the group has {count} nodes", 180)
         assert is_right(report)
         waits.append(report["slowest"])
     assert max(waits) < LONGEST_WAIT, waits
@@ -138,5 +139,5 @@ def test_an_earlier_release_is_upgraded_with_its_own_values(start, earlier):
     assert is_right(before)
     assert is_right(report)
     release.scale(1)
-    wait_until(lambda: release.has(1), "one node is left")
+    wait_until(lambda: release.has(1), "one node is left", 180)
     assert release.is_committed("before-1")

@@ -13,7 +13,8 @@ import time
 from collections.abc import Iterator
 
 import pytest
-from cluster import CHART, IMAGE, NAMESPACE, PATIENTLY, SOURCE, run, unique, wait_until
+from cluster import CHART, IMAGE, NAMESPACE, PATIENTLY, SOURCE, run, unique
+from stack import wait_until
 
 SHOP = SOURCE / "helm/shop"
 EXAMPLES_IMAGE = os.environ.get("CONCORDAT_EXAMPLES_IMAGE", "concordat-examples:0.5.0")

@@ -15,7 +15,7 @@ from statistics import median
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-for part in ("integration/postgres", "harness", "scenes", "bench"):
+for part in ("harness", "scenes", "bench"):
     sys.path.insert(0, str(HERE.parents[1] / part))
 
 from dialects import DIALECTS

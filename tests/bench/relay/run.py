@@ -32,7 +32,6 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(SOURCE / "tests" / "harness"))
-sys.path.insert(0, str(SOURCE / "tests" / "integration" / "relay"))
 
 PARTITIONS = 4
 TOPIC = "bench"
@@ -43,7 +42,7 @@ FILL = ("INSERT INTO concordat_outbox (topic, key, type, payload) SELECT 'bench'
         "convert_to('key-' || i % 1000, 'UTF8'), 'bench', convert_to(repeat('x', 200), 'UTF8') "
         "FROM generate_series(1, {}) i")
 LATENCY_TARGETS_MS = {1000: 10, 20_000: 25}
-PATIENCE_SECONDS = 900
+DEADLINE_SECONDS = 900
 
 
 class Run:
@@ -108,18 +107,19 @@ def real_kafka():
 
 def ceiling(*arguments):
     import subprocess
-    from relay_process import PROGRAMS
-    done = subprocess.run([PROGRAMS / "relay_ceiling", *map(str, arguments)], capture_output=True, text=True, check=True)
+    from stack import program
+    done = subprocess.run([program("relay_ceiling"), *map(str, arguments)], capture_output=True, text=True, check=True)
     return float(done.stdout)
 
 
 def drain(bench, bootstrap, rows):
     """(rows per second from the first to the last deletion, peak memory in MiB)"""
-    from relay_process import Relay, wait_until
+    from relay_process import Relay
+    from stack import wait_until
     with Relay(bench.folder, bench.url, bootstrap) as relay:
         wait_until(lambda: relay.metric("deleted_total") > 0, relay.log)
         started, at_start = time.monotonic(), relay.metric("deleted_total")
-        wait_until(lambda: relay.metric("deleted_total") >= rows, relay.log, PATIENCE_SECONDS)
+        wait_until(lambda: relay.metric("deleted_total") >= rows, relay.log, DEADLINE_SECONDS)
         rate = (rows - at_start) / (time.monotonic() - started)
         return rate, relay.memory_bytes() / 2**20
 
@@ -182,14 +182,14 @@ def write_steadily(bench, rate, seconds):
 
 def latency(bench, relay, rate):
     """[(bound in ms, share within)] and the rate that was reached."""
-    from relay_process import wait_until
+    from stack import wait_until
     write_steadily(bench, rate, 3)  # plans, and the pace of the polls
-    wait_until(lambda: relay.metric("rows_in_memory") == 0, relay.log, PATIENCE_SECONDS)
+    wait_until(lambda: relay.metric("rows_in_memory") == 0, relay.log, DEADLINE_SECONDS)
     before = relay.metrics()
     started = time.monotonic()
     write_steadily(bench, rate, bench.seconds)
     elapsed = time.monotonic() - started
-    wait_until(lambda: relay.metric("rows_in_memory") == 0, relay.log, PATIENCE_SECONDS)
+    wait_until(lambda: relay.metric("rows_in_memory") == 0, relay.log, DEADLINE_SECONDS)
     after = relay.metrics()
     assert relay.metric("swept_total") == 0, "rows were missed and found by the sweep"
     prefix = 'concordat_outbox_age_seconds_bucket{le="'
@@ -231,7 +231,8 @@ def measure_latency(bench, kafka):
 
 def measure_poll(bench):
     import psycopg
-    from relay_process import MockCluster, Relay, wait_until
+    from relay_process import MockCluster, Relay
+    from stack import wait_until
 
     bench.postgres.execute("bench", "TRUNCATE concordat_outbox")
     with psycopg.connect(bench.url) as pin, MockCluster(PARTITIONS, KAFKA_TOPIC) as mock:
@@ -240,7 +241,7 @@ def measure_poll(bench):
         with Relay(bench.folder, bench.url, mock.bootstrap) as relay, \
                 psycopg.connect(bench.url, autocommit=True) as writer:
             writer.execute(FILL.format(bench.rows))
-            wait_until(lambda: relay.metric("deleted_total") == bench.rows, relay.log, PATIENCE_SECONDS)
+            wait_until(lambda: relay.metric("deleted_total") == bench.rows, relay.log, DEADLINE_SECONDS)
             before = relay.metrics()
             polls = []
             deadline = time.monotonic() + 5
@@ -269,7 +270,8 @@ def owners(bench):
 
 def hand_over(bench, bootstrap, how):
     """Seconds from `how` (kill or terminate) of one relay until the other has all buckets; default leases."""
-    from relay_process import Relay, wait_until
+    from relay_process import Relay
+    from stack import wait_until
     with Relay(bench.folder, bench.url, bootstrap, lease__instance="one") as one, \
             Relay(bench.folder, bench.url, bootstrap, lease__instance="two") as two:
         wait_until(lambda: owners(bench) == {"one": 32, "two": 32}, lambda: str(owners(bench)))
@@ -292,7 +294,8 @@ def measure_handover(bench):
 
 
 def measure_missing(bench, kafka):
-    from relay_process import Relay, wait_until
+    from relay_process import Relay
+    from stack import wait_until
 
     bench.postgres.execute("bench", "TRUNCATE concordat_outbox")
     print(f"\n| an event behind those of {MISSING_TOPICS} missing topics | ms from INSERT to acknowledgement | wanted |\n|---|---|---|")
@@ -303,7 +306,7 @@ def measure_missing(bench, kafka):
         bench.postgres.execute(
             "bench", f"INSERT INTO concordat_outbox (topic, key, payload) SELECT CASE WHEN i > {MISSING_TOPICS} THEN 'bench' "
             f"ELSE 'missing-' || i END, 'k', 'x' FROM generate_series(1, {MISSING_TOPICS + 1}) i ORDER BY i")
-        wait_until(lambda: relay.metric("published_total") == 2, relay.log, PATIENCE_SECONDS)
+        wait_until(lambda: relay.metric("published_total") == 2, relay.log, DEADLINE_SECONDS)
         waited = (relay.metric("age_seconds_sum") - before) * 1000
     words = bench.note("missing", "ms", waited, ("<=", 100))
     print(f"| already running | {waited:.0f} | {words} |", flush=True)

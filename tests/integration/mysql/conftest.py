@@ -4,16 +4,10 @@ Tests that need MySQL itself have "on_mysql" in their parameter's name. Where My
 missing, and with CI=true they fail.
 """
 
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import needs
 import pytest
-
-for folder in ("relay", "postgres", "mysql"):
-    sys.path.insert(0, str(Path(__file__).resolve().parents[1] / folder))
-
 from kafka import KafkaBroker
 from mysql_branches import Database
 from mysql_outbox import Outbox

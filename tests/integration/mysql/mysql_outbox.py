@@ -2,7 +2,8 @@
 
 import uuid
 
-from relay_process import Relay, probe, records, wait_until
+from relay_process import Relay, probe, records
+from stack import wait_until
 
 INSERT = "INSERT INTO concordat_outbox (topic, event_key, payload) VALUES (%s, %s, %s)"
 SEEN = "CALL concordat_seen_1(%s, %s, %s, %s, %s, %s, %s, %s, %s)"

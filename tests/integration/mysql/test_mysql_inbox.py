@@ -8,7 +8,7 @@ import pymysql
 import pytest
 from guide_snippets import statement
 from mysql_outbox import SEEN, Outbox, Session
-from relay_process import PROGRAMS, wait_until
+from stack import program, wait_until
 
 DAY = 86_400_000
 NOW = int(time.time() * 1000)
@@ -63,7 +63,7 @@ def test_status_shows_what_consumers_remember(inbox):
         seen(inbox.execute, offset, event, time_ms)
 
     def status(*options):
-        line = [PROGRAMS / "concordat", "--timeout", "90", *options, "inbox", "status", "--database", inbox.url]
+        line = [program("concordat"), "--timeout", "90", *options, "inbox", "status", "--database", inbox.url]
         return subprocess.run(line, capture_output=True, text=True, timeout=120, check=False)
 
     document = json.loads(status("--output", "json").stdout)

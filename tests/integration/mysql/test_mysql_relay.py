@@ -9,7 +9,8 @@ from certificates import Certificates
 from deliveries import assert_in_order, values_by_key
 from mysql_outbox import INSERT, Outbox, Session
 from mysql_server import PASSWORD, USER, MysqlServer
-from relay_process import PROGRAMS, SOURCE, header, wait_until
+from relay_process import header
+from stack import SOURCE, program, wait_until
 
 PAGE = (SOURCE / "docs/operating/relay.md").read_text(encoding="utf-8")
 GRANTS, DISCARD = re.findall(r"```sql\n(.*?)```", PAGE.split("\n## MySQL and MariaDB\n")[1], re.DOTALL)
@@ -22,7 +23,7 @@ def floor(relay):
 
 
 def command(relay, *arguments):
-    line = [PROGRAMS / "concordat", "--relay", f"http://127.0.0.1:{relay.port}", "--timeout", "90", *arguments]
+    line = [program("concordat"), "--relay", f"http://127.0.0.1:{relay.port}", "--timeout", "90", *arguments]
     return subprocess.check_output(line, text=True, timeout=120)
 
 

@@ -18,8 +18,9 @@ from deliveries import first_deliveries, out_of_order
 from mysql_outbox import SEEN, Outbox, Session
 from mysql_server import MysqlServer
 from pymysql.constants import CLIENT
-from relay_process import PATIENCE_SECONDS, header, probe, wait_until
+from relay_process import header, probe
 from run_seed import generator
+from stack import DEADLINE_SECONDS, wait_until
 from victims import Victims
 
 EVENTS = int(os.environ.get("CONCORDAT_RELAY_EVENTS", "200"))
@@ -28,7 +29,7 @@ KEYS, WRITERS, CONSUMERS = 20, 4, 2
 SHARE = -(-EVENTS // (KILLS + 1))  # events from one kill to the next
 IS_LONG = KILLS > 3
 WRITTEN_AT_ONCE, CONSUMED_AT_ONCE = (20, 100) if IS_LONG else (4, 20)  # the most events in a transaction
-PATIENCE = 2 * PATIENCE_SECONDS + EVENTS / 100
+PATIENCE = 2 * DEADLINE_SECONDS + EVENTS / 100
 
 
 @pytest.fixture(params=["on_mysql", "on_mariadb"])

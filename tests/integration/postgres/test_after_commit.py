@@ -3,7 +3,7 @@
 import psycopg
 import pytest
 
-from branch_process import wait_until
+from stack import wait_until
 
 PUBLISH = "INSERT INTO concordat_outbox (topic, payload) VALUES ('t', 'x')"
 

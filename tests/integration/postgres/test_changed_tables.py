@@ -8,7 +8,8 @@ from __future__ import annotations
 from concurrent.futures import Executor
 
 import pytest
-from branch_process import BranchService, Database, wait_until
+from branch_process import BranchService, Database
+from stack import wait_until
 from test_sessions import STYLES, run
 
 WARM = 3  # branches, after which a session has prepared what it needs

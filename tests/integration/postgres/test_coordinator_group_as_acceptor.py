@@ -9,9 +9,8 @@ import threading
 
 import pytest
 
-from branch_process import wait_until
 from fake_participant import FakeParticipant, answer
-from stack import Cluster, call, register_participant
+from stack import Cluster, call, register_participant, wait_until
 
 NOT_YET = answer(503, retry_after_ms=50)
 DEAD = answer(500)

@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from branch_process import wait_until
+from stack import wait_until
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"
 SECRET = "capability-of-x"

@@ -1,7 +1,8 @@
 """Work that ends its transaction, puts itself off or leaves hooks, in the cases that tests/scenes does not play."""
 
 import pytest
-from branch_process import Database, wait_until
+from branch_process import Database
+from stack import wait_until
 from test_sessions import ENDINGS, INSERT, STYLES, run
 
 ENDED = "it must neither commit nor roll back"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import psycopg
 import pytest
-from branch_process import Answer, BranchService, Database, wait_until
+from branch_process import Answer, BranchService, Database
+from stack import wait_until
 from test_sessions import STYLES
 
 

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from branch_process import SOURCE, Database
+from branch_process import Database
 from pgbouncer import PgBouncer
 from postgres import PostgresCluster
 from rights import documented_rights
 from sql_service import Calls, SqlService
-from stack import Program, free_ports, program
+from stack import SOURCE, Program, free_ports, program
 from test_contract_check import PAYLOADS, check
 
 WORK = {"steps": ["INSERT INTO item VALUES ('a', 1)"], "vote": "yes"}

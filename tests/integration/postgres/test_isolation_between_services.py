@@ -7,9 +7,9 @@ import random
 import threading
 
 import pytest
-from branch_process import Database, wait_until
+from branch_process import Database
 from run_seed import generator
-from stack import Cluster, call, register_participant
+from stack import Cluster, call, register_participant, wait_until
 
 IDS = itertools.count(1)
 LOCK = {"name": "customer:7"}

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from branch_process import BranchService, Database, FakeCoordinator, wait_until
-from stack import Cluster, call, register_participant
+from branch_process import BranchService, Database, FakeCoordinator
+from stack import Cluster, call, register_participant, wait_until
 
 STYLES = ("prepared", "reservation")
 FIRST = "INSERT INTO item VALUES ('first', 1)"

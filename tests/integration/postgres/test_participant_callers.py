@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from branch_process import Database, wait_until
-from stack import Cluster, call, program, register_participant
+from branch_process import Database
+from stack import Cluster, call, program, register_participant, wait_until
 
 GROUP_SECRET = "a secret of the whole group"
 

@@ -6,7 +6,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from branch_process import PROGRAM, Database
+from branch_process import Database
 from pgbouncer import PgBouncer
 from stack import program
 
@@ -39,7 +39,7 @@ def test_shared_sessions_are_refused_at_start(database: Database, pool_mode: str
     """Some branches would have no time-outs, and some commits might not be durable when they are acknowledged."""
     database.service().stop()
     with PgBouncer(database.cluster, pool_mode) as pooler:
-        ended = subprocess.run([PROGRAM, "--database", pooler.url(database.name), "--schema", "there", "--style", style],
+        ended = subprocess.run([program("branch_service"), "--database", pooler.url(database.name), "--schema", "there", "--style", style],
                                capture_output=True, text=True, timeout=60, check=False)
     assert ended.returncode == 1
     assert "it must pool whole sessions (PgBouncer: pool_mode = session)" in ended.stderr

@@ -3,8 +3,9 @@
 from concurrent.futures import as_completed
 
 import pytest
-from branch_process import NUMBERS, Database, at_gate, closed_gate, exchange, wait_until
+from branch_process import NUMBERS, Database, at_gate, closed_gate, exchange
 from postgres import UNSYNCED, PostgresCluster
+from stack import wait_until
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"
 # exchange() gives up after half of it: an operation that waits for such a lock is not answered in time.

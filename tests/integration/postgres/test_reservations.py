@@ -1,6 +1,7 @@
 """Branches in the reservation style: no prepared transactions, the same promises."""
 
-from branch_process import at_gate, closed_gate, wait_until
+from branch_process import at_gate, closed_gate
+from stack import wait_until
 
 RESERVE = "INSERT INTO item VALUES ('reserved', 1)"
 CONFIRM = ["DELETE FROM item WHERE name = 'reserved'", "INSERT INTO item VALUES ('a', 1)"]

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from branch_process import Database, exchange, wait_until
+from branch_process import Database, exchange
 from rights import documented_rights
+from stack import wait_until
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"
 PUBLISH = {"publish": {"topic": "orders", "payload": "{}", "headers": [["a", "b"]]}}

@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from branch_process import BranchService, Database, exchange, wait_until
+from branch_process import BranchService, Database, exchange
+from stack import wait_until
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"
 

@@ -5,9 +5,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from branch_process import wait_until
 from run_seed import generator, generator_for
-from stack import Cluster, call, register_participant
+from stack import Cluster, call, register_participant, wait_until
 
 NAMES = ("hotels", "flights", "payments")
 QUICK = {"log.election_timeout": "500ms", "log.heartbeat_interval": "50ms"}

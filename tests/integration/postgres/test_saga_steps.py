@@ -4,8 +4,8 @@ import json
 import subprocess
 
 import pytest
-from branch_process import at_gate, closed_gate, exchange, wait_until
-from stack import program
+from branch_process import at_gate, closed_gate, exchange
+from stack import program, wait_until
 
 ADD = "INSERT INTO item VALUES ('a', 1)"
 REMOVE = "DELETE FROM item WHERE name = 'a'"

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from branch_process import wait_until
+from stack import wait_until
 from test_migrations import NAMES, apply, catalogue, run
 
 EVENT = "INSERT INTO concordat_outbox (topic, payload) VALUES ('orders', 'x')"

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from branch_process import Database, wait_until
+from branch_process import Database
+from stack import wait_until
 from test_sessions import ENDINGS, LEFTOVERS, NOT_PREPARED, STYLES, found_as_new, run
 
 ROW = {"add": "INSERT INTO item VALUES ($1, $2)", "values": ["a", "1"]}

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from branch_process import Answer, BranchService, Database, exchange, wait_until
+from branch_process import Answer, BranchService, Database, exchange
 from movable_address import MovableAddress
 from postgres import UNSYNCED, PostgresCluster
+from stack import wait_until
 from standby import Standby
 
 NOT_NOW = (500, 503)  # the coordinator asks again

@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
-from branch_process import Answer, Database, wait_until
+from branch_process import Answer, Database
 from postgres import UNSYNCED, PostgresCluster
+from stack import wait_until
 from standby import Standby
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"

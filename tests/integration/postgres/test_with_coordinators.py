@@ -4,8 +4,7 @@ import threading
 
 import pytest
 
-from branch_process import wait_until
-from stack import Cluster, call, register_participant
+from stack import Cluster, call, register_participant, wait_until
 
 
 @pytest.fixture

@@ -14,8 +14,8 @@ import pytest
 from deliveries import assert_in_order, first_deliveries, values_by_key  # noqa: F401 - for the tests
 from kafka import KafkaBroker
 from postgres import UNSYNCED, PostgresCluster
-from relay_process import (
-    PATIENCE_SECONDS, PROGRAMS, SOURCE, Relay, Worker, probe, records, wait_until)
+from relay_process import Relay, Worker, probe, records
+from stack import DEADLINE_SECONDS, SOURCE, program, wait_until
 from victims import SOON_BACK
 
 NUMBERS = itertools.count(1)
@@ -124,7 +124,7 @@ class Outbox:
     def outstanding(self):
         return self.execute("SELECT count(*) FROM concordat_outbox")[0][0]
 
-    def wait_empty(self, what=None, seconds=PATIENCE_SECONDS):
+    def wait_empty(self, what=None, seconds=DEADLINE_SECONDS):
         wait_until(lambda: self.outstanding() == 0, what or (lambda: f"{self.outstanding()} rows left"), seconds)
 
 
@@ -153,7 +153,7 @@ def write_events(outbox, topic, *arguments):
     outbox.execute("CREATE TABLE IF NOT EXISTS relay_key (key text PRIMARY KEY, seq bigint NOT NULL DEFAULT 0)")
     outbox.execute("CREATE TABLE IF NOT EXISTS relay_ledger (event_id uuid PRIMARY KEY, key text, seq bigint)")
     outbox.execute("INSERT INTO relay_key (key) SELECT 'key-' || n FROM generate_series(0, 9) n ON CONFLICT DO NOTHING")
-    subprocess.run([PROGRAMS / "outbox_writer", "--url", outbox.url, "--topic", topic, "--keys", "10", *arguments],
+    subprocess.run([program("outbox_writer"), "--url", outbox.url, "--topic", topic, "--keys", "10", *arguments],
                    check=True, stdout=subprocess.DEVNULL, timeout=60)
 
 

@@ -9,12 +9,11 @@ import pytest
 import yaml
 
 from certificates import Certificates
-from relay_process import PROGRAMS
-from stack import Program, free_ports, wait_until
+from stack import Program, free_ports, program, wait_until
 
 
 def run(*arguments, **environment):
-    return subprocess.run([PROGRAMS / "concordat-relay", *arguments], capture_output=True, text=True, check=False,
+    return subprocess.run([program("concordat-relay"), *arguments], capture_output=True, text=True, check=False,
                           timeout=30, env={**os.environ, **environment})
 
 
@@ -52,7 +51,7 @@ def test_endpoint_speaks_tls(outbox, tmp_path):
         url = f"https://127.0.0.1:{relay.port}"
         with urllib.request.urlopen(f"{url}/metrics", context=made.trust(), timeout=30) as answer:
             assert b"concordat_outbox" in answer.read()
-        shown = subprocess.run([PROGRAMS / "concordat", "--relay", url, "--ca", made.authority, "outbox", "status"], capture_output=True,
+        shown = subprocess.run([program("concordat"), "--relay", url, "--ca", made.authority, "outbox", "status"], capture_output=True,
                                text=True, timeout=30, check=False)
         assert shown.returncode == 0, shown.stderr
     wrong = run("--kafka.bootstrap_servers=b:9092", f"--http.certificate_file={made.authority}", f"--http.key_file={made.key}",
@@ -94,10 +93,10 @@ def test_a_connection_string_that_cannot_be_read(conninfo):
 
 def test_an_argument_that_holds_a_password():
     """What a service prints goes to its log."""
-    for program, argument in (("concordat-relay", "postgresql://relay:topsecret@db"), ("concordat", "http://ann:topsecret@node"),
+    for name, argument in (("concordat-relay", "postgresql://relay:topsecret@db"), ("concordat", "http://ann:topsecret@node"),
                               ("concordatd", "--api.listne=http://ann:topsecret@node"),
                               ("concordat-relay", "relay:topsecret@tcp(db)/orders"), ("concordat", "Host=db;Pwd=topsecret")):
-        done = subprocess.run([PROGRAMS / program, argument], capture_output=True, text=True, check=False, timeout=30)
+        done = subprocess.run([program(name), argument], capture_output=True, text=True, check=False, timeout=30)
         assert done.returncode == 2, (program, done)
         assert "***" in done.stderr and "secret" not in done.stderr + done.stdout, done.stderr
 
@@ -109,7 +108,7 @@ def test_a_running_relay_takes_what_the_reference_says(tmp_path):
     settings, log = tmp_path / "relay.yaml", tmp_path / "log"
     settings.write_text("log:\n  level: error\n", encoding="utf-8")
     port, nobody = free_ports(2)
-    command = [PROGRAMS / "concordat-relay", f"--config={settings}", f"--http.port={port}",
+    command = [program("concordat-relay"), f"--config={settings}", f"--http.port={port}",
                f"--database.conninfo=host=127.0.0.1 port={nobody}", f"--kafka.bootstrap_servers=127.0.0.1:{nobody}"]
     relay = Program("relay", command, log)
     relay.start()

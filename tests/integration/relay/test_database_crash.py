@@ -4,7 +4,7 @@ import pytest
 
 from conftest import assert_in_order, first_deliveries, values_by_key
 from postgres import UNSYNCED, PostgresCluster
-from relay_process import wait_until
+from stack import wait_until
 
 # Nothing but the test writes, so that what is not committed durably is still in the log's buffers at the crash.
 QUIET = {"lease__duration": "60s", "lease__heartbeat": "20s"}

@@ -9,7 +9,8 @@ import pytest
 
 from conftest import Outbox, assert_in_order, backends, first_deliveries, values_by_key, write_events
 from postgres import PostgresCluster
-from relay_process import MockCluster, pause, records, wait_until
+from relay_process import MockCluster, pause, records
+from stack import wait_until
 
 MANY_PAGES = 400  # for a poll
 # They end soon, and two seconds are left between the relay's silence and their end.

@@ -4,7 +4,8 @@ import pytest
 
 from conftest import Outbox, assert_in_order, backends, murmur2, values_by_key
 from kafka import KafkaBroker
-from relay_process import MockCluster, header, pause, probe, wait_until
+from relay_process import MockCluster, header, pause, probe
+from stack import wait_until
 
 TOO_LARGE = "x" * 5000  # for topics with max.message.bytes=3000
 

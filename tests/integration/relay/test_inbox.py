@@ -9,7 +9,8 @@ import time
 import pytest
 
 from conftest import values_by_key
-from relay_process import MockCluster, Worker, header, pause, probe, records, wait_until
+from relay_process import MockCluster, Worker, header, pause, probe, records
+from stack import wait_until
 
 CONSUMER_KILLS = int(os.environ.get("CONCORDAT_CONSUMER_KILLS", "1"))  # three and more in a campaign
 

@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 from ports import free_ports
-from relay_process import PROGRAMS, Worker, probe, wait_until
+from relay_process import Worker, probe
+from stack import program, wait_until
 
 # Deadlock, serialization, lock time-out, cancelled or ended by an operator, a full server, a lost connection behind it.
 FAULTS_OF_THE_DATABASE = ["40P01", "40001", "55P03", "57014", "57P03", "53100", "53200", "53300", "08006", "25006", "58030"]
@@ -62,7 +63,7 @@ def test_missing_tables_are_told_to_whoever_takes_no_events(effects):
         told = f"inbox_trouble: worker-{effects.number}: concordat_inbox is missing"
         wait_until(lambda: told in worker.log(), worker.log)
         assert "concordat schema apply makes the tables" in worker.log()
-        subprocess.run([PROGRAMS / "concordat", "schema", "apply", "--database", effects.url], check=True, timeout=60)
+        subprocess.run([program("concordat"), "schema", "apply", "--database", effects.url], check=True, timeout=60)
         with effects.relay():
             effects.publish(topic, "key", "payload")
             wait_until(lambda: effects.execute("SELECT value FROM effect") == [("payload",)], worker.log)

@@ -5,7 +5,8 @@ import time
 
 import pytest
 from conftest import MIGRATIONS
-from relay_process import probe, wait_until
+from relay_process import probe
+from stack import wait_until
 
 DAY_MS = 24 * 60 * 60 * 1000
 # A replica of a released version writes the id, and nothing else.

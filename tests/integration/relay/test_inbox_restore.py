@@ -1,7 +1,8 @@
 """A consumer whose database has lost commits reads again from the database's position."""
 
 import pytest
-from relay_process import SOURCE, probe, wait_until
+from relay_process import probe
+from stack import SOURCE, wait_until
 from test_inbox_memory import acted_on, make_again, send
 
 TABLES = ("effect", "concordat_inbox", "concordat_inbox_position")

@@ -5,7 +5,8 @@ from certificates import Certificates
 from identity_provider import IdentityProvider
 from kafka import KafkaBroker
 from kerberos import REALM, KerberosRealm
-from relay_process import Worker, wait_until
+from relay_process import Worker
+from stack import wait_until
 from test_command_line import run
 
 LOGINS = "org.apache.kafka.common.security.oauthbearer"

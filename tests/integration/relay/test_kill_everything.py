@@ -15,8 +15,8 @@ import pytest
 
 from conftest import MIGRATIONS, Outbox
 from deliveries import first_deliveries, out_of_order
-from relay_process import PROGRAMS, wait_until
 from run_seed import SEED, generator, generator_for
+from stack import program, wait_until
 from victims import Victims
 
 EVENTS = int(os.environ.get("CONCORDAT_RELAY_EVENTS", "4000"))
@@ -60,7 +60,7 @@ def test_nothing_is_lost_invented_or_reordered_when_everything_is_killed(outbox,
     victims = Victims(outbox, outbox.postgres, chance)
     worker = outbox.worker(topic)
     writer = subprocess.Popen(
-        [PROGRAMS / "outbox_writer", "--url", outbox.url, "--topic", topic, "--events", str(EVENTS), "--keys", str(KEYS),
+        [program("outbox_writer"), "--url", outbox.url, "--topic", topic, "--events", str(EVENTS), "--keys", str(KEYS),
          "--rate", str(RATE), "--seed", str(SEED % 2**32), "--until", through],
         stdout=subprocess.PIPE, text=True)
 

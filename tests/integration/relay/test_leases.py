@@ -2,7 +2,7 @@
 
 
 from conftest import assert_in_order, values_by_key
-from relay_process import wait_until
+from stack import wait_until
 
 # For those who hand over and never wait for the end of a lease: no stall of the machine may end one.
 LONG = {"lease__duration": "60s", "lease__heartbeat": "100ms"}

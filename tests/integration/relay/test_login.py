@@ -1,8 +1,9 @@
 """The relay under a login of its own: with a password, and with the rights that the documentation names."""
 
 import pytest
-from relay_process import Worker, wait_until
+from relay_process import Worker
 from rights import documented_rights
+from stack import wait_until
 
 PASSWORD = "a'b\\c d?e@f/g%41"
 

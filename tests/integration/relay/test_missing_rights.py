@@ -3,8 +3,9 @@
 import re
 
 import pytest
-from relay_process import Relay, Worker, wait_until
+from relay_process import Relay, Worker
 from rights import documented_rights, rights_of
+from stack import wait_until
 
 
 @pytest.fixture

@@ -5,7 +5,8 @@ import re
 import pytest
 from conftest import SOON_BACK, Outbox, assert_in_order
 from kafka import KafkaBroker
-from relay_process import SOURCE, probe, wait_until
+from relay_process import probe
+from stack import SOURCE, wait_until
 
 
 @pytest.fixture(scope="module")

@@ -3,7 +3,8 @@
 import pytest
 from movable_address import MovableAddress
 from postgres import UNSYNCED, PostgresCluster
-from relay_process import Worker, wait_until
+from relay_process import Worker
+from stack import wait_until
 from standby import Standby
 
 

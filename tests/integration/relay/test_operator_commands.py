@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from relay_process import PROGRAMS, probe, wait_until
-from stack import call, free_ports
+from relay_process import probe
+from stack import call, free_ports, program, wait_until
 
 OK, REFUSED, USAGE, UNREACHABLE, NOT_FOUND = range(5)
 UNHEALTHY = 7
@@ -16,7 +16,7 @@ TOO_LARGE = "x" * 5000  # for topics with max.message.bytes=3000
 
 def concordat(*arguments, relay=None, port=None):
     address = f"http://127.0.0.1:{port or relay.port}" if relay or port else None
-    command = [PROGRAMS / "concordat", *(["--relay", address] if address else []), *map(str, arguments)]
+    command = [program("concordat"), *(["--relay", address] if address else []), *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
 
 

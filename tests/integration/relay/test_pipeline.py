@@ -7,7 +7,8 @@ import time
 import pytest
 
 from conftest import assert_in_order, murmur2, values_by_key
-from relay_process import pause, wait_until
+from relay_process import pause
+from stack import wait_until
 
 
 def test_rows_reach_kafka_once_and_in_order_and_are_deleted(outbox):

@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from relay_process import SOURCE, wait_until
+from stack import SOURCE, wait_until
 
 PAGE = (SOURCE / "docs" / "guides" / "events.md").read_text(encoding="utf-8")
 CALL, = re.findall(r"```sql\n(SELECT concordat_publish\(.*?\);)\n```", PAGE, re.DOTALL)

@@ -6,7 +6,7 @@ import psycopg
 import pytest
 from pgbouncer import PgBouncer
 from ports import free_ports
-from relay_process import PROGRAMS, wait_until
+from stack import program, wait_until
 
 WAY_OUT = "it must pool whole sessions (PgBouncer: pool_mode = session), or be left out by a direct connection"
 SETTINGS = "SELECT current_setting('synchronous_commit'), current_setting('statement_timeout'), current_setting('search_path')"
@@ -24,7 +24,7 @@ def test_shared_sessions_are_refused_at_start(outbox, pool_mode):
     usual = outbox.execute(SETTINGS)
     with PgBouncer(outbox.postgres, pool_mode) as pooler:
         ended = subprocess.run(
-            [PROGRAMS / "concordat-relay", f"--database.conninfo={pooler.url(outbox.database)}",
+            [program("concordat-relay"), f"--database.conninfo={pooler.url(outbox.database)}",
              "--kafka.bootstrap_servers=127.0.0.1:1", "--http.port=0"], capture_output=True, text=True, timeout=60, check=False)
         assert ended.returncode == 2
         assert WAY_OUT in ended.stderr

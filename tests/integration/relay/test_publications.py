@@ -3,7 +3,7 @@
 import pytest
 from conftest import database_with_tables
 from postgres import UNSYNCED, PostgresCluster
-from relay_process import wait_until
+from stack import wait_until
 
 
 @pytest.fixture(scope="module")

@@ -3,7 +3,7 @@
 import re
 
 from conftest import assert_in_order
-from relay_process import wait_until
+from stack import wait_until
 
 # What 600 kB in the ten seconds that brokers look at are too much for: the next answer comes five seconds later.
 BYTES_PER_SECOND = 40_000

@@ -2,7 +2,8 @@
 
 import pytest
 from conftest import backends, write_events
-from relay_process import header, pause, wait_until
+from relay_process import header, pause
+from stack import wait_until
 
 SETTINGS = {
     "DateStyle": "German, DMY",

@@ -8,7 +8,8 @@ import pytest
 
 from conftest import Outbox, assert_in_order, first_deliveries
 from kafka import KafkaBroker
-from relay_process import pause, wait_until
+from relay_process import pause
+from stack import wait_until
 
 
 @pytest.fixture(scope="module")

@@ -4,8 +4,9 @@ import re
 
 import pytest
 from conftest import MIGRATIONS, first_deliveries
-from relay_process import Relay, wait_until
+from relay_process import Relay
 from rights import documented_rights
+from stack import wait_until
 
 TABLES = re.findall(r"CREATE TABLE (concordat_outbox\w*)", (MIGRATIONS / "000002_outbox.up.sql").read_text(encoding="utf-8"))
 NEVER = "1h"  # a sweep would find the rows as well, later

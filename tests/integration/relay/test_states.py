@@ -12,7 +12,8 @@ import pytest
 from conftest import SOON_BACK, assert_in_order, values_by_key
 from kafka import KafkaBroker
 from ports import free_ports
-from relay_process import MockCluster, probe, records, wait_until
+from relay_process import MockCluster, probe, records
+from stack import wait_until
 
 
 @pytest.mark.parametrize("code", [5, 19, 56], ids=["no_leader", "not_enough_replicas", "disk_failed"])

@@ -3,7 +3,8 @@
 import pytest
 from machines import in_own_network, make_machines
 from movable_address import MovableAddress
-from relay_process import MockCluster, Relay, Worker, wait_until
+from relay_process import MockCluster, Relay, Worker
+from stack import wait_until
 
 LONGEST_SECONDS = 40  # by their own defaults Linux and libpq take two hours; with a first probe after seconds, 80 s
 

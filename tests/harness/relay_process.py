@@ -1,4 +1,4 @@
-"""A concordat-relay process, and the other programs of this folder, as the tests drive them."""
+"""A concordat-relay process, and the other programs of tests/integration/relay, as the tests drive them."""
 
 import json
 import os
@@ -10,29 +10,15 @@ import urllib.request
 from pathlib import Path
 
 from held_threads import held, threads_named
-from process_watch import Watch, poll
+from process_watch import Watch
+from stack import DEADLINE_SECONDS, program, wait_until
 
-SOURCE = Path(__file__).resolve().parents[3]
-PROGRAMS = Path(os.environ.get("CONCORDAT_BUILD_DIR", SOURCE / "build" / "release")) / "bin"
-# No condition takes so long, even where compilers have all processors. Shorter for those who expect a failure
-# (techniques.py).
-PATIENCE_SECONDS = int(os.environ.get("CONCORDAT_RELAY_PATIENCE", "90"))
 LOG_TAIL = 4000  # characters
 
 
 def pause(seconds):
     """For what has no condition to wait for: that nothing happens meanwhile."""
     time.sleep(seconds)
-
-
-def wait_until(condition, what, seconds=PATIENCE_SECONDS):
-    """Returns the first true value of condition(); fails with `what` when there is none in time.
-
-    The pauses grow with the time that has passed: asking a database costs it a process each time.
-    """
-    if value := poll(condition, seconds):
-        return value
-    raise AssertionError(f"not within {seconds} s: {what() if callable(what) else what}")
 
 
 class Relay:
@@ -53,7 +39,7 @@ class Relay:
         self.watch = Watch("concordat-relay", lambda: self.log()[-LOG_TAIL:])
         with open(self.log_path, "wb") as log:
             self.process = self.watch.popen(
-                [PROGRAMS / "concordat-relay", *arguments], stdin=subprocess.DEVNULL, stderr=log)
+                [program("concordat-relay"), *arguments], stdin=subprocess.DEVNULL, stderr=log)
         self.port = wait_until(lambda: self.event("started"), self.log)["http_port"]
 
     def __enter__(self):
@@ -64,7 +50,7 @@ class Relay:
 
     # -------------------------------------------------------------- life
 
-    def terminate(self, seconds=PATIENCE_SECONDS):
+    def terminate(self, seconds=DEADLINE_SECONDS):
         """SIGTERM; the exit code."""
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(seconds)
@@ -164,7 +150,7 @@ class Relay:
 
 def probe(*arguments):
     """Runs kafka_probe; its output."""
-    done = subprocess.run([PROGRAMS / "kafka_probe", *map(str, arguments)], capture_output=True, text=True,
+    done = subprocess.run([program("kafka_probe"), *map(str, arguments)], capture_output=True, text=True,
                           check=False, timeout=180)
     assert done.returncode == 0, done.stderr
     return done.stdout
@@ -185,7 +171,7 @@ class MockCluster:
     def __init__(self, partitions, *topics):
         self.watch = Watch("Kafka's mock cluster", lambda: "(it has no log)")
         self.process = self.watch.popen(
-            [PROGRAMS / "kafka_probe", "mock", str(partitions), *topics], stdin=subprocess.PIPE,
+            [program("kafka_probe"), "mock", str(partitions), *topics], stdin=subprocess.PIPE,
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         self.bootstrap = self.process.stdout.readline().strip()
 
@@ -195,7 +181,7 @@ class MockCluster:
     def __exit__(self, *_):
         self.watch.release()
         self.process.stdin.close()
-        self.process.wait(PATIENCE_SECONDS)
+        self.process.wait(DEADLINE_SECONDS)
 
     def order(self, line):
         self.process.stdin.write(line + "\n")
@@ -212,7 +198,7 @@ class Worker:
         self.watch = Watch("inbox_worker", lambda: self.log()[-LOG_TAIL:])
         with open(self.log_path, "wb") as log:
             self.process = self.watch.popen(
-                [PROGRAMS / "inbox_worker", "--bootstrap", bootstrap, "--url", url, "--topic", topic,
+                [program("inbox_worker"), "--bootstrap", bootstrap, "--url", url, "--topic", topic,
                  *map(str, arguments)],
                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, text=True)
 
@@ -228,7 +214,7 @@ class Worker:
     def terminate(self):
         """SIGTERM; its counts."""
         self.process.send_signal(signal.SIGTERM)
-        output, _ = self.process.communicate(timeout=PATIENCE_SECONDS)
+        output, _ = self.process.communicate(timeout=DEADLINE_SECONDS)
         assert self.process.returncode == 0, self.log()
         return json.loads(output)
 

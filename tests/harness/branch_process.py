@@ -4,29 +4,18 @@ import http.client
 import http.server
 import itertools
 import json
-import os
 import signal
 import subprocess
 import threading
 from contextlib import contextmanager
-from pathlib import Path
 
 from openapi import Specification
 from ports import free_ports
-from process_watch import Watch, poll
+from process_watch import Watch
+from stack import DEADLINE_SECONDS, program, wait_until
 
 CONTRACT = Specification()
-SOURCE = Path(__file__).resolve().parents[3]
-PROGRAM = Path(os.environ.get("CONCORDAT_BUILD_DIR", SOURCE / "build" / "release")) / "bin" / "branch_service"
-WAIT_SECONDS = 60  # no condition takes so long, even where compilers have all processors
 NUMBERS = itertools.count(1)
-
-
-def wait_until(condition, what, seconds=WAIT_SECONDS):
-    """Polls until the condition holds and returns what it returned. The pauses grow with the time that passes."""
-    value = poll(condition, seconds)
-    assert value, f"did not happen in {seconds} s: {what}"
-    return value
 
 
 @contextmanager
@@ -94,7 +83,7 @@ class BranchService:
         self.start()
 
     def start(self):
-        command = [str(PROGRAM), "--database", self.url, "--port", str(self.port)]
+        command = [str(program("branch_service")), "--database", self.url, "--port", str(self.port)]
         for name, value in self.options.items():
             for one in value if isinstance(value, list) else [value]:
                 command += [f"--{name.replace('_', '-')}", str(one)]
@@ -127,13 +116,13 @@ class BranchService:
     def stop(self):
         if self.process.poll() is None:
             self.process.terminate()
-        status = self.process.wait(WAIT_SECONDS)
+        status = self.process.wait(DEADLINE_SECONDS)
         self.close_pipes()
         assert status in (0, -signal.SIGKILL), f"ended with {status}"
 
     def close_pipes(self):
-        self.process.wait(WAIT_SECONDS)
-        self.reader.join(WAIT_SECONDS)
+        self.process.wait(DEADLINE_SECONDS)
+        self.reader.join(DEADLINE_SECONDS)
         self.process.stdout.close()
         self.process.stderr.close()
 
