@@ -234,6 +234,17 @@ def test_a_kept_demo_has_a_port_on_loopback_and_a_shell_until_it_is_stopped(mac)
     assert mac.run("demo", "--stop") == (0, "nothing is running\n")
 
 
+def test_a_shell_publishes_the_console_on_loopback_if_the_port_is_free(mac):
+    mac.install("docker")
+    assert mac.run("container")[0] == 0
+    shell = mac.calls("run")[-1]
+    assert values(shell, "--publish") == ["127.0.0.1:8700:18700"] and "CONTAINER_CONSOLE_PORT=18700" in shell
+    mac.breaks("docker", "run", "port is already allocated")
+    assert "cannot publish port 8700" in mac.run("container")[1]
+    shell = mac.calls("run")[-1]
+    assert shell[-1] == "bash" and "--publish" not in shell
+
+
 def test_a_demo_that_fails_is_not_kept(mac):
     mac.install("docker")
     mac.breaks("docker", "exec")
