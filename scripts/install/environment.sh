@@ -11,7 +11,13 @@ unset CPATH C_INCLUDE_PATH CPLUS_INCLUDE_PATH LIBRARY_PATH LD_LIBRARY_PATH LD_RU
 unset "${!CMAKE_@}" "${!PKG_CONFIG@}" "${!BOOST@}" "${!Boost_@}" "${!OPENSSL_@}" CONDA_PREFIX
 unset PYTHONHOME PYTHONPATH PYTHONSAFEPATH PYTHONOPTIMIZE PYTHONWARNINGS "${!_PYTHON_@}" PIP_TARGET PIP_PREFIX
 unset JAVA_HOME CLASSPATH "${!PG@}" "${!MYSQL_@}" "${!MARIADB_@}"
+unset "${!_OLD_VIRTUAL_@}" # the next virtual environment would restore the earlier PATH
 export PIP_USER=false PSQLRC=/dev/null
+
+# These settings belong to the user's own nodes and services.
+unset CONCORDAT_{SERVER,COORDINATORS,RELAY,DATABASE,CERTIFICATE,KEY} CONCORDAT_{CA,TOKEN,SECRET}{,_FILE}
+# shellcheck disable=SC2046
+unset "${!SERVICE_@}" "${!OTEL_@}" $(compgen -e -X '!CONCORDAT_*__*')
 
 # A proxy cannot reach the servers on this machine.
 no_proxy="${no_proxy:-${NO_PROXY:-}}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -156,9 +157,9 @@ class EventChapter:
 
     def explain_where_to_look(self) -> None:
         if self.events:
-            say(f"   {program('concordat')} --relay {self.events.relay_url} outbox status")
-            say(f"   {program('concordat')} inbox status --database {self.shop.postgres.url(Events.SHIPPING)}")
-            say(f"   {program('kafka_probe')} dump {self.broker.bootstrap} {Events.TOPIC}")
+            say(f"   {shlex.quote(str(program('concordat')))} --relay {self.events.relay_url} outbox status")
+            say(f"   {shlex.quote(str(program('concordat')))} inbox status --database {self.shop.postgres.url(Events.SHIPPING)}")
+            say(f"   {shlex.quote(str(program('kafka_probe')))} dump {self.broker.bootstrap} {Events.TOPIC}")
             say(f"   psql {self.shop.postgres.url(Events.SHIPPING)} -c 'SELECT * FROM shipment'")
 
     def close(self) -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import re
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 from voice import DemoFailure, say
@@ -15,32 +16,50 @@ SOURCE = Path(__file__).resolve().parents[2]
 BUILD = SOURCE / "build" / "demo"
 FIRST = ("concordatd", "order-service", "inventory-service")
 LATER = ("concordat", "trip-service", "concordat-relay", "shipping-service", "kafka_probe")
+PROGRESS_SECONDS = 30.0
 
 
 def configure() -> None:
-    command = ("cmake", "--preset", "demo", "-DCONCORDAT_BUILD_TESTS=ON")  # kafka_probe belongs to the tests
-    done = subprocess.run(command, cwd=SOURCE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    command = (SOURCE / "scripts/configure", "demo")
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         raise DemoFailure(f"cmake failed\n{done.stdout}")
 
 
 def compile_programs(names: tuple[str, ...]) -> None:
-    """Says nothing if they are up to date. A terminal also shows the progress."""
-    command = ("ninja", "-C", str(BUILD), "-j", str(len(os.sched_getaffinity(0))), *(f"bin/{name}" for name in names))
+    """Says nothing if they are up to date. A terminal shows each step, and a log gets a line each half minute."""
+    jobs = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
+    command = ("ninja", "-C", str(BUILD), "-j", jobs, *(f"bin/{name}" for name in names))
     began = time.monotonic()
     output: list[str] = []
-    is_announced = False
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as ninja:
-        for line in ninja.stdout or ():
+    progress = ""
+
+    def follow(lines: Iterable[str]) -> None:
+        nonlocal progress
+        for line in lines:
             output.append(line)
             if not (step := re.match(r"\[(\d+)/(\d+)\] (Building|Generating|Linking)", line)):
                 continue
-            if not is_announced:
+            if not progress:
                 say(f"\nCompiling {', '.join(names)}. The first time this takes some minutes.")
-                is_announced = True
+            progress = f"step {step[1]} of {step[2]}"
             if sys.stdout.isatty():
-                print(f"step {step[1]} of {step[2]}", end="\r", flush=True)
+                print(progress, end="\r", flush=True)
+
+    with (
+        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as ninja,
+        ThreadPoolExecutor(1) as reader,  # a single step may take minutes
+    ):
+        try:
+            reading = reader.submit(follow, ninja.stdout or ())
+            while wait([reading], PROGRESS_SECONDS).not_done:
+                if not sys.stdout.isatty():
+                    say(f"   {progress or 'compiling'}, after {time.monotonic() - began:.0f} s")
+            reading.result()
+        except BaseException:
+            ninja.terminate()
+            raise
     if ninja.returncode != 0:
         raise DemoFailure(f"the programs could not be compiled\n{''.join(output)}")
-    if is_announced:
+    if progress:
         say(f"Compiled in {time.monotonic() - began:.0f} s.")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import shlex
 import shutil
 import signal
 import sys
@@ -32,7 +33,7 @@ from postgres import PostgresCluster, PostgresFailure  # noqa: E402
 from published_console import PublishedConsole  # noqa: E402
 from programs import FIRST, LATER, compile_programs, configure  # noqa: E402
 from shop import Order, Shop  # noqa: E402
-from stack import Cluster, StackFailure, call, trust, wait_until  # noqa: E402
+from stack import Cluster, StackFailure, call, program, trust, wait_until  # noqa: E402
 from voice import DemoFailure, chapter, done, expect, say  # noqa: E402
 
 KEPT = SOURCE / "build" / "demo-kept.json"
@@ -189,7 +190,7 @@ class Story:
 
     def explain_where_to_look(self) -> None:
         leader = self.cluster.wait_for_leader()
-        cli = f"{SOURCE / 'build' / 'release' / 'bin' / 'concordat'} --ca {self.shop.certificates.authority}"
+        cli = shlex.join((str(program("concordat")), "--ca", str(self.shop.certificates.authority)))
         say("\nEverything keeps running. Look around:")
         published = PublishedConsole.of_container()
         url = published.open(leader.url) if published else leader.url

@@ -30,10 +30,10 @@ def folder():
         yield Path(name)
 
 
-def demo(folder, *arguments):
+def demo(folder, *arguments, **variables):
     return subprocess.run(
         [SOURCE / "scripts/demo", *arguments],
-        env=os.environ | {"TMPDIR": str(folder)},
+        env=os.environ | {"TMPDIR": str(folder), **variables},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -54,8 +54,8 @@ def processes_with(folder):
     return found
 
 
-def test_the_whole_story_is_played_and_nothing_is_left(folder):
-    played = demo(folder)
+def test_the_whole_story_is_played_and_nothing_is_left(folder, foreign_variables):
+    played = demo(folder, **foreign_variables)
     assert played.returncode == 0, played.stdout
     titles = re.findall(r"^\d+\. (.*)", played.stdout, re.MULTILINE)
     assert len(titles) == len(CHAPTERS), played.stdout
