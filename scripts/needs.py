@@ -95,6 +95,12 @@ def mysql() -> None:
             os.environ.get("CONCORDAT_MYSQL") or str(TOOLS / "mysqld"), "--no-defaults", "--version")
 
 
+def old_postgres() -> None:
+    """Debian has only one version of PostgreSQL. scripts/setup installs the oldest one if the machine has micromamba."""
+    success("PostgreSQL 13: put micromamba on the PATH, which installs it from conda-forge",
+            str(TOOLS / "old-postgres"), "--version")
+
+
 def history(commit: str = _FIRST_RELEASE) -> None:
     """The clone has this commit, that of a released version."""
     success(f"the history of this repository back to {commit}: git fetch --unshallow",
