@@ -135,7 +135,7 @@ disable_server() {
 }
 
 install_debian_packages() { # package...
-    local missing enabled_before server
+    local missing removed enabled_before server
     mapfile -t missing < <(missing_packages "$@")
     ((${#missing[@]})) || return 0
     [[ "$(id -u)" == 0 ]] || command -v sudo >/dev/null || fail "run as root, or install sudo, to install ${missing[*]}"
@@ -150,6 +150,9 @@ install_debian_packages() { # package...
         # The version is named: what is in backports is no candidate otherwise.
         missing=("${missing[@]/#libraft-dev/libraft-dev=$(offered_libraft)}")
     fi
+    # Debian allows the headers of only one Boost, for example.
+    removed="$(apt-get --simulate install --no-install-recommends "${missing[@]}" 2>/dev/null | awk '$1 == "Remv" { printf " %s", $2 }')" || true
+    [[ -z "$removed" ]] || say "apt removes these packages, which conflict with the new ones:$removed"
     enabled_before=" $(enabled_servers | paste -s -d ' ') "
     apt install -y --no-install-recommends "${missing[@]}" || fail "packages could not be installed"
     for server in $(enabled_servers); do
