@@ -1,9 +1,10 @@
-"""docs/start.md and the README's example, typed as they stand, by a user who is not root and has nothing running."""
+"""docs/start.md and the README's example, typed as they stand, by a user who has nothing running."""
 
 import os
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import needs
@@ -81,6 +82,21 @@ def test_commands_work_as_typed(tmp_path):
     ):
         assert re.search(expected, text, re.MULTILINE | re.DOTALL), f"{expected} is missing in:\n{text}"
     assert not (tmp_path / "shop").exists()
+
+
+def test_root_starts_and_stops_the_databases():
+    needs.success("root's right to make namespaces", *needs.ROOT, "unshare", "--net", "--pid", "--fork", "true")
+    *steps, stop = blocks("docs/start.md", "sh")
+    [databases] = [block for block in steps if "initdb" in block]
+    with tempfile.TemporaryDirectory() as folder:  # the user postgres cannot enter pytest's folders
+        os.chmod(folder, 0o1777)
+        script = f"ip link set lo up\n{databases}sleep infinity &\n{stop}".replace("/tmp", folder)
+        done = subprocess.run(
+            [*needs.ROOT, "env", "-i", f"PATH={program('concordat').parent}:/usr/sbin:/usr/bin",
+             "unshare", "--net", "--pid", "--kill-child", "bash", "-ec", script],
+            stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert os.listdir(folder) == []
 
 
 def test_environment_variables_switch_on_tls_for_node_service_and_command_line(tmp_path):
