@@ -5,32 +5,59 @@ All get what they need by their environment: PORT, DATABASE_URL, CONCORDAT_COORD
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
+from functools import cached_property
 from pathlib import Path
 
+from library_build import Build, files_of_commit, files_of_tree
 from stack import SOURCE, Program, StackFailure
 
 FOLDER = SOURCE / "tests" / "languages"
 LANGUAGES = sorted(path.parent.name for path in FOLDER.glob("*/language.json"))
+RELEASE = "8b047cc"  # 0.5.0
 
 
 class Language:
-    def __init__(self, name: str) -> None:
+    """tests/languages/README.md lists the variants."""
+
+    def __init__(self, name: str, variant: str = "current") -> None:
         self.name = name
+        self.variant = variant
         self.folder = FOLDER / name
-        self.build = SOURCE / "build" / "languages" / name  # for packages and compiled files; it stays
         self.told = json.loads((self.folder / "language.json").read_text(encoding="utf-8"))
         self.title = self.told["title"]
 
+    def _inputs(self) -> dict[str, bytes]:
+        inputs, examples = self.told["inputs"], self.told["examples"]
+        files = files_of_commit(RELEASE, inputs) if self.variant == "released-library" else files_of_tree(inputs)
+        if self.variant == "released-examples":
+            files = {name: content for name, content in files.items() if not name.startswith(f"{examples}/")}
+            files |= files_of_commit(RELEASE, [examples])
+        return files | files_of_tree([self.told["install"][-1].removeprefix("{copy}/")])
+
+    @cached_property
+    def _build(self) -> Build:
+        version = subprocess.check_output(self.command("version"), cwd="/", text=True)
+        return Build(f"{self.name}-{self.variant}", self._inputs(), repr((version, self.told)))
+
+    @property
+    def build(self) -> Path:
+        """The folder that install() fills."""
+        return self._build.folder
+
+    @property
+    def copy(self) -> Path:
+        """The sources of the build, laid out as in the tree."""
+        return self._build.copy
+
     def filled(self, text: str) -> str:
-        for name, value in (("python", sys.executable), ("source", SOURCE), ("build", self.build)):
-            text = text.replace(f"{{{name}}}", str(value))
-        return text
+        text = text.replace("{python}", sys.executable).replace("{source}", str(SOURCE) if self.variant == "current" else "{copy}")
+        return re.sub(r"\{(build|copy)\}", lambda name: str(getattr(self, name[1])), text)
 
     def command(self, name: str, *arguments: str) -> list[str]:
         return [*map(self.filled, self.told[name]), *arguments]
@@ -44,15 +71,14 @@ class Language:
 
     def install(self) -> None:
         """What the programs need. Several tests may ask for it at once. A registry fails now and then, so there are three attempts."""
-        self.build.mkdir(parents=True, exist_ok=True)
-        with open(self.build / ".lock", "w", encoding="utf-8") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            if "install" not in self.told:
-                return
+
+        def make() -> None:
             for _ in range(3):
-                if (done := self.run("install", timeout=1200)).returncode == 0:
+                if (done := self.run("install", str(self.build), self.variant, timeout=1200)).returncode == 0:
                     return
-            raise StackFailure(f"the packages for {self.name} cannot be installed:\n{done.stdout}{done.stderr}")
+            raise StackFailure(f"{self.name} ({self.variant}) cannot be built:\n{done.stdout}{done.stderr}")
+
+        self._build.ensure(make)
 
     def run(self, name: str, *arguments: str, timeout: float = 120, **environment: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(self.command(name, *arguments), env=os.environ | self.environment(**environment), cwd=SOURCE, capture_output=True, text=True,

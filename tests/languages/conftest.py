@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import os
 import subprocess
 from collections.abc import Callable, Iterator
 
@@ -14,12 +13,6 @@ from stack import Cluster, Program, free_ports, program
 
 NUMBERS = itertools.count(1)
 collect_ignore_glob = ["*/*"]  # each language runs its own tests
-
-
-@pytest.fixture(scope="session", autouse=True)
-def node_program() -> None:
-    """The libraries' fixtures find the node by this variable."""
-    os.environ["CONCORDATD"] = str(program("concordatd"))
 
 
 @pytest.fixture(scope="session", params=LANGUAGES)

@@ -1,8 +1,6 @@
 """The library for Go on MySQL, and on a PostgreSQL without prepared transactions."""
 
-import os
 import re
-import subprocess
 
 import needs
 import pytest
@@ -10,6 +8,7 @@ from language import Language
 from mysql_server import PASSWORD, USER, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
 from stack import SOURCE, Program, call, free_ports, wait_until
+from suites import run_suite
 
 pytestmark = pytest.mark.timeout(1500, func_only=True)  # without a cache, Go compiles the tests first
 
@@ -62,5 +61,4 @@ def test_its_own_tests_pass(go, server):
     rest = f"{PASSWORD}@tcp(127.0.0.1:{server.port})/hall"
     with PostgresCluster(max_prepared_transactions=0, settings=UNSYNCED) as postgres:
         databases = {"MYSQL_DSN": f"{USER}:{rest}", "LIMITED_DSN": f"limited:{rest}", "DATABASE_URL": postgres.url()}
-        command = ["go", "test", "-count=1", "-vet=off", "-run=^TestServers", "."]
-        subprocess.run(command, cwd=go.folder, env=os.environ | databases, timeout=1400, check=True)
+        run_suite(go, "mysql", **databases)

@@ -1,20 +1,16 @@
 """Gives the servers to java/src/store/OnMysql.java."""
 
-import os
-import subprocess
-
 import needs
 import pytest
 from language import Language
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
+from suites import run_suite
 
 
 @pytest.mark.timeout(1500, func_only=True)  # the library may have to be built
 def test_java_on_mysql() -> None:
     needs.mysql()
-    java = Language("java")
-    java.install()
     with (
         MysqlServer("mysql", "--skip-log-bin") as server,
         PostgresCluster(max_prepared_transactions=0, settings=UNSYNCED) as postgres,
@@ -27,5 +23,4 @@ def test_java_on_mysql() -> None:
         server.execute("shop", "GRANT ALL ON shop.* TO modest", "CREATE TABLE legacy (a int) ENGINE MyISAM")
         options = f"user=%s&password={PASSWORD}&sslMode=DISABLED&allowPublicKeyRetrieval=true&useLocalSessionState=true"
         urls = {"MYSQL_URL": f"jdbc:mysql://127.0.0.1:{server.port}/%s?{options}", "DATABASE_URL": postgres.url("shop")}
-        junit = ["org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "-c", "store.OnMysql"]
-        subprocess.run(["sh", java.folder / "run", java.build, *junit], env=os.environ | urls, check=True, timeout=900)
+        run_suite(Language("java"), "mysql", **urls)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import http.server
 import json
 import re
 import socket
 import subprocess
 import sys
-import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,6 +16,8 @@ import pytest
 from language import FOLDER, SOURCE, Language
 from postgres import UNSYNCED, PostgresCluster
 from stack import Answer, Cluster, Program, call, free_ports, program, wait_until
+from stub import Stub
+from suites import run_suite
 
 # The first test of a language also downloads and compiles. That has its own limit, and does not count for the test's.
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -84,43 +84,35 @@ def test_it_keeps_to_the_contract(language: Language, postgres: PostgresCluster,
         assert (done.returncode, len([one for one in findings if one["verdict"] == "skipped"]) <= most_skipped) == (0, True), done.stderr
 
 
-class Gateway(http.server.BaseHTTPRequestHandler):
-    """Stands before a coordinator. It has no route until `server.node` is set, and answers renewals as after a removal."""
+class Gateway(Stub):
+    """Stands before a coordinator. It has no route until `node` is set, and answers renewals as after a removal."""
 
-    def do_PUT(self) -> None:
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        status, answer = 404, {}
-        if self.path.endswith("?renew=true"):
-            answer = {"code": "participant-not-found"}
-        elif self.server.node:
-            status = call("PUT", self.server.node + self.path, body).status
-        self.send_response(status)
-        self.end_headers()
-        self.wfile.write(json.dumps(answer).encode())
+    def __init__(self) -> None:
+        super().__init__(self._respond)
+        self.node = ""
 
-    def log_message(self, *_: object) -> None:
-        pass
+    def _respond(self, method: str, path: str, _headers: object, body: dict) -> tuple[int, dict]:
+        if method != "PUT":
+            return 501, {}
+        if path.endswith("?renew=true"):
+            return 404, {"code": "participant-not-found"}
+        return call(method, self.node + path, body).status if self.node else 404, {}
 
 
 @pytest.fixture
-def gateway() -> Iterator[http.server.ThreadingHTTPServer]:
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Gateway) as server:
-        server.node = ""
-        thread = threading.Thread(target=server.serve_forever, args=(0.02,))
-        thread.start()
-        yield server
-        server.shutdown()
-        thread.join()
+def gateway() -> Iterator[Gateway]:
+    with Gateway() as gateway:
+        yield gateway
 
 
 def test_a_transaction_commits_in_both_services_or_in_none(language: Language, postgres: PostgresCluster, new_database: Callable[..., str],
-                                                           coordinator: Cluster, stock: str, gateway: http.server.ThreadingHTTPServer, tmp_path: Path) -> None:
+                                                           coordinator: Cluster, stock: str, gateway: Gateway, tmp_path: Path) -> None:
     """With a real coordinator and the inventory in C++. Whoever submits hears an abort as an error.
 
     The service is not ready while its registration is refused. It renews the registration while the transactions run.
     """
     name = new_database()
-    service, url = start(language, postgres.url(name), tmp_path, coordinators=[f"http://127.0.0.1:{gateway.server_address[1]}"])
+    service, url = start(language, postgres.url(name), tmp_path, coordinators=[gateway.url])
     wait_until(lambda: "answers 404" in call("GET", f"{url}/readyz").text, "it says why it is not ready", explain=service.log_tail)
     gateway.node = coordinator.urls[0]
     service.wait_for_url(f"{url}/readyz")
@@ -226,11 +218,18 @@ def test_faults_of_the_installation_decide_nothing(language: Language, postgres:
     service.kill()
 
 
-@pytest.mark.timeout(1500, func_only=True)  # without a cache, Go's linters compile the standard library first
+@pytest.mark.timeout(1500, func_only=True)  # without a cache, Go compiles the standard library first
 def test_its_own_tests_pass(language: Language, postgres: PostgresCluster, new_database: Callable[..., str]) -> None:
     """Of stores, frameworks and the test kit."""
-    done = language.run("tests", timeout=1400, DATABASE_URL=postgres.url(new_database()))
-    assert done.returncode == 0, done.stdout + done.stderr
+    run_suite(language, "postgresql", DATABASE_URL=postgres.url(new_database()))
+
+
+@pytest.mark.timeout(1500, func_only=True)
+def test_the_starter_works_with_the_oldest_spring_boot(postgres: PostgresCluster, new_database: Callable[..., str]) -> None:
+    """tests/scenes/test_other_versions.py has the oldest frameworks of the other languages."""
+    java = Language("java", "oldest")
+    run_suite(java, "spring", DATABASE_URL=postgres.url(new_database()))
+    assert "/spring-boot-3.5." in (java.build / "tests/classpath").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("script", sorted(FOLDER.glob("*/outside")), ids=lambda script: script.parent.name)

@@ -1,20 +1,16 @@
 """Gives the servers to typescript/on_mysql.ts."""
 
-import os
-import subprocess
-
 import needs
 import pytest
 from language import Language
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
+from suites import run_suite
 
 
 @pytest.mark.timeout(1500, func_only=True)  # the packages may have to be installed
 def test_typescript_on_mysql() -> None:
     needs.mysql()
-    language = Language("typescript")
-    language.install()
     with (
         MysqlServer("mysql", "--skip-log-bin") as server,
         PostgresCluster(max_prepared_transactions=0, settings=UNSYNCED) as postgres,
@@ -28,5 +24,4 @@ def test_typescript_on_mysql() -> None:
             "MODEST_URL": server.url("shop", login=f"modest:{PASSWORD}"),
             "POSTGRES_URL": postgres.url("shop"),
         }
-        command = ["node", "--test-reporter=spec", language.build / "work/out/on_mysql.js"]
-        subprocess.run(command, env=os.environ | urls, check=True, timeout=900)
+        run_suite(Language("typescript"), "mysql", **urls)

@@ -1,12 +1,22 @@
 """The routes /groups and /node of the scene service."""
 
+import contextlib
+
 import concordat_sdk as sdk
 from concordat_sdk.store import resolved
 from concordat_sdk.testing import DevNode
 from scene_sagas import RESULTS
-from support import entered
 
 kept_nodes = []
+
+
+@contextlib.asynccontextmanager
+async def entered(manager):
+    """Enters a context manager of either kind."""
+    async with contextlib.AsyncExitStack() as stack:
+        yield (
+            stack.enter_context(manager) if hasattr(manager, "__enter__") else await stack.enter_async_context(manager)
+        )
 
 
 async def call_groups(is_async, groups, deadline_ms, method, xid="", key=None, keys=(), **submission):

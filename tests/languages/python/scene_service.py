@@ -25,12 +25,11 @@ import uvicorn
 from concordat_sdk.errors import error_code
 from concordat_sdk.store import Adapter, resolved, run
 from scene_cuts import run_cut
-from scene_groups import call_groups, run_node
+from scene_groups import call_groups, entered, run_node
 from scene_locks import call_locks
 from scene_sagas import RESULTS, run_saga
 from scene_stores import APPLICATIONS, configure_django, kind_of
 from scene_web import WSGI, http_client, with_fastapi
-from support import entered
 
 MIGRATION = "ALTER TABLE item ADD COLUMN label text"
 DUPLICATE_COLUMN = ("42701", 1060)

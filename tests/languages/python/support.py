@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
-import http.server
 import json
 import subprocess
-import threading
-import time
 import uuid
-from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import needs
 import psycopg
 import sqlalchemy as sa
 from concordat_sdk import Participants, Reply
 from concordat_sdk.psycopg import PsycopgStore
+from stub import Stub
 
 SOURCE = Path(__file__).resolve().parents[3]
 ORDER = {"order": "A-1", "quantity": 1}
@@ -29,59 +26,25 @@ class Request(NamedTuple):
     body: Any
 
 
-class Node:
-    """A coordinator or a participant. It answers from `answers`, whose last entry stays, or by `respond`."""
+class Node(Stub):
+    """A coordinator or a participant. It answers from `answers`, whose last entry stays, or by `respond`.
+
+    `frame(body)` returns the bytes and the headers that are sent.
+    """
 
     def __init__(self) -> None:
-        node = self
+        super().__init__(self._serve, raw=True)
         self.answers: list[tuple[int, dict]] = [(404, {})]
         self.requests: list[Request] = []
-        self.frame = lambda body: b"Content-Length: %d\r\n\r\n%s" % (len(body), body)
+        self.frame = lambda body: (body, {})
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def serve(self) -> None:
-                text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                node.requests.append(request := Request(self.path, self.headers, json.loads(text or "null")))
-                status, body = node.respond(request)
-                self.wfile.write(b"HTTP/1.1 %d Answer\r\n" % status + node.frame(json.dumps(body).encode()))
-
-            do_GET = do_POST = do_PUT = serve
-
-        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler, bind_and_activate=False)
-        self._server.request_queue_size = 128
-        self._server.server_bind()
-        self._server.server_activate()
-        self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
-        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.02,))
+    def _serve(self, _method: str, path: str, headers: Any, text: bytes) -> tuple[int, bytes, dict]:
+        self.requests.append(request := Request(path, headers, json.loads(text or "null")))
+        status, body = self.respond(request)
+        return status, *self.frame(json.dumps(body).encode())
 
     def respond(self, _request: Request) -> tuple[int, dict]:
         return self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
-
-    def __enter__(self) -> Node:  # noqa: PYI034
-        self._thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._server.shutdown()
-        self._server.server_close()
-        self._thread.join()
-
-
-def wait_until(condition: Callable[[], Any]) -> Any:
-    end, pause = time.monotonic() + 60, threading.Event()
-    while not (found := condition()):
-        assert time.monotonic() < end, "the condition did not come true"
-        pause.wait(0.05)
-    return found
-
-
-@contextlib.asynccontextmanager
-async def entered(manager: Any) -> AsyncIterator[Any]:
-    """Enters a context manager of either kind."""
-    async with contextlib.AsyncExitStack() as stack:
-        yield (
-            stack.enter_context(manager) if hasattr(manager, "__enter__") else await stack.enter_async_context(manager)
-        )
 
 
 def rows(database: psycopg.Connection) -> list:
@@ -110,6 +73,5 @@ def send(service: Participants, operation: str, xid: str = "", headers: dict | N
 
 def released(path: str) -> str:
     """The text of a file in version 0.4.0."""
-    return subprocess.run(
-        ["git", "show", f"e141d34:{path}"], cwd=SOURCE, check=True, capture_output=True, text=True
-    ).stdout
+    needs.history("e141d34")
+    return subprocess.check_output(["git", "show", f"e141d34:{path}"], cwd=SOURCE, text=True)

@@ -117,17 +117,18 @@ def test_it_stays_with_the_node_that_answers(node: Node) -> None:
 
 def test_an_answer_that_breaks_off_leaves_the_outcome_unknown(node: Node, clock: Clock, submit) -> None:
     slowly(node, clock, 29.5, DONE)
-    node.frame = lambda body: b"Content-Length: %d\r\n\r\n%s" % (len(body) + 1, body)
+    node.frame = lambda body: (body, {"Content-Length": len(body) + 1})
     with pytest.raises(OutcomeUnknown):
         submit(node.url, branches=BRANCHES)
 
 
 @pytest.mark.parametrize(
-    "frame", [b"\r\n%s%s", b"Transfer-Encoding: chunked\r\n\r\n1;a\r\n%s\r\n{:x}\r\n%s\r\n0\r\n\r\n"]
+    ("encoding", "frame"), [(None, b"%s%s"), ("chunked", b"1;a\r\n%s\r\n{:x}\r\n%s\r\n0\r\n\r\n")]
 )
-def test_an_answer_needs_no_length(node: Node, clock: Clock, frame: bytes, submit) -> None:
+def test_an_answer_needs_no_length(node: Node, clock: Clock, encoding: str | None, frame: bytes, submit) -> None:
+    headers = {"Content-Length": None, "Transfer-Encoding": encoding}
     slowly(node, clock, 29.5, DONE)
-    node.frame = lambda body: frame.replace(b"{:x}", b"%x" % (len(body) - 1)) % (body[:1], body[1:])
+    node.frame = lambda body: (frame.replace(b"{:x}", b"%x" % (len(body) - 1)) % (body[:1], body[1:]), headers)
     assert submit(node.url, branches=BRANCHES).results == {"pay": {"amount": "1.10"}}
 
 

@@ -14,14 +14,15 @@ from concordat_sdk import Aborted, Client, NotBegun, NoTransaction, current_xid,
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
 from fastapi import Response
 from fastapi.exceptions import RequestValidationError
-from support import SOURCE, Node, orders_on, prepared, rows, wait_until
+from stack import wait_until
+from support import SOURCE, Node, orders_on, prepared, rows
 
 TRACE = f"00-{'1' * 32}-{'2' * 16}-01"
 
 
-def answer_with(node, status, headers="Concordat-Steps: -"):
-    frame, node.answers = node.frame, [(status, {"quantity": 3})]
-    node.frame = lambda body: f"{headers}\r\nConnection: close\r\n".encode() + frame(body)
+def answer_with(node, status, header="Concordat-Steps: -"):
+    node.answers = [(status, {"quantity": 3})]
+    node.frame = lambda body: (body, dict([header.split(": ")]))
 
 
 @pytest.fixture
@@ -126,7 +127,7 @@ def test_parts_wait_for_a_place_up_to_their_limit(url):
     with JoinedRehearsal(service), ThreadPoolExecutor(1) as thread:
         with service.transaction():
             second = thread.submit(work)
-            wait_until(lambda: service._runtime.branches._waiting)
+            wait_until(lambda: service._runtime.branches._waiting, "a call waits")
             with outside(), pytest.raises(Aborted, match="max_parts"):
                 work()
         assert second.result()

@@ -12,7 +12,8 @@ from concordat_sdk.http_calls import request
 from concordat_sdk.locks import AsyncLocks, LockError, LockLost, LockRequest, Locks
 from concordat_sdk.locks.lease import Lease
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
-from support import SOURCE, orders_on, wait_until
+from stack import wait_until
+from support import SOURCE, orders_on
 
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/lease-vectors.json").read_text())
 
@@ -92,7 +93,7 @@ def test_nested_blocks_hear_of_a_deadlock(coordinators):
     with ThreadPoolExecutor(1) as thread, Locks(coordinators, owner="one", ttl=60) as locks:
         with locks.hold("a"):
             other = thread.submit(opposite)
-            wait_until(lambda: waiting(coordinators, "a"))
+            wait_until(lambda: waiting(coordinators, "a"), "a request waits for the lock")
             with pytest.raises(LockError) as caught:
                 locks.acquire("b", wait=60)
         assert (caught.value.code, other.result()) == ("lock-deadlock", True)
@@ -108,9 +109,9 @@ def test_a_cancelled_wait_leaves_the_queue_and_a_loss_cancels_the_block(coordina
     async def main():
         async with AsyncLocks(coordinators, owner="one", ttl=60) as locks, locks.hold("d"):
             second = asyncio.create_task(locks.acquire("d"))
-            await asyncio.to_thread(wait_until, lambda: waiting(coordinators, "d"))
+            await asyncio.to_thread(wait_until, lambda: waiting(coordinators, "d"), "a request waits for the lock")
             second.cancel()
-            await asyncio.to_thread(wait_until, lambda: not waiting(coordinators, "d"))
+            await asyncio.to_thread(wait_until, lambda: not waiting(coordinators, "d"), "the request is withdrawn")
             await asyncio.gather(locks.close(), asyncio.Event().wait())
 
     with pytest.raises(LockLost):

@@ -33,8 +33,8 @@ from concordat_sdk.testing import AsyncJoinedRehearsal, AsyncRehearsal, JoinedRe
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
 from sqlalchemy.ext.asyncio import create_async_engine
-from stack import call, free_ports
-from support import ORDER, SOURCE, orders_on, send, wait_until
+from stack import call, free_ports, wait_until
+from support import ORDER, SOURCE, orders_on, send
 from test_migrations import manage, migrate_with_alembic
 
 TAKE = "UPDATE stock SET quantity = quantity - 1 WHERE sku = 'lamp'"
@@ -216,7 +216,7 @@ def test_a_prepare_without_an_answer_stays_prepared(server, lamps):
 
     service = service_on(MySQLStore(connector(server, Deaf)))
     assert send(service, "prepare", "unanswered").status == 500
-    wait_until(lambda: "yes" in send(service, "prepare", "unanswered").body)
+    wait_until(lambda: "yes" in send(service, "prepare", "unanswered").body, "the service votes yes")
     assert (send(service, "commit", "unanswered").status, lamps()) == (200, 9)
 
 
@@ -333,10 +333,13 @@ def test_the_example_commits_its_first_transaction(server, lamps, coordinators):
     with subprocess.Popen(command, env=environment) as example, contextlib.ExitStack() as stack:
         stack.callback(example.kill)
         for name in ("stock", "reserved-stock"):
-            wait_until(lambda name=name: call("GET", f"{coordinators[0]}/v1/participants/{name}").status == 200)
+            wait_until(
+                lambda name=name: call("GET", f"{coordinators[0]}/v1/participants/{name}").status == 200,
+                "the service has registered",
+            )
         branches = [
             {"participant": "stock", "payload": {"sku": "lamp", "quantity": 1}},
             {"participant": "reserved-stock", "payload": {"sku": "desk", "quantity": 1}},
         ]
         print(Client(coordinators).submit("first-order", branches=branches).outcome)
-        wait_until(lambda: (lamps(), server.undecided("stock")) == (9, []))
+        wait_until(lambda: (lamps(), server.undecided("stock")) == (9, []), "the branch is committed")

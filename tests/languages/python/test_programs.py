@@ -9,7 +9,8 @@ import pytest
 from concordat_sdk import SAME_PAYLOAD, Aborted, Client
 from concordat_sdk.http_calls import request
 from fastapi import FastAPI
-from support import SOURCE, wait_until
+from stack import wait_until
+from support import SOURCE
 
 ORDER = {"cities": ["Rome", "Bari"], "cooling_off": 0}
 
@@ -53,11 +54,11 @@ def start(stage, xid, **order):
 
 
 def wait_for_stop(stage, reason):
-    wait_until(lambda: any(reason in one for one in stage.reasons))
+    wait_until(lambda: any(reason in one for one in stage.reasons), "the program stops")
 
 
 def final_phases(stage, xid):
-    wait_until(lambda: stage.client.status(f"{xid}.steps").completed)
+    wait_until(lambda: stage.client.status(f"{xid}.steps").completed, "the saga is complete")
     return [step["phase"] for step in stage.client.status(f"{xid}.steps").answer["branches"]]
 
 
@@ -102,7 +103,7 @@ def test_an_abort_undoes_a_program_that_waits(stage):
 def test_a_call_after_the_seal_begins_nothing(stage):
     call = {"participant": "trips", "payload": {"timeout": 120, "input": ORDER}}
     for path in ("/v1/branches/late/0/seal", "/v1/branches/late/0/commit-one-phase"):
-        assert wait_until(lambda path=path: post(stage.app, path, call)[1].get("outcome")) == "aborted"
+        assert wait_until(lambda path=path: post(stage.app, path, call)[1].get("outcome"), "an outcome") == "aborted"
     assert final_phases(stage, "late") == []
 
 

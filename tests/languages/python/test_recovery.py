@@ -13,7 +13,8 @@ from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.recovery import Recovery
 from concordat_sdk.registration import check_url
 from concordat_sdk.store import run
-from support import Node, orders_on, prepared, rows, send, wait_until
+from stack import wait_until
+from support import Node, orders_on, prepared, rows, send
 
 
 def prepare(service: Participants, order: str, **context: object) -> str:
@@ -35,7 +36,7 @@ def test_coordinators_and_then_participants_tell_the_outcome(url: str, database,
         {f"/inquiry/{name}": one for name, one in answers.items()} | {"/branches/d": (200, {"state": "committed"})},
     )
     with Node() as silent:
-        silent.frame = lambda _: b"Content-Length: 1\r\n\r\n"
+        silent.frame = lambda _: (b"", {"Content-Length": 1})
         for order in "abc":
             waiting = prepare(service, order, coordinators=[silent.url, node.url])
         prepare(service, "d", coordinators=[silent.url], participants=[{"branch": 1, "base_url": node.url}])
@@ -90,7 +91,8 @@ def test_a_stop_asks_for_its_branches_and_closes_its_connections(url: str, datab
     service.stop()
     assert rows(database) == [("a", 1)]
     wait_until(
-        lambda: not database.execute("SELECT FROM pg_stat_activity WHERE application_name = 'stopping'").rowcount
+        lambda: not database.execute("SELECT FROM pg_stat_activity WHERE application_name = 'stopping'").rowcount,
+        "the connections are closed",
     )
 
 

@@ -1,6 +1,6 @@
-"""Puts the package, its examples and its tests into the folder given, with what they import, and compiles them.
+"""install.py BUILD VARIANT: compiles the package, its examples and its tests in the folder, with what they import.
 
-Packages are kept in the user's cache, for all clones. When nothing has changed, nothing is done. After a change to package.json, run here:
+Packages are kept in the user's cache, for all clones. After a change to a package.json, run in its folder:
 
     npm install --package-lock-only --omit-lockfile-registry-resolved
 """
@@ -21,6 +21,8 @@ SDK = SOURCE / "participant-sdk" / "typescript"
 SCHEMAS = [SOURCE / "migrations" / name for name in ("participant.sql", "participant-mysql.sql")]
 VECTORS = SDK.parent / "contract" / "lease-vectors.json"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat"
+TESTS_OF_VARIANT = {"oldest": "scene", "released-examples": ("all.", "applications.", "database.")}  # prefixes
+NPM_CI = ("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
 
 
 def run(folder: Path, *command: str) -> None:
@@ -43,7 +45,7 @@ def packages() -> Path:
         if not (folder / "done").exists():
             for file in wanted:
                 shutil.copy(file, folder)
-            run(folder, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
+            run(folder, *NPM_CI)
             run(folder, "npx", "prisma", "generate", "--schema", "schema.prisma")
             models = (folder / "schema.prisma").read_text(encoding="utf-8")
             on_mysql = models.replace('"postgresql"', '"mysql"').replace('"generated"', '"generated/mysql"')
@@ -57,7 +59,7 @@ def assemble(build: Path, kept: Path) -> None:
     """`work` is a project that has installed the package. Its sources are beside it once more, for the compiler to check them."""
     work, package = build / "work", build / "work" / "node_modules" / "concordat-sdk"
     shutil.rmtree(work, ignore_errors=True)
-    shutil.copytree(HERE, work, ignore=shutil.ignore_patterns("*.py", "__pycache__", "run", "language.json"))
+    shutil.copytree(HERE, work, ignore=shutil.ignore_patterns("*.py", "__pycache__", "run", "language.json", "oldest"))
     shutil.copytree(SDK / "examples", work, dirs_exist_ok=True)
     shutil.copytree(SDK / "src", work / "sdk")
     shutil.copytree(kept / "generated", work / "generated")
@@ -72,15 +74,20 @@ def assemble(build: Path, kept: Path) -> None:
 
 
 def main() -> None:
-    build = Path(sys.argv[1])
-    inputs = digest(SOURCE / "package.json", *SCHEMAS, VECTORS, *sorted(file for folder in (HERE, SDK) for file in folder.rglob("*") if file.is_file()))
-    stamp = build / "stamp"
-    if stamp.exists() and stamp.read_text(encoding="utf-8") == inputs:
-        return
-    stamp.unlink(missing_ok=True)
-    assemble(build, packages())
-    run(build / "work", "npm", "run", "--silent", "compile")
-    stamp.write_text(inputs, encoding="utf-8")
+    build, variant, kept = Path(sys.argv[1]), sys.argv[2], packages()
+    work = build / "work"
+    assemble(build, kept)
+    (build / "borrowed").write_text(str(kept / "done"), encoding="utf-8")
+    if variant == "oldest":  # these packages are nearer than the kept ones, and hide them
+        run(HERE / "oldest", *NPM_CI)
+        for package in (HERE / "oldest" / "node_modules").iterdir():
+            package.rename(work / "node_modules" / package.name)
+        for example in work.glob("bank*.ts"):  # its @nestjs/typeorm would load the kept TypeORM
+            example.unlink()
+    for test in HERE.glob("*.ts"):
+        if not test.name.startswith(TESTS_OF_VARIANT.get(variant, "")):
+            (work / test.name).unlink()
+    run(work, "npm", "run", "--silent", "compile")
 
 
 if __name__ == "__main__":

@@ -265,7 +265,7 @@ function onPostgres(url: string) {
     insert: (tx, id) => tx`INSERT INTO item ${tx({ id })}`,
     nested: (tx, task) => tx.savepoint(task),
     ordinary: (task) => pool.begin(task),
-    rollback: (tx) => tx.rollback(),
+    rollback: (tx) => (tx as any).rollback?.() ?? tx`ROLLBACK`, // version 3 lacks the method
     close: () => pool.end(),
   });
 }

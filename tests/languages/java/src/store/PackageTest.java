@@ -78,10 +78,9 @@ class PackageTest {
 
     @Test
     void itNeedsNothingButJackson(@TempDir Path folder) throws IOException, InterruptedException {
-        Path source = Path.of("").toAbsolutePath();
+        String packages = Path.of(System.getenv("PACKAGES")).toUri().toString();
         Files.writeString(
-                folder.resolve("pom.xml"),
-                POM.replace("/path/to", source.resolve("build/languages/java").toString()));
+                folder.resolve("pom.xml"), POM.replace("file:///path/to/packages/", packages));
         Files.writeString(
                 folder.resolve("settings.xml"),
                 SETTINGS.formatted(folder.resolve("cache"), System.getProperty("user.home")));

@@ -1,0 +1,12 @@
+# Turns the tests and the examples into applications for Spring Boot 3.5, whose modules and packages have other names.
+/spring-boot-starter-parent/{n;s|>[0-9.]+<|>3.5.16<|}
+/>mybatis-spring</{n;s|>[0-9.]+<|>3.0.5<|}
+s/spring-boot-starter-webmvc/spring-boot-starter-web/
+s/spring-boot-starter-flyway/spring-boot-starter-jdbc/
+s/spring-boot-restclient/spring-boot-starter-web/
+s/boot\.(flyway|jackson|jdbc|transaction)\.autoconfigure/boot.autoconfigure.\1/
+s/boot\.hibernate\.autoconfigure/boot.autoconfigure.orm.jpa/
+s/boot\.(tomcat\.autoconfigure\.servlet|webmvc\.autoconfigure)/boot.autoconfigure.web.servlet/
+s/boot\.restclient\.autoconfigure/boot.autoconfigure.web.client/
+s/boot\.restclient/boot.web.client/
+s/TomcatServletWebServerAutoConfiguration/ServletWebServerFactoryAutoConfiguration/
