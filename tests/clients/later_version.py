@@ -6,12 +6,10 @@ member that openapi.yaml does not describe.
 Threads: one per connection.
 """
 
-import json
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from openapi import Specification
 from stack import call
+from stub import Stub
 
 SPECIFICATION = Specification()
 
@@ -28,38 +26,12 @@ def later(value, schema: dict):
     return value
 
 
-class LaterVersion:
+class LaterVersion(Stub):
     def __init__(self, url: str) -> None:
-        class Handler(BaseHTTPRequestHandler):
-            def do_GET(self):
-                self._pass_on(None)
+        def pass_on(method, path, _headers, body):
+            answer = call(method, url + path, None if method == "GET" else body)
+            responses = SPECIFICATION.operation(method, path)["responses"]
+            [(media, content)] = SPECIFICATION.resolve(responses[str(answer.status)])["content"].items()
+            return answer.status, later(answer.json, content["schema"]), {"Content-Type": media}
 
-            def do_POST(self):
-                self._pass_on(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-
-            def _pass_on(self, body):
-                answer = call(self.command, url + self.path, body)
-                responses = SPECIFICATION.operation(self.command, self.path)["responses"]
-                [(media, content)] = SPECIFICATION.resolve(responses[str(answer.status)])["content"].items()
-                text = json.dumps(later(answer.json, content["schema"])).encode()
-                self.send_response(answer.status)
-                self.send_header("Content-Type", media)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
-
-            def log_message(self, *_):
-                pass
-
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
-        self._thread = threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.05})
-        self._thread.start()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_) -> None:
-        self._server.shutdown()
-        self._server.server_close()
-        self._thread.join()
+        super().__init__(pass_on)

@@ -14,20 +14,15 @@ Threads: the server's; every method may be called from any thread.
 
 from __future__ import annotations
 
-import json
 import re
 import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from stub import Stub
 
 _TARGET = re.compile(r"^/(?P<name>[a-z0-9-]+)/v1/branches/(?P<xid>[A-Za-z0-9._-]+)/(?P<branch>\d+)/(?P<operation>[a-z-]+)$")
 _BATCH = re.compile(r"^/(?P<name>[a-z0-9-]+)/v1/branches:batch$")
 HOLD_SECONDS = 120
-
-
-class _Server(ThreadingHTTPServer):
-    daemon_threads = True
-    request_queue_size = 512  # a leader connects for all its transactions at once
 
 
 class Witness:
@@ -45,19 +40,14 @@ class Witness:
         self._retry_gaps: list[float] = []
         self._released = threading.Event()
         self._released.set()
-        self._server = _Server((host, 0), _handler_for(self))
-        self._thread = threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True)
-        self._thread.start()
+        self._server = Stub(self._respond, keep_alive=True, host=host).start()
 
     def base_url(self, name: str) -> str:
-        host, port = self._server.server_address
-        return f"http://{host}:{port}/{name}"
+        return f"{self._server.url}/{name}"
 
     def close(self) -> None:
         self.release()
-        self._server.shutdown()
-        self._server.server_close()
-        self._thread.join()
+        self._server.close()
 
     def hold(self) -> None:
         """From now on prepares wait."""
@@ -164,43 +154,11 @@ class Witness:
     def _breach(self, key: tuple[str, int], what: str) -> None:
         self.breaches.append(f"{key[0]}, branch {key[1]}: {what}")
 
-
-def _handler_for(witness: Witness):
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-        disable_nagle_algorithm = True
-
-        def do_POST(self) -> None:
-            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            single, batch = _TARGET.match(self.path), _BATCH.match(self.path)
-            if single:
-                answer = witness.execute(single["xid"], int(single["branch"]), single["operation"], body)
-                self.answer(answer["status"], answer)
-            elif batch:
-                answers = [witness.execute(item["xid"], item["branch"], item["operation"], item)
-                           for item in body["operations"]]
-                self.answer(200, {"answers": answers})
-            else:
-                self.answer(404, {"status": 404, "reason": self.path})
-
-        def answer(self, status: int, body: dict) -> None:
-            data = json.dumps(body).encode()
-            self.send_response(status)
-            self.send_header("Content-Type", "application/json")
-            self.send_header("Content-Length", str(len(data)))
-            self.end_headers()
-            try:
-                self.wfile.write(data)
-            except OSError:
-                self.close_connection = True  # the coordinator was killed
-
-        def log_message(self, *_) -> None:
-            """Requests are not logged."""
-
-        def handle(self) -> None:
-            try:
-                super().handle()
-            except OSError:
-                pass  # the same, while reading
-
-    return Handler
+    def _respond(self, method: str, path: str, _headers, body: dict) -> tuple[int, dict]:
+        if method == "POST" and (single := _TARGET.match(path)):
+            answer = self.execute(single["xid"], int(single["branch"]), single["operation"], body)
+            return answer["status"], answer
+        if method == "POST" and _BATCH.match(path):
+            answers = [self.execute(item["xid"], item["branch"], item["operation"], item) for item in body["operations"]]
+            return 200, {"answers": answers}
+        return 404, {"status": 404, "reason": path}

@@ -1,7 +1,6 @@
 """Drives branch_service processes over the participant contract, and plays the coordinator they inquire at."""
 
 import http.client
-import http.server
 import itertools
 import json
 import signal
@@ -13,6 +12,7 @@ from openapi import Specification
 from ports import free_ports
 from process_watch import Watch
 from stack import DEADLINE_SECONDS, program, wait_until
+from stub import Stub
 
 CONTRACT = Specification()
 NUMBERS = itertools.count(1)
@@ -199,37 +199,19 @@ class Database:
         self.cluster.drop_database(self.name)
 
 
-class FakeCoordinator:
+class FakeCoordinator(Stub):
     """Answers inquiries from a table; an xid that is not in it is undecided."""
 
     def __init__(self):
         self.outcomes = {}
         self.inquiries = []
-        outer = self
+        super().__init__(self._respond, keep_alive=True)
+        self.start()
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_GET(self):
-                xid = self.path.rsplit("/", 1)[1]
-                outer.inquiries.append(xid)
-                outcome = outer.outcomes.get(xid, "undecided")
-                body = json.dumps({"xid": xid, "outcome": outcome}).encode()
-                self.send_response(202 if outcome == "undecided" else 200)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.server.daemon_threads = True
-        self.url = f"http://127.0.0.1:{self.server.server_address[1]}"
-        self.thread = threading.Thread(target=self.server.serve_forever, daemon=True)
-        self.thread.start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
-        self.thread.join()
+    def _respond(self, method, path, _headers, _body):
+        if method != "GET":
+            return 501, "only inquiries are served"
+        xid = path.rsplit("/", 1)[1]
+        self.inquiries.append(xid)
+        outcome = self.outcomes.get(xid, "undecided")
+        return 202 if outcome == "undecided" else 200, {"xid": xid, "outcome": outcome}

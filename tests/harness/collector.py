@@ -10,12 +10,10 @@ Threads: spans may be read while programs send more.
 from __future__ import annotations
 
 import ssl
-import threading
 from dataclasses import dataclass
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Self
 
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from stub import Stub
 
 
 @dataclass(frozen=True)
@@ -29,39 +27,16 @@ class Span:
     failed: bool
 
 
-class Collector:
+class Collector(Stub):
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
+        super().__init__(self._respond, raw=True, keep_alive=True, tls=tls)
         self._bodies: list[bytes] = []
-        bodies = self._bodies
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_POST(self) -> None:
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                status = 200 if self.path == "/v1/traces" else 404
-                if status == 200:
-                    bodies.append(body)
-                self.send_response(status)
-                self.send_header("Content-Type", "application/x-protobuf")
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            def log_message(self, *_: object) -> None:
-                """Says nothing: the tests have their own words."""
-
-        self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        if tls:
-            self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
-        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self._server.server_port}"
-
-    def __enter__(self) -> Self:
-        threading.Thread(target=self._server.serve_forever, daemon=True).start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._server.shutdown()
-        self._server.server_close()
+    def _respond(self, method, path, _headers, body):
+        if (method, path) != ("POST", "/v1/traces"):
+            return 404, b""
+        self._bodies.append(body)
+        return 200, b"", {"Content-Type": "application/x-protobuf"}
 
     def trace(self, trace_id: str) -> list[Span]:
         """All spans of one trace that have arrived."""

@@ -11,19 +11,18 @@ import base64
 import json
 import ssl
 import subprocess
-import threading
 import time
 import urllib.parse
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Self
+
+from stub import Stub
 
 
 def encoded(raw: bytes) -> str:
     return base64.urlsafe_b64encode(raw).decode().rstrip("=")
 
 
-class IdentityProvider:
+class IdentityProvider(Stub):
     """`requests` holds the forms of all that were answered with a token, which is good for `seconds`."""
 
     seconds = 600
@@ -39,20 +38,8 @@ class IdentityProvider:
                                  text=True).stdout.strip().removeprefix("Modulus=")
         self.keys.write_text(json.dumps({"keys": [{"kty": "RSA", "kid": "1", "alg": "RS256", "use": "sig", "e": "AQAB",
                                                    "n": encoded(bytes.fromhex(modulus))}]}), encoding="ascii")
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), self._handler())
-        if tls is not None:
-            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
-        self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server.server_port}/realms/test/token/"
-        self.thread = threading.Thread(target=self.server.serve_forever)
-
-    def __enter__(self) -> Self:
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.server.shutdown()
-        self.thread.join()
-        self.server.server_close()
+        super().__init__(self._answer, raw=True, tls=tls)
+        self.url += "/realms/test/token/"
 
     def token(self, name: str) -> str:
         now = int(time.time())
@@ -62,33 +49,14 @@ class IdentityProvider:
                                    capture_output=True).stdout
         return f"{signed}.{encoded(signature)}"
 
-    def _answer(self, path: str, authorization: str, form: dict[str, str]) -> tuple[int, dict[str, object]]:
-        scheme, _, credentials = authorization.partition(" ")
+    def _answer(self, method: str, path: str, headers, body: bytes) -> tuple[int, dict[str, object]]:
+        form = dict(urllib.parse.parse_qsl(body.decode()))
+        scheme, _, credentials = headers["Authorization"].partition(" ")
         name, _, secret = base64.b64decode(credentials).decode().partition(":")
         name, secret = urllib.parse.unquote(name), urllib.parse.unquote(secret)
-        if path != urllib.parse.urlsplit(self.url).path or form.get("grant_type") != "client_credentials":
+        if (method, path) != ("POST", urllib.parse.urlsplit(self.url).path) or form.get("grant_type") != "client_credentials":
             return 400, {"error": "invalid_request"}
         if scheme != "Basic" or self.clients.get(name) != secret:
             return 401, {"error": "invalid_client", "error_description": "unknown client or wrong secret"}
         self.requests.append(form)
         return 200, {"access_token": self.token(name), "token_type": "Bearer", "expires_in": self.seconds}
-
-    def _handler(self) -> type[BaseHTTPRequestHandler]:
-        provider = self
-
-        class Handler(BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-                status, members = provider._answer(self.path, self.headers["Authorization"],
-                                                   dict(urllib.parse.parse_qsl(body)))
-                text = json.dumps(members).encode()
-                self.send_response(status)
-                self.send_header("Content-Type", "application/json")
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
-
-            def log_message(self, *_: object) -> None:
-                """Nobody reads it."""
-
-        return Handler

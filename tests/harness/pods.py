@@ -6,13 +6,11 @@
 
 from __future__ import annotations
 
-import json
 import signal
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from stack import Cluster, Node
+from stub import Stub
 
 TOKEN = "token-of-the-pods"
 SET = "/apis/apps/v1/namespaces/shop/statefulsets/nodes"
@@ -24,12 +22,10 @@ class Pods(Cluster):
     def __init__(self, most: int, folder: Path, settings: dict[str, str] | None = None) -> None:
         self.replicas = 0
         self.refusal = 0  # status with which the API server answers instead
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), self._handler())
-        self.thread = threading.Thread(target=self.server.serve_forever)
-        self.thread.start()
+        self.server = Stub(self._answer, keep_alive=True).start()
         (folder / "token").write_text(f"{TOKEN}\n", encoding="utf-8")
         super().__init__(most, folder, {
-            "kubernetes.stateful_set": "shop/nodes", "kubernetes.api": f"http://127.0.0.1:{self.server.server_port}",
+            "kubernetes.stateful_set": "shop/nodes", "kubernetes.api": self.server.url,
             "kubernetes.credentials": str(folder), **(settings or {})})
         self.all = self.nodes
         self.nodes = []
@@ -54,32 +50,10 @@ class Pods(Cluster):
     def close(self) -> None:
         self.nodes = self.all
         super().close()
-        self.server.shutdown()
-        self.thread.join()
-        self.server.server_close()
+        self.server.close()
 
-    def _answer(self, path: str, authorization: str | None) -> tuple[int, dict]:
-        if self.refusal or authorization != f"Bearer {TOKEN}" or path != SET:
+    def _answer(self, method: str, path: str, headers, _body) -> tuple[int, dict]:
+        if self.refusal or headers["Authorization"] != f"Bearer {TOKEN}" or (method, path) != ("GET", SET):
             return self.refusal or 403, {"kind": "Status", "message": "refused"}
         return 200, {"kind": "StatefulSet", "metadata": {"name": "nodes"},
                      "spec": {"replicas": self.replicas, "ordinals": {"start": 1}}}
-
-    def _handler(self) -> type[BaseHTTPRequestHandler]:
-        owner = self
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def do_GET(self) -> None:
-                status, answer = owner._answer(self.path, self.headers.get("Authorization"))
-                body = json.dumps(answer).encode()
-                self.send_response(status)
-                self.send_header("Content-Type", "application/json")
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_: object) -> None:
-                """Tests tell what is wrong."""
-
-        return Handler

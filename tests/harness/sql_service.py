@@ -7,13 +7,12 @@ branch_service: {"steps": [SQL], "vote", "result"}. "reason" is that of a no.
 
 from __future__ import annotations
 
-import http.server
 import json
 import re
-import threading
-from typing import Any, Self
+from typing import Any
 
 import psycopg
+from stub import Stub
 
 ROUTE = re.compile(r"/v1/branches/([A-Za-z0-9._-]{1,64})/([0-9]{1,5})(?:/(?:ballots/)?([a-z-]+))?$")
 YES = '{"status": 200, "vote": "yes"}'
@@ -76,59 +75,32 @@ class Calls:
         return self.call("answer", operation, xid, branch, "the transaction was aborted" if operation == "abort" else None)
 
 
-class SqlService:
+class SqlService(Stub):
     def __init__(self, url: str) -> None:
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            wbufsize = -1
-            disable_nagle_algorithm = True
+        def respond(method, path, headers, body):
+            answer = answer_to(url, method, path, headers, body.decode())
+            return json.loads(answer).get("status", 200), answer.encode()
 
-            def do_POST(self) -> None:
-                text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                answer = answer_to(url, self, text.decode())
-                self.send_response(json.loads(answer).get("status", 200))
-                self.send_header("Content-Length", str(len(answer.encode())))
-                self.end_headers()
-                self.wfile.write(answer.encode())
-
-            do_GET = do_POST
-
-            def log_message(self, *_: Any) -> None:
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.server.handle_error = lambda *_: None  # a balancer resets connections
-        self.server.daemon_threads = True
-        self.port = self.server.server_address[1]
-        self.thread = threading.Thread(target=self.server.serve_forever, daemon=True)
-
-    def __enter__(self) -> Self:
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.server.shutdown()
-        self.server.server_close()
-        self.thread.join()
+        super().__init__(respond, raw=True, keep_alive=True)
 
 
-def answer_to(url: str, request: http.server.BaseHTTPRequestHandler, text: str) -> str:
-    route = ROUTE.match(request.path)
-    if not route or int(route[2]) > 65535 or (route[3] is None) != (request.command == "GET"):
+def answer_to(url: str, method: str, path: str, headers: Any, text: str) -> str:
+    route = ROUTE.match(path)
+    if not route or int(route[2]) > 65535 or (route[3] is None) != (method == "GET"):
         return '{"status": 404}'
     xid, branch, operation = route[1], int(route[2]), route[3] or "status"
     try:
         body = json.loads(text or "{}")
-        if request.command == "POST" and "/ballots/" not in request.path and (body["operation"], type(body["epoch"])) != (operation, int):
+        if method == "POST" and "/ballots/" not in path and (body["operation"], type(body["epoch"])) != (operation, int):
             raise ValueError
     except (ValueError, LookupError, TypeError):
         return '{"status": 400, "reason": "no JSON, or operation or epoch is missing"}'
     calls = Calls(url)
     with calls.connection:
         if operation == "prepare":
-            return calls.prepare(xid, branch, body, request.headers.get("Concordat-Work"))
+            return calls.prepare(xid, branch, body, headers.get("Concordat-Work"))
         if operation == "commit-one-phase":
             return calls.work(operation, xid, branch, body.get("payload"))
         if operation in ("commit", "abort"):
             return calls.finish(operation, xid, branch)
-        return calls.call("serve", operation, xid, branch, json.dumps(body), body.get("capability") or request.headers.get("Concordat-Capability"))
+        return calls.call("serve", operation, xid, branch, json.dumps(body), body.get("capability") or headers.get("Concordat-Capability"))

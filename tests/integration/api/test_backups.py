@@ -2,11 +2,10 @@
 
 import re
 import subprocess
-import threading
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from stack import Cluster, call, program, register_participant, wait_until
+from stub import Stub
 
 QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms", "api.leader_wait": "500ms"}
 
@@ -145,14 +144,6 @@ def test_an_incomplete_answer_replaces_nothing(cluster, tmp_path):
     file = tmp_path / "backup"
     saved(cluster.nodes[0].url, file)
     whole = file.read_bytes()
-
-    class CutOff(BaseHTTPRequestHandler):
-        def do_GET(self):
-            self.send_response(200)
-            self.end_headers()
-            self.wfile.write(whole[:-1])
-
-    with HTTPServer(("127.0.0.1", 0), CutOff) as proxy:
-        threading.Thread(target=proxy.handle_request, daemon=True).start()
-        done = save(f"http://127.0.0.1:{proxy.server_port}", file)
+    with Stub(lambda *_: (200, whole[:-1], {"Content-Length": None, "Content-Type": None})) as proxy:
+        done = save(proxy.url, file)
     assert done.returncode == 7 and "cut off" in done.stderr and file.read_bytes() == whole

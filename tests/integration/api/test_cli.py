@@ -5,13 +5,13 @@ import os
 import socket
 import subprocess
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import needs
 import pytest
 from api_client import transaction
 from fake_participant import answer, hang
 from stack import free_ports, program, wait_until
+from stub import Stub
 
 OK, REFUSED, USAGE, UNREACHABLE, NOT_FOUND, CONFLICT, OUTCOME_UNKNOWN, UNHEALTHY = range(8)
 
@@ -157,29 +157,9 @@ def test_unreachable_and_fall_back(concordat, cluster):
     assert concordat("--server", cluster.nodes[0].url, "txn", "list", server=nowhere).returncode == OK
 
 
-class Refusing(BaseHTTPRequestHandler):
-    """A coordinator that has one answer to everything."""
-
-    def answer(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        status, problem = self.server.answer
-        body = json.dumps({"title": "a test", **problem}).encode()
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_POST = do_PUT = answer
-
-    def log_message(self, *_):
-        pass
-
-
 def refusing(status, code, effect):
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Refusing)
-    server.answer = status, {"code": code, "effect": effect}
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server
+    """A coordinator that has one answer to everything."""
+    return Stub(lambda *_: (status, {"title": "a test", "code": code, "effect": effect}))
 
 
 @pytest.mark.parametrize(("later", "code"), [
@@ -188,10 +168,7 @@ def refusing(status, code, effect):
 def test_a_later_refusal_does_not_deny_an_effect(concordat, later, code):
     """The first server may have begun the transaction: only who knows it can say that it has not."""
     with refusing(504, "outcome-unknown", "unknown") as first, refusing(*later) as second:
-        urls = [f"http://127.0.0.1:{server.server_port}" for server in (first, second)]
-        done = concordat("--server", urls[1], "txn", "submit", "--branch", "a=1", server=urls[0])
-        for server in (first, second):
-            server.shutdown()
+        done = concordat("--server", second.url, "txn", "submit", "--branch", "a=1", server=first.url)
     assert done.returncode == code, done.stderr
     assert (code == OUTCOME_UNKNOWN) == ("--idempotency-key cli-" in done.stderr)
 

@@ -3,49 +3,35 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import json
 import threading
 from collections.abc import Iterator
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from page_participant import Participant
 from stack import call
+from stub import Stub
 
 GRACE_MS = 300
 
 
-class Routes(BaseHTTPRequestHandler):
-    def log_message(self, *_: object) -> None:
-        pass
-
-    def serve(self) -> None:
-        try:
-            body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
-        except json.JSONDecodeError:
-            self.reply(400, {"status": 400})
-            return
-        if replica := next(self.server.replicas):
-            headers = {name: value for name, value in self.headers.items() if name.lower().startswith("concordat")}
-            passed = call(self.command, replica + self.path, body or None, 60, headers)
-            self.reply(passed.status, passed.json)
-            return
-        xid, branch, *rest = self.path.split("/")[3:]
-        body |= {"operation": rest[-1]} if rest else {"operation": "status"}
-        if capability := self.headers.get("Concordat-Capability"):
-            body.setdefault("capability", capability)
-        body |= {"xid": xid, "branch": int(branch), "work": self.headers.get("Concordat-Work")}
-        answer = self.server.participant.answer(**body)
-        self.reply(answer.get("status", 200), answer)
-
-    do_GET = do_POST = serve
-
-    def reply(self, status: int, answer: dict) -> None:
-        body = json.dumps(answer).encode()
-        self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+def serve(participant: Participant, replicas: Iterator[str | None], method, path, headers, text) -> tuple[int, dict]:
+    try:
+        body = json.loads(text or "{}")
+    except json.JSONDecodeError:
+        return 400, {"status": 400}
+    if replica := next(replicas):
+        ours = {name: value for name, value in headers.items() if name.lower().startswith("concordat")}
+        passed = call(method, replica + path, body or None, 60, ours)
+        return passed.status, passed.json
+    xid, branch, *rest = path.split("/")[3:]
+    body |= {"operation": rest[-1]} if rest else {"operation": "status"}
+    if capability := headers.get("Concordat-Capability"):
+        body.setdefault("capability", capability)
+    body |= {"xid": xid, "branch": int(branch), "work": headers.get("Concordat-Work")}
+    answer = participant.answer(**body)
+    return answer.get("status", 200), answer
 
 
 def by_ballot(participant: Participant, entry: dict) -> str | None:
@@ -97,19 +83,11 @@ def recover(participant: Participant, stopped: threading.Event) -> None:
 def page_service(participant: Participant, replica: str | None = None) -> Iterator[str]:
     """Serves the routes, and gives their URL. Every second call goes to the replica, if there is one."""
     stopped = threading.Event()
-    with ThreadingHTTPServer(("127.0.0.1", 0), Routes) as server:
-        server.participant, server.replicas = participant, itertools.cycle((None, replica))
-        server.socket.listen(64)
-        threads = [
-            threading.Thread(target=server.serve_forever, args=(0.01,)),
-            threading.Thread(target=recover, args=(participant, stopped)),
-        ]
-        for thread in threads:
-            thread.start()
+    with Stub(functools.partial(serve, participant, itertools.cycle((None, replica))), raw=True) as server:
+        recovery = threading.Thread(target=recover, args=(participant, stopped))
+        recovery.start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}"
+            yield server.url
         finally:
             stopped.set()
-            server.shutdown()
-            for thread in threads:
-                thread.join()
+            recovery.join()

@@ -8,13 +8,13 @@ import shutil
 import subprocess
 import threading
 from contextlib import ExitStack, contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import manual
 import pytest
 from snapshots import PATIENT, cut_snapshots, database_options
 from stack import Cluster, call, free_ports, metric, program, wait_until
 from stock_bank import BALANCED, NAMES, ROWS, UNITS, StockBank, transfer_body
+from stub import Stub
 
 CUTS, RESTORE = "docs/guides/cuts.md", "docs/operating/restore.md"
 NO_SNAPSHOT = 125
@@ -75,30 +75,17 @@ def breaking_first_cut(bank, meanwhile=lambda: None):
     """Yields the URL of a proxy that breaks the first cut. Like a follower, it does not serve the state of a cut."""
     is_broken = threading.Event()
 
-    class Proxy(BaseHTTPRequestHandler):
-        def forward(self):
-            body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "null")
-            path = "/v1/cuts/1-1/state" if self.path.endswith("/state") else self.path
-            answer = call(self.command, bank.cluster.urls[0] + path, body)
-            if self.command == "DELETE" and not is_broken.is_set():
-                is_broken.set()
-                meanwhile()
-                answer = call("DELETE", f"{bank.cluster.urls[0]}/v1/cuts/1-1")
-            self.send_response(answer.status)
-            self.send_header("Content-Length", str(len(answer.text.encode())))
-            self.end_headers()
-            self.wfile.write(answer.text.encode())
+    def forward(method, path, _headers, body):
+        path = "/v1/cuts/1-1/state" if path.endswith("/state") else path
+        answer = call(method, bank.cluster.urls[0] + path, json.loads(body or "null"))
+        if method == "DELETE" and not is_broken.is_set():
+            is_broken.set()
+            meanwhile()
+            answer = call("DELETE", f"{bank.cluster.urls[0]}/v1/cuts/1-1")
+        return answer.status, answer.text.encode()
 
-        do_GET = do_POST = do_DELETE = forward
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
-        thread = threading.Thread(target=proxy.serve_forever, args=(0.02,))
-        thread.start()
-        try:
-            yield f"http://127.0.0.1:{proxy.server_port}"
-        finally:
-            proxy.shutdown()
-            thread.join()
+    with Stub(forward, raw=True) as proxy:
+        yield proxy.url
 
 
 def commit(bank, kind, giver="orders", taker="inventory"):

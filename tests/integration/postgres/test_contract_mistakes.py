@@ -3,10 +3,10 @@
 import contextlib
 import json
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from stack import call
+from stub import Stub
 from test_contract_check import check
 
 # mistake -> the check that must find it
@@ -52,7 +52,7 @@ BALLOT_MISTAKES = {
 MISTAKES |= BALLOT_MISTAKES
 
 
-class Careless:
+class Careless(Stub):
     """A participant in memory that keeps to the contract but for one mistake. It has no recovery but a single ballot."""
 
     def __init__(self, mistake=None):
@@ -60,46 +60,19 @@ class Careless:
         self.branches = {}  # key -> dict(state, work, epoch)
         self.effects = {}
         self.lock = threading.Lock()
-        careless = self
+        super().__init__(self.respond, raw=True, keep_alive=True)
+        self.start()
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
-
-            def do_GET(self):
-                if self.path.startswith("/effects/"):
-                    self.tell(200, {"effects": careless.effects.get(self.path.rsplit("/", 1)[1], 0)})
-                    return
-                self.tell(*careless.state(self.path, self.headers.get("Concordat-Capability")))
-
-            def do_POST(self):
-                text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                if self.headers.get_all("Content-Type") != ["application/json"]:  # as strict as gunicorn
-                    self.tell(400, {"reason": "one Content-Type is needed"})
-                else:
-                    self.tell(*careless.order(self.path, text))
-
-            def tell(self, status, body):
-                if careless.mistake != "no_status_member":
-                    body = {"status": status, **body}
-                text = json.dumps(body).encode()
-                self.send_response(status)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
-
-            def log_message(self, *_):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_address[1]}"
-        self.thread = threading.Thread(target=self.server.serve_forever, args=(0.05,))
-        self.thread.start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
-        self.thread.join()
+    def respond(self, method, path, headers, text):
+        if method == "GET" and path.startswith("/effects/"):
+            status, body = 200, {"effects": self.effects.get(path.rsplit("/", 1)[1], 0)}
+        elif method == "GET":
+            status, body = self.state(path, headers.get("Concordat-Capability"))
+        elif headers.get_all("Content-Type") != ["application/json"]:  # as strict as gunicorn
+            status, body = 400, {"reason": "one Content-Type is needed"}
+        else:
+            status, body = self.order(path, text)
+        return status, body if self.has("no_status_member") else {"status": status, **body}
 
     def has(self, mistake):
         return self.mistake == mistake

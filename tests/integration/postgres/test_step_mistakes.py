@@ -2,9 +2,9 @@
 
 import json
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from stub import Stub
 from test_contract_check import check
 
 UNDO = 32768  # number of the first branch that undoes a step
@@ -35,7 +35,7 @@ MISTAKES = {
 WITHOUT_SEAL = {"abort_leaves_nothing", "aborts_what_is_done", "older"}
 
 
-class Steps:
+class Steps(Stub):
     """Serves `commit-one-phase` and `seal`, or `abort` in its place, in memory; keeps to the contract but for one mistake."""
 
     def __init__(self, mistake=None):
@@ -43,40 +43,17 @@ class Steps:
         self.branches = {}  # key -> answer
         self.effects = {}
         self.lock = threading.Lock()
-        steps = self
+        super().__init__(self.respond, raw=True, keep_alive=True)
+        self.start()
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
-
-            def do_GET(self):
-                found = self.path.startswith("/effects/")
-                self.tell(200 if found else 404, {"effects": steps.effects.get(self.path.rsplit("/", 1)[1], 0)})
-
-            def do_POST(self):
-                text = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                assert self.headers["Concordat-Results"] == "1"
-                self.tell(*steps.call(self.path, text))
-
-            def tell(self, status, body):
-                text = json.dumps(body if steps.mistake == "no_status" else {"status": status, **body}).encode()
-                self.send_response(status)
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text)
-
-            def log_message(self, *_):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_address[1]}"
-        self.thread = threading.Thread(target=self.server.serve_forever, args=(0.05,))
-        self.thread.start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
-        self.thread.join()
+    def respond(self, method, path, headers, text):
+        if method == "GET":
+            status = 200 if path.startswith("/effects/") else 404
+            body = {"effects": self.effects.get(path.rsplit("/", 1)[1], 0)}
+        else:
+            assert headers["Concordat-Results"] == "1"
+            status, body = self.call(path, text)
+        return status, body if self.has("no_status") else {"status": status, **body}
 
     def has(self, *mistakes):
         return self.mistake in mistakes

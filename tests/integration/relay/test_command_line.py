@@ -94,10 +94,10 @@ def test_a_connection_string_that_cannot_be_read(conninfo):
 def test_an_argument_that_holds_a_password():
     """What a service prints goes to its log."""
     for name, argument in (("concordat-relay", "postgresql://relay:topsecret@db"), ("concordat", "http://ann:topsecret@node"),
-                              ("concordatd", "--api.listne=http://ann:topsecret@node"),
-                              ("concordat-relay", "relay:topsecret@tcp(db)/orders"), ("concordat", "Host=db;Pwd=topsecret")):
+                           ("concordatd", "--api.listne=http://ann:topsecret@node"),
+                           ("concordat-relay", "relay:topsecret@tcp(db)/orders"), ("concordat", "Host=db;Pwd=topsecret")):
         done = subprocess.run([program(name), argument], capture_output=True, text=True, check=False, timeout=30)
-        assert done.returncode == 2, (program, done)
+        assert done.returncode == 2, (name, done)
         assert "***" in done.stderr and "secret" not in done.stderr + done.stdout, done.stderr
 
 
