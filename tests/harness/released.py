@@ -3,9 +3,9 @@
     released.program("f02bd46", "concordatd")   # a path; a test skips where the clone does not have that history
 
 Each program is built once and kept in the user's cache (XDG_CACHE_HOME), for all clones of a machine. From any process; one
-builds, the others wait. As a program, this file builds:
+builds, the others wait. As a program, this file builds what the job `upgrades` needs, or the programs that are named:
 
-    PYTHONPATH=scripts tests/harness/released.py f02bd46 concordatd order-service
+    PYTHONPATH=scripts tests/harness/released.py [f02bd46 concordatd order-service]
 """
 
 from __future__ import annotations
@@ -20,7 +20,11 @@ from pathlib import Path
 
 import needs
 
-VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0"}
+VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0", "8b047cc": "0.5.0"}
+PROGRAMS = ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service")
+# The job `upgrades` runs all programs of these versions, and the node of two older ones.
+INSTALLED = ("e141d34", "8b047cc")
+_TESTED = {"f02bd46": ("concordatd",), "825b72f": ("concordatd",), **dict.fromkeys(INSTALLED, PROGRAMS)}
 
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / "released"
 # What compiles soonest.
@@ -33,6 +37,7 @@ _TOGETHER = {
     "f02bd46": ("-DCONCORDAT_TOGETHER=40",),
     "825b72f": ("-DCONCORDAT_TOGETHER=16",),
     "e141d34": ("-DCONCORDAT_TOGETHER=16",),
+    "8b047cc": ("-DCONCORDAT_TOGETHER=16",),
 }
 # Sources with a name that another one of their folder has, too.
 _ALONE = {"aa1b374": (
@@ -82,10 +87,18 @@ def build(commit: str, *names: str) -> Path:
 
 
 @cache
+def text(commit: str, path: str) -> str:
+    """A file of a released version."""
+    needs.history(commit)
+    return subprocess.check_output(["git", "-C", needs.SOURCE, "show", f"{commit}:{path}"], encoding="utf-8")
+
+
+@cache
 def program(commit: str, name: str) -> Path:
     """concordatd, concordat, concordat-relay, order-service, inventory-service or shipping-service."""
     return build(commit, name) / name
 
 
 if __name__ == "__main__":
-    print(build(sys.argv[1], *sys.argv[2:]))
+    for release, programs in ({sys.argv[1]: sys.argv[2:]} if sys.argv[1:] else _TESTED).items():
+        print(build(release, *programs))

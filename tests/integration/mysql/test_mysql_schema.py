@@ -4,6 +4,7 @@ import re
 import subprocess
 
 import pymysql
+import released
 from mysql_branches import new_name, work
 from mysql_server import PASSWORD, SCHEMA
 from page_participant import Participant
@@ -84,6 +85,25 @@ def test_apply_completes_the_tables_of_a_service_beside_its_branches(database):
         page = Participant(database.server, database.name, reserves=database.style != "xa")
         assert page.answer("prepare", xid, payload=work(xid))["vote"] == "yes"
     assert [page.answer("commit", xid)["outcome"] for xid in "abc"] == ["committed"] * 3
+
+
+def test_a_database_of_0_5_0_keeps_its_rows_and_works(database):
+    """The released procedures write the rows. Two branches stay undecided during the upgrade."""
+    run_whole(database, released.text("8b047cc", "migrations/participant-mysql.sql"))
+    before = installed(database)
+    page = Participant(database.server, database.name, reserves=database.style != "xa")
+    assert [page.answer("prepare", xid, payload=work(xid))["vote"] for xid in "abcd"] == ["yes"] * 4
+    assert (page.answer("commit", "a")["outcome"], page.answer("abort", "b")["outcome"]) == ("committed", "aborted")
+    database.execute("INSERT INTO concordat_outbox (topic, payload) VALUES ('orders', 'x')")
+
+    done = schema("apply", "--database", database.server.url(database.name))
+    assert (done.returncode, installed(database)) == (0, NAMES | before), done.stderr
+    service = database.service()
+    assert [service.ask("prepare", xid, work(xid)).vote for xid in "be"] == ["no", "yes"]
+    assert [service.ask("commit", xid).outcome for xid in "ace"] == ["committed"] * 3
+    assert page.answer("abort", "d")["outcome"] == "aborted"
+    assert ([database.count(xid) for xid in "abcde"], database.undecided()) == ([1, 0, 1, 0, 1], [])
+    assert database.execute("SELECT payload FROM concordat_outbox") == [(b"x",)]
 
 
 def test_apply_without_a_server_shows_no_password():

@@ -1,10 +1,13 @@
-"""A service of this version on the tables of version 0.1.0: it serves first, and upgrades them as soon as they are free."""
+"""A service of this version on the tables of a released one: it serves first, and upgrades them as soon as they are free."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import released
+from sql_service import Calls
 from stack import wait_until
-from test_migrations import NAMES, apply, catalogue, run
+from test_migrations import CATALOGUE, NAMES, SCRIPTS, apply, catalogue, run
 
 EVENT = "INSERT INTO concordat_outbox (topic, payload) VALUES ('orders', 'x')"
 
@@ -47,3 +50,36 @@ def test_who_asks_for_nothing_but_tables_hears_why_there_are_none(database):
     assert "the prepared transaction concordat:left-behind:0; nothing was changed" in refused.stderr
     database.service().stop()
     assert database.prepared() == ["concordat:left-behind:0"]
+
+
+@pytest.mark.parametrize("tool", ["command", "script"])
+def test_a_database_of_0_5_0_keeps_its_rows_and_works(empty_database, cluster, with_tables, tool):
+    """The released functions write the rows. This version finishes a prepared branch, and then upgrades."""
+    database = empty_database
+    database.execute(released.text("8b047cc", "migrations/participant.sql"))
+    assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(22,)]
+    work = "INSERT INTO item VALUES ('a', 1)"
+    calls = Calls(database.url)
+    with calls.connection:
+        for xid, decision in (("done", "commit"), ("undone", "abort"), ("open", None)):
+            calls.prepare(xid, 0, {"operation": "prepare", "epoch": 1, "payload": {"steps": [work], "vote": "yes"}})
+            if decision:
+                calls.finish(decision, xid, 0)
+    database.execute(EVENT)
+
+    service = database.service(schema="there")
+    assert service.commit("open").outcome == "committed"
+    if tool == "command":
+        assert apply(database.url).returncode == 0
+    else:
+        database.execute(SCRIPTS.with_suffix(".sql").read_text(encoding="utf-8"))
+
+    def schema(rows):
+        """Without the inbox's partitions, and without the test's own table."""
+        return [line for (line,) in rows if not re.search(r"concordat_inbox_\d{8}|^\w+ item\b", line)]
+
+    assert schema(database.execute(CATALOGUE)) == schema(cluster.execute(with_tables, CATALOGUE))
+    assert service.commit("done").outcome == "committed"
+    assert service.prepare("undone", work).vote == "no"
+    assert (service.prepare("new", work, EVENT).vote, service.commit("new").outcome) == ("yes", "committed")
+    assert (database.count(), database.execute("SELECT count(*) FROM concordat_outbox")) == (3, [(2,)])

@@ -9,8 +9,6 @@ from run_seed import generator
 from shop import Shop
 from stack import Cluster
 
-PROGRAMS = ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service")
-
 
 @pytest.fixture
 def rng(request):
@@ -27,7 +25,7 @@ def bootstrap():
 @pytest.fixture
 def earlier_shop(request, bootstrap, tmp_path):
     """Three nodes, both services, relay and consumer of the commit that the test is parametrized with: a Shop and its Events."""
-    programs = released.build(request.param, *PROGRAMS)
+    programs = released.build(request.param, *released.PROGRAMS)
     with PostgresCluster(settings=UNSYNCED) as postgres:
         with pytest.MonkeyPatch.context() as environment:
             environment.setenv("CONCORDAT_BUILD_DIR", str(programs.parent))

@@ -4,7 +4,7 @@
 
 As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
 
-    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.4.0
+    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.5.0
 """
 
 from __future__ import annotations
@@ -31,6 +31,10 @@ CARDS = {
     "undo": {"path": "/undo", "body": {"order": {"$": "/result/id"}}, **REPEATS},
 }
 HOOKED = {"do": {"path": "/do", "answers": {"202": "wait"}, "body": {"hook": {"$": "/hook"}}}}
+POLL = {"path": "{/headers/location}", "at": "/state", "done": ["ready"], "wait": ["running"]}
+FILMS = {"do": {"path": "/do", "repeats": True, "answers": {"202": "wait"}, "poll": POLL, "result": {"$": "/body/url"}}}
+TICKETS = {"do": {"path": "/do", "repeats": True}, "undo": {"path": "/undo", "repeats": True, "seals": True}}
+JOINED = {"callers": ["shop", "orders"], "endpoint": "POST /debit"}
 
 
 def unpack(version: str, folder: Path) -> dict:
@@ -50,6 +54,43 @@ def register_level_4(cluster, orders_url: str, cards_url: str, call_timeout: str
     register_participant(cluster, "tenants", orders_url, metadata={"tenant": "X-Tenant"})
     register_participant(cluster, "cards", cards_url, call_timeout=call_timeout, plain=CARDS)
     register_participant(cluster, "hooked", cards_url, plain={**HOOKED, "hooks_url": cluster.urls[0]})
+
+
+def register_level_5(cluster, suffix: str, orders_url: str, plain_url: str, call_timeout: str) -> None:
+    from stack import register_participant
+
+    register_participant(cluster, f"account{suffix}", orders_url)
+    register_participant(cluster, f"paused{suffix}", orders_url)
+    register_participant(cluster, f"films{suffix}", plain_url, call_timeout=call_timeout, plain=FILMS)
+    register_participant(cluster, f"tickets{suffix}", plain_url, call_timeout=call_timeout, plain=TICKETS)
+
+
+def add_level_5(cluster, orders, plain, suffix: str) -> None:
+    """Stores one of everything that version 0.5.0 has added. The names end with `suffix`."""
+    from fake_participant import answer
+    from stack import call, wait_until
+
+    def ask(method: str, path: str, body: dict, **headers: str) -> None:
+        told = call(method, f"{cluster.urls[0]}/v1/{path}", body, headers=headers)
+        assert told.status in (200, 201, 202), told
+
+    def begin(name: str, script: list, **members) -> None:
+        seen = len(plain.calls)
+        plain.script(*script)
+        step = {"name": name, "participant": name + suffix, "payload": {"order": name + suffix}, **members}
+        saga = {"protocol": "saga", "timeout": "3s", "steps": [step]}
+        ask("PUT", f"transactions/{name}{suffix}", saga, Prefer="respond-async")
+        wait_until(lambda: len(plain.calls) >= seen + len(script), f"{name} has made its calls")
+
+    register_level_5(cluster, suffix, orders.url, plain.url, "10m")
+    ask("POST", f"participants/paused{suffix}/pause", {"reason": "upgrade"})
+    begin("films", [(202, {}, {"Location": f"/jobs/7{suffix}"}), "held"], pivot=True)
+    begin("tickets", [422, "held"], compensation={})
+    path = f"transactions/joined{suffix}"
+    ask("PUT", path, {"protocol": "saga", "mode": "interactive", "joined": True, "timeout": "10m"})
+    ask("POST", f"{path}/steps", {"name": "debit", "participant": f"account{suffix}", "joined": JOINED})
+    orders.script("commit", answer(503))
+    ask("POST", f"{path}/commit", {"steps": ["debit"]})
 
 
 def add_level_4(url: str, cards, suffix: str) -> dict:
@@ -95,7 +136,7 @@ def make(commit: str, version: str) -> None:
     from stack import Cluster, call, register_participant, wait_until
 
     known: dict = {"outcomes": {}, "token": 0}
-    with tempfile.TemporaryDirectory() as name, FakeParticipant() as orders, PlainService() as cards:
+    with tempfile.TemporaryDirectory() as name, FakeParticipant() as orders, PlainService() as cards, FakeParticipant() as account:
         folder = Path(name)
         with Cluster(1, folder, SETTINGS) as cluster:
             (node,) = cluster.nodes
@@ -111,6 +152,9 @@ def make(commit: str, version: str) -> None:
             if version >= "0.4.0":
                 register_level_4(cluster, orders.url, cards.url, "10m")
                 known["level_4"] = {"-snapshot": add_level_4(node.url, cards, "-snapshot")}
+            if version >= "0.5.0":
+                known["group_id"] = call("GET", f"{node.url}/v1/cluster").json["group_id"]
+                add_level_5(cluster, account, cards, "-snapshot")
             branches = {"branches": [{"participant": "orders", "payload": {"filling": "x" * 20_000}}] * 2}
             for number in range(12):
                 submit(f"kept-{number}", {**branches, "metadata": {"order": str(number)}})
@@ -124,6 +168,8 @@ def make(commit: str, version: str) -> None:
                 known["token"] = call("POST", f"{node.url}/v1/locks", claim).json["locks"][0]["token"]
             if version >= "0.4.0":
                 known["level_4"]["-log"] = add_level_4(node.url, cards, "-log")
+            if version >= "0.5.0":
+                add_level_5(cluster, account, cards, "-log")
             orders.script("commit", answer(503))
             submit(UNHEARD, branches)
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")
@@ -131,6 +177,9 @@ def make(commit: str, version: str) -> None:
                 # Other tests get these ports of 127.0.0.1 later, and must not get the calls.
                 gone = [one.url.replace("127.0.0.1", "127.0.4.1") for one in (orders, cards)]
                 register_level_4(cluster, *gone, "500ms")
+            if version >= "0.5.0":
+                for suffix in known["level_4"]:
+                    register_level_5(cluster, suffix, *gone, "500ms")
             node.kill()
         (folder / "known.json").write_text(json.dumps(known, indent=1), encoding="utf-8")
         ARCHIVES.mkdir(exist_ok=True)

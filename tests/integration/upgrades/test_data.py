@@ -1,13 +1,15 @@
 """What one version has stored the other opens: after an upgrade, and after going back."""
 
+import re
 import subprocess
 
 import pytest
 import released
 from fake_participant import FakeParticipant
-from stack import Cluster, call, program, register_participant, wait_until
+from stack import SOURCE, Cluster, call, program, register_participant, wait_until
 from test_upgrades import VERSIONS
 
+THIS_VERSION = re.search(r"^ +VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text(encoding="utf-8"), re.MULTILINE)[1]
 FILLING = "x" * 20_000  # a few of them make a snapshot
 
 
@@ -41,7 +43,8 @@ def version_of(path):
     return subprocess.run([path, "--version"], capture_output=True, text=True, check=True).stdout.split()[-1]
 
 
-@pytest.mark.parametrize("commit", VERSIONS)
+# The tree has the number of the last release until it gets that of the next one.
+@pytest.mark.parametrize("commit", [commit for commit in VERSIONS if released.VERSIONS[commit] != THIS_VERSION])
 def test_the_version_of_each_node_is_shown(commit, tmp_path):
     """In the middle of an upgrade, whichever node is asked."""
     earlier = released.program(commit, "concordatd")

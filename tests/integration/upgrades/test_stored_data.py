@@ -54,5 +54,43 @@ def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
         assert read("participants/tenants")["metadata"] == {"tenant": "X-Tenant"}
 
 
+@pytest.mark.parametrize("suffix", ["-snapshot", "-log"])
+@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.5.0"])
+def test_what_a_released_version_has_stored_at_level_5_goes_on(version, suffix, tmp_path):
+    known = stored.unpack(version, tmp_path)
+    snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
+    assert b"CCS5" in snapshot
+    for name in ("joined", "paused", "/jobs/7"):
+        assert (f"{name}{suffix}".encode() in snapshot) == (suffix == "-snapshot")
+    with (FakeParticipant() as account, PlainService() as films, PlainService() as tickets,
+          Cluster(1, tmp_path, stored.SETTINGS) as cluster):
+        cluster.start()
+
+        def read(path):
+            return call("GET", f"{cluster.urls[0]}/v1/{path}").json
+
+        def ends_as(name, state):
+            path = f"transactions/{name}{suffix}"
+            wait_until(lambda: read(path)["state"] == state, lambda: f"{state}: {read(path)}")
+            return read(path)
+
+        assert read("cluster")["group_id"] == known["group_id"]
+        assert read(f"participants/paused{suffix}")["paused"]
+
+        register_participant(cluster, f"account{suffix}", account.url)
+        joined = ends_as("joined", "committed")
+        assert (joined["joined"], joined["branches"][0]["joined"]) == (True, stored.JOINED)
+        assert account.of(f"joined{suffix}", "commit")
+
+        films.script(*[(200, {"state": "ready", "url": "film.mp4"}, {})] * 20)
+        register_participant(cluster, f"films{suffix}", films.url, plain=read(f"participants/films{suffix}")["plain"])
+        assert ends_as("films", "committed")["branches"][0]["result"] == "film.mp4"
+        assert {(seen.method, seen.target) for seen in films.calls} == {("GET", f"/jobs/7{suffix}")}
+
+        register_participant(cluster, f"tickets{suffix}", tickets.url, plain=read(f"participants/tickets{suffix}")["plain"])
+        ends_as("tickets", "aborted")
+        assert {seen.target for seen in tickets.calls} == {"/undo"}
+
+
 def test_there_is_a_disk_of_each_released_version():
     assert sorted(released.VERSIONS.values()) == stored.VERSIONS

@@ -9,10 +9,11 @@ from functools import partial
 from pathlib import Path
 
 import pytest
+import released
 from shop import Customers, Order
 from stack import call, program, wait_until
 
-VERSIONS = os.environ.get("CONCORDAT_UPGRADE_FROM", "e141d34").split()
+VERSIONS = os.environ.get("CONCORDAT_UPGRADE_FROM", "").split() or released.INSTALLED
 ROUNDS = int(os.environ.get("CONCORDAT_UPGRADES", "1"))
 WORKERS = 4
 # The last customer orders chairs at the order service: nobody else wants the same rows, and each of these orders must commit.
