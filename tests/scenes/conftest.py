@@ -3,20 +3,16 @@
 import contextlib
 import functools
 import socket
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/postgres"))
-
 import stage
 from mysql_server import MysqlServer
 from partners import Peer, ProxiedNode
 from postgres import UNSYNCED, PostgresCluster
 from replicas import create_template
 from stack import Cluster, free_ports, program
+from stub import Stub
 
 SHARED_OPTIONS = ("--max-connections=500", "--innodb-monitor-enable=trx_rw_commits")
 # No scene crashes a server. With these options a commit costs MySQL half the processor time.
@@ -32,10 +28,19 @@ OPTIONS = {
 }
 
 
+def pytest_configure(config):
+    config.addinivalue_line("markers", "sample(name): only the stores of this sample play the scene; see samples.py")
+
+
 def pytest_collection_modifyitems(items):
-    """A service that is stopped or killed takes no more work, so those scenes are the last."""
+    """A service that is stopped or killed takes no more work, so those scenes are its last.
+
+    Idle services poll their databases. So the scenes with other services follow when the `stores` have stopped.
+    """
     last = ("test_a_stop_waits_for_prepared_branches", "test_a_killed_test_leaves_no_node")
-    items.sort(key=lambda item: item.name in last)
+    items.sort(
+        key=lambda item: ("grouped_stores" in item.fixturenames, "stores" not in item.fixturenames, item.name in last)
+    )
 
 
 @pytest.fixture(scope="session")
@@ -62,7 +67,7 @@ def server_of(request):
 @pytest.fixture(scope="session")
 def group():
     group = stage.Group()
-    with stage.Stub(group.respond) as stub:
+    with Stub(group.respond) as stub:
         group.url = stub.url
         yield group
 
@@ -119,10 +124,8 @@ def stores(server_of, group, node, tmp_path_factory):
                 declared,
             )
         )
-    for service, its_stores in zip(services, by_language.values(), strict=True):
+    for service in services:
         service.start()
-        for store in its_stores:
-            store.service = service
     everything = [store for its_stores in by_language.values() for store in its_stores]
     for store in everything:
         store.service.wait_for_url(f"{store.url}/readyz", stage.START_SECONDS)
@@ -164,7 +167,7 @@ def grouped_stores(server_of, group, groups, tmp_path_factory):
             service = stage.scene_service(language, *arguments, groups=listed)
             for store in stores:
                 store.dialect.create()
-                store.service, store.temporary = service, folder
+                store.temporary = folder
             service.start()
             stack.callback(service.kill)
             everything += stores
@@ -187,13 +190,20 @@ def play_grouped(request, grouped_stores):
 
 
 @pytest.fixture
-def play(request, stores):
-    """A decorator that runs the function for each store. The scene has the name of the test, without `test_`."""
-    return lambda scene: stage.play(stores, request.node.originalname.removeprefix("test_"), scene)
+def cast(request, stores):
+    """All stores, or the sample that the scene is marked with."""
+    mark = request.node.get_closest_marker("sample")
+    return stage.sample(stores, *mark.args) if mark else stores
 
 
 @pytest.fixture
-def play_clients(request, stores):
+def play(request, cast):
+    """A decorator that runs the function for each store. The scene has the name of the test, without `test_`."""
+    return lambda scene: stage.play(cast, request.node.originalname.removeprefix("test_"), scene)
+
+
+@pytest.fixture
+def play_clients(request, cast):
     """The same for one store of each kind of client."""
-    clients = [store for store in stores if store.declared.get("client")]
+    clients = [store for store in cast if store.declared.get("client")]
     return lambda scene: stage.play(clients, request.node.originalname.removeprefix("test_"), scene)

@@ -1,9 +1,12 @@
 """What the scenes say differently to each kind of database server. An object stands for one database."""
 
+import contextlib
 import json
 
 import psycopg
+import pymysql
 from sql_service import Calls
+from stack import wait_until
 
 
 class Dialect:
@@ -17,6 +20,16 @@ class Dialect:
     def roll_back_all(self):
         for gid in self.prepared():
             self.end("ROLLBACK", gid)
+
+    def clear(self):
+        """Ends the branches of a service that was killed. The server rejects that while their sessions still exist."""
+
+        def is_clear():
+            with contextlib.suppress(psycopg.Error, pymysql.Error):
+                self.roll_back_all()
+            return not self.prepared()
+
+        wait_until(is_clear, "all branches are rolled back")
 
     def undecided(self):
         """The branches that have voted yes, in the style that this server has for the work."""
@@ -160,6 +173,9 @@ class Mysql(Dialect):
 
 
 class Mariadb(Mysql):
+    def clear(self):
+        self.sql("DELETE FROM concordat_reservation WHERE state = 'reserved'")
+
     def undecided(self):
         return self.sql("SELECT xid FROM concordat_reservation WHERE state = 'reserved'")
 

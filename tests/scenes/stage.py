@@ -13,6 +13,7 @@ import pytest
 from dialects import DIALECTS
 from language import FOLDER, LANGUAGES, Language
 from mysql_server import mysqld
+from samples import SAMPLES
 from stack import Program, call, program, wait_until
 
 HERE = Path(__file__).resolve().parent
@@ -183,10 +184,35 @@ class Store:
         return self.dialect.lock_waits()
 
 
-def scene_service(language, declared, stores, coordinators, log, variables=None, **members):
+class Service(Program):
+    def __init__(self, name, command, log, stores):
+        super().__init__(name, command, log)
+        self.stores = stores
+        for store in stores:
+            store.service = self
+
+    def wait_until_ready(self):
+        for store in self.stores:
+            self.wait_for_url(f"{store.url}/readyz", START_SECONDS)
+
+
+def restart(services):
+    """Removes what a failed scene may have left: a crash, blocked threads, lost connections, undecided branches."""
+    for service in services:
+        service.watch.expect_exit()
+        service.kill()
+    for service in services:
+        for store in service.stores:
+            store.dialect.clear()
+        service.start()
+    for service in services:
+        service.wait_until_ready()
+
+
+def scene_service(language, declared, stores, coordinators, log, variables=None, variant="current", **members):
     """The process that serves the stores of one language. It is not started yet. Each store gets the `members`."""
     if language in LANGUAGES:
-        library = Language(language)
+        library = Language(language, variant)
         library.install()
         command, environment = map(library.filled, declared["command"]), library.environment()
     else:
@@ -204,7 +230,15 @@ def scene_service(language, declared, stores, coordinators, log, variables=None,
             for name, one in zip(declared["stores"], stores, strict=True)
         }
     )
-    return Program(f"scenes in {language}", ["env", *(f"{k}={v}" for k, v in environment.items()), *command], log)
+    command = ["env", *(f"{name}={value}" for name, value in environment.items()), *command]
+    return Service(f"scenes in {language} ({variant})", command, log, stores)
+
+
+def sample(stores, name):
+    """The stores of one of the SAMPLES, unless the environment asks for more."""
+    if os.environ.get("CONCORDAT_EVERY_STORE") or os.environ.get("CONCORDAT_STORES"):
+        return stores
+    return [store for store in stores if store.name in SAMPLES[name]]
 
 
 def play(stores, name, scene):
@@ -214,12 +248,15 @@ def play(stores, name, scene):
         try:
             scene(store)
         except Exception:  # noqa: BLE001 - the report names every store that fails
-            store.dialect.roll_back_all()
             return f"---- {store.name}\n{traceback.format_exc(limit=-4)}{store.service.log_tail(5)}"
         return None
 
     cast = [store for store in stores if name not in store.without]
+    assert cast or os.environ.get("CONCORDAT_STORES"), "no store takes part in this scene"
     with ThreadPoolExecutor(max(len(cast), 1)) as pool:
-        failures = list(filter(None, pool.map(attempt, cast)))
+        failures = {store: failure for store, failure in zip(cast, pool.map(attempt, cast), strict=True) if failure}
     if failures:
-        pytest.fail("\n".join(failures), pytrace=False)
+        try:
+            restart({store.service for store in failures})
+        finally:
+            pytest.fail("\n".join(failures.values()), pytrace=False)

@@ -18,8 +18,8 @@ INVALID = {"path": "/v1/branches/no/such/path", "headers": {}, "body": "{}"}
 
 
 @pytest.fixture
-def play(request, stores):
-    libraries = [store for store in stores if not store.name.startswith("cpp/")]
+def play(request, cast):
+    libraries = [store for store in cast if not store.name.startswith("cpp/")]
 
     def play(scene, is_chosen=lambda _: True):
         stage.play(filter(is_chosen, libraries), request.node.originalname.removeprefix("test_"), scene)
@@ -56,6 +56,7 @@ def answers_to(store, *requests, headers=None):
     ]
 
 
+@pytest.mark.sample("web")
 def test_answers_offer_batches(play):
     @play
     def _(store):
@@ -79,6 +80,7 @@ def test_each_step_of_a_batch_has_its_own_answer_and_effect(play):
         assert (answers[1]["reason"], store.items(xid)) == ('a "no" \\ ü', [f"{xid}-kept"])
 
 
+@pytest.mark.sample("databases")
 def test_each_decision_of_a_batch_has_its_own_answer_and_effect(play):
     def scene(store):
         xid = new_id()
@@ -91,6 +93,7 @@ def test_each_decision_of_a_batch_has_its_own_answer_and_effect(play):
     play(scene, lambda store: store.prepares)
 
 
+@pytest.mark.sample("web")
 def test_a_call_of_a_batch_sees_only_its_own_headers(play):
     @play
     def _(store):
@@ -112,6 +115,7 @@ def test_a_call_of_a_batch_sees_only_its_own_headers(play):
         assert events == {"0": traces[0], "1": traces[1]}
 
 
+@pytest.mark.sample("databases")
 def test_a_batch_does_not_wait_for_a_step_that_waits_for_a_lock(play):
     """The step goes on. On a machine that stands still it meets its lock time-out, and the scene begins again."""
 
@@ -133,6 +137,7 @@ def test_a_batch_does_not_wait_for_a_step_that_waits_for_a_lock(play):
     play(scene, lambda store: store.prepares)
 
 
+@pytest.mark.sample("web")
 def test_an_invalid_batch_has_no_effect(play):
     @play
     def _(store):
@@ -145,9 +150,9 @@ def test_an_invalid_batch_has_no_effect(play):
         assert store.state(xid) == "unknown"
 
 
-def test_unfinished_calls_of_batches_are_limited(play, stores):
+def test_unfinished_calls_of_batches_are_limited(play, cast):
     """A coordinator repeats calls that still run, so a database that stands still would let them pile up."""
-    chosen = {store.service: store for store in stores if store.kind == "postgresql"}.values()
+    chosen = {store.service: store for store in cast if store.kind == "postgresql"}.values()
 
     def scene(store):
         xid = new_id()

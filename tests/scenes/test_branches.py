@@ -69,6 +69,7 @@ def test_a_record_takes_effect_once(play):
         assert store.notes(event) == ["a", "b"]
 
 
+@pytest.mark.sample("databases")
 def test_metrics_count_votes_and_outcomes(play):
     names = [f'concordat_branch_votes_total{{vote="{vote}"}}' for vote in ("yes", "no")]
     names.append('concordat_branch_outcomes_total{outcome="committed"}')
@@ -114,6 +115,7 @@ def test_a_reservation_is_confirmed_or_released_once(play):
             assert (done.member("outcome"), store.notes(xid)) == ("committed", ["confirm", "reserve"])
 
 
+@pytest.mark.sample("databases")
 def test_a_reservation_is_released_after_a_refusal_and_by_recovery(play):
     @play
     def _(store):
@@ -140,6 +142,7 @@ def test_a_confirmation_that_fails_is_repeated(play):
         assert store.notes(xid) == ["confirm", "reserve"]
 
 
+@pytest.mark.sample("databases")
 def test_recovery_keeps_a_reservation_that_commits_in_one_phase(play):
     """The confirmation fails for longer than the grace. On MySQL and MariaDB recovery need not ask for the outcome."""
 

@@ -6,6 +6,7 @@ import time
 import pytest
 import stage
 from stack import SOURCE
+from stub import Stub
 
 pytestmark = pytest.mark.timeout(func_only=True)
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/client-vectors.json").read_text(encoding="utf-8"))
@@ -30,7 +31,7 @@ def test_client(stores, nobody, case):
                 members = VECTORS["documents"][answer["is"]] | members
             return answer["status"], answer.get("text") or {"xid": path.split("/")[3], **members}
 
-        with stage.Stub(respond) as node:
+        with Stub(respond) as node:
             urls = [{"scripted": node.url, "closed": nobody}[one] for one in case.get("nodes", ["scripted"])]
             call = VECTORS["call"] | case.get("call", {})
             answer = store.post("/client", coordinators=urls, deadline_ms=deadline_ms, **call)

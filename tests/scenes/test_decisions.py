@@ -100,6 +100,7 @@ def test_a_decision_arrives_after_the_server_has_ended_all_sessions(play):
 
 
 @pytest.mark.parametrize(("pre_committed", "outcome"), [((), "aborted"), ((0, 2), "committed")])
+@pytest.mark.sample("databases")
 def test_three_phase_commit_ends_without_the_group(play, pre_committed, outcome):
     """The store has all three branches. The group rejects inquiries once they have voted.
 

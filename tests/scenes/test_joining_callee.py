@@ -73,6 +73,7 @@ def test_a_service_is_read_first_and_written_once(play, node, peer):
         assert (ran, node.commit(xid, steps), store.items(xid)) == ([], "committed", [xid])
 
 
+@pytest.mark.sample("web")
 def test_a_call_back_is_rejected_at_once(play, node, peer):
     @play
     def _(store):
@@ -130,6 +131,7 @@ def test_a_joined_handler_cannot_escape(play, node):
                 assert answer.status in (409, 500), escape
 
 
+@pytest.mark.sample("web")
 def test_a_forged_or_late_header_commits_nothing(play, node):
     @play
     def _(store):
@@ -161,6 +163,7 @@ def test_an_abort_between_step_and_claim_leaves_nothing(play, node):
         assert (store.items(xid), store.prepared()) == ([], [])
 
 
+@pytest.mark.sample("databases")
 def test_a_step_whose_answer_is_lost_is_added_once(play, node):
     @play
     def _(store):
@@ -170,6 +173,7 @@ def test_a_step_whose_answer_is_lost_is_added_once(play, node):
         assert (len(node.steps(xid)), node.commit(xid, steps), store.items(xid)) == (1, "committed", [xid])
 
 
+@pytest.mark.sample("web")
 def test_a_callee_passes_the_receipts_of_its_callees_on(play, node, peer):
     @play
     def _(store):
@@ -216,6 +220,7 @@ def test_any_replica_votes_past_a_full_pool(play, node):
         assert store.sql(f"SELECT version FROM item WHERE id = '{xid}'") == [(7,)]
 
 
+@pytest.mark.sample("databases")
 def test_recovery_only_aborts_a_branch_that_has_not_voted(play, node):
     @play
     def _(store):

@@ -72,6 +72,7 @@ def test_an_error_of_the_caller_aborts_and_reaches_it(play, peer, aborts):
         assert wait_until(lambda: store.notes(note), "the hook runs") == [":abort"]
 
 
+@pytest.mark.sample("web")
 def test_a_swallowed_failure_aborts_unless_it_was_a_get(play, peer, transaction, aborts):
     @play
     def _(store):
@@ -81,6 +82,7 @@ def test_a_swallowed_failure_aborts_unless_it_was_a_get(play, peer, transaction,
         assert transaction(store, ["try", peer.call(lambda _: (404, {}), "GET")])["result"] == "committed"
 
 
+@pytest.mark.sample("web")
 def test_a_callee_without_the_middleware_aborts_and_is_named(play, peer, aborts):
     @play
     def _(store):
@@ -89,6 +91,7 @@ def test_a_callee_without_the_middleware_aborts_and_is_named(play, peer, aborts)
             assert plain[2].removeprefix(peer.url) in aborts(store, plain)["error"]
 
 
+@pytest.mark.sample("web")
 def test_receipts_must_be_those_of_the_steps(play, peer, aborts):
     @play
     def _(store):
@@ -97,6 +100,7 @@ def test_receipts_must_be_those_of_the_steps(play, peer, aborts):
         assert [aborts(store, one)["result"] for one in (doubled, from_a_cache)] == ["aborted"] * 2
 
 
+@pytest.mark.sample("web")
 def test_a_call_under_way_aborts(play, peer, aborts):
     @play
     def _(store):
@@ -110,6 +114,7 @@ def test_a_call_under_way_aborts(play, peer, aborts):
         store.post("/detached")
 
 
+@pytest.mark.sample("web")
 def test_a_call_without_the_context_is_not_sent(play, peer, transaction, aborts):
     @play
     def _(store):
@@ -134,6 +139,7 @@ def test_the_deadline_aborts(play, node, peer, transaction, aborts):
         assert transaction(store, peer.reads(lambda sent: node.abort(sent.xid)))["result"] == "aborted"
 
 
+@pytest.mark.sample("databases")
 def test_a_commit_without_an_outcome_is_repeated_or_unknown(play, node, peer, transaction):
     """The commit arrives. A gateway then loses the answer, or answers in the node's place."""
 
@@ -166,6 +172,7 @@ def test_a_commit_without_an_outcome_is_repeated_or_unknown(play, node, peer, tr
         assert (told["result"], told["xid"] in told["error"]) == ("unknown", True), told
 
 
+@pytest.mark.sample("databases")
 def test_the_work_does_not_run_without_a_transaction(play, node, peer, monkeypatch):
     monkeypatch.setattr(node, "rejects_openings", True)
 

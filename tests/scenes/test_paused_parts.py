@@ -7,6 +7,7 @@ from stage import new_id, repeat
 pytestmark = pytest.mark.timeout(func_only=True)
 
 
+@pytest.mark.sample("web")
 def test_a_paused_part_is_rolled_back(play, node):
     def names_the_pause(answer):
         return "paused" in answer.text

@@ -28,6 +28,7 @@ def context(store, url, protocol):
     return {"protocol": protocol, "coordinators": [url], "participants": peers, **quorum}
 
 
+@pytest.mark.sample("databases")
 def test_an_inquiry_tells_the_age_of_its_branch(play):
     """The group has forgotten the transaction as soon as the branch is a second old."""
 
@@ -80,6 +81,7 @@ def backdate_reservation(store, xid):
     store.sql(f"UPDATE concordat_{table} SET {column} = {column} - INTERVAL '1' DAY WHERE xid = '{xid}'")
 
 
+@pytest.mark.sample("databases")
 def test_a_forgotten_commit_is_not_rolled_back(play, forgetful_node):
     """Reservations of yesterday come back. Their peer is busy until the node has had its chance to abort them."""
     last_request = {"old-2pc": "/v1/inquiry/old-2pc", "old-3pc": "/v1/transactions/old-3pc/ballots/promise"}
@@ -149,6 +151,7 @@ def lose(store, prefix):
         store.sql(f"DELETE FROM concordat_{table} WHERE left(xid, {len(prefix)}) = '{prefix}'")
 
 
+@pytest.mark.sample("databases")
 def test_a_repeated_commit_tells_whether_the_database_has_the_branch(play):
     @play
     def _(store):

@@ -10,6 +10,8 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 
 def play_on(kind, stores):
+    if kind == "mysql":
+        needs.mysql()
     return lambda scene: stage.play([store for store in stores if store.kind == kind], "", scene)
 
 
