@@ -72,7 +72,7 @@ install_mysql() {
 # The oldest PostgreSQL that the manual promises. Debian has only one version.
 install_old_postgres() {
     if has_micromamba || [[ -e "$cache/postgres-13.complete" ]]; then
-        install_once postgres-13 movable_from_conda_forge postgresql=13
+        install_once postgres-13 from_conda_forge postgresql=13
         link postgres-13 old-postgres=bin/postgres
     fi
 }
@@ -99,11 +99,8 @@ install_unless_complete() { # folder source package
 }
 
 from_conda_forge() { # folder package
-    download micromamba micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "${@:2}"
+    download micromamba micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge "$2"
 }
-
-# For a program that runs from a copy, as another user. It then reads the time zones in /usr/share, not in the cache.
-movable_from_conda_forge() { from_conda_forge "$@" --relocate-prefix /usr; } # folder package
 
 from_go_module() { download go env PATH="$links:$PATH" GOBIN="$1/bin" go install "$2"; } # folder package
 

@@ -68,11 +68,37 @@ def _bin_directory():
     return (exact or candidates)[0]
 
 
+def _relocate(program, folder):
+    """conda writes the folder of the installation into a program, with room for 255 bytes. This writes another one."""
+    content = program.read_bytes()
+    installed = subprocess.check_output([program.with_name("pg_config"), "--configure"])
+    paths = re.escape(re.search(rb"'--prefix=(.*?)'", installed)[1]) + rb"(/[\w/]+)\0+"
+    program.write_bytes(re.sub(paths, lambda path: (bytes(folder) + path[1]).ljust(len(path[0]), b"\0"), content))
+
+
+@contextlib.contextmanager
+def oldest_binaries():
+    """The programs of the oldest supported version. They are a copy, for the user `postgres` cannot enter root's home."""
+    import needs  # only pytest has it on its path
+
+    needs.old_postgres()
+    installed = (needs.TOOLS / "old-postgres").resolve().parents[1]
+    with tempfile.TemporaryDirectory(prefix="concordat-pg-programs-") as folder:
+        copy = Path(folder) / installed.name
+        copy.mkdir()
+        for part in ("bin", "lib", "share"):
+            copy_files(installed / part, copy / part)
+        for name in ("postgres", "initdb"):
+            _relocate(copy / "bin" / name, copy)
+        subprocess.run(["chmod", "-R", "a+rX", folder], check=True)
+        yield copy / "bin"
+
+
 class PostgresCluster:
     """One server. Usable as a context manager; close() stops it and removes its directory."""
 
-    def __init__(self, max_prepared_transactions=200, max_connections=200, settings=None, start=True):
-        self.binaries = _bin_directory()
+    def __init__(self, max_prepared_transactions=200, max_connections=200, settings=None, start=True, binaries=None):
+        self.binaries = binaries or _bin_directory()
         self.directory = Path(tempfile.mkdtemp(prefix="concordat-pg-"))
         self.data = self.directory / "data"
         self.log = self.directory / "server.log"
