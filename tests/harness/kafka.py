@@ -104,7 +104,7 @@ def class_archive(jars):
         if not archive.exists():
             fresh = archive.with_suffix(".new")
             with KafkaBroker(jvm_options=[f"-XX:ArchiveClassesAtExit={fresh}"]) as broker:
-                broker.stop()
+                broker.stop(START_SECONDS)  # the JVM writes the archive now
             fresh.rename(archive)
     return archive
 
@@ -127,8 +127,9 @@ class KafkaBroker:
         if jvm_options is None:
             jvm_options = [f"-XX:SharedArchiveFile={class_archive(self.jars)}"]
         # Most code runs only during the start, a third of which would be spent compiling it.
-        compiler = [] if measured else ["-XX:TieredStopAtLevel=1", "-XX:CompileThresholdScaling=8"]
-        self.jvm_options = [*compiler, *jvm_options,
+        compiler = [] if measured else ["-XX:TieredStopAtLevel=1", "-XX:CompileThresholdScaling=2"]
+        memory = [] if measured else ["-Xmn32m", "-XX:+UseTransparentHugePages"]  # fewer page faults
+        self.jvm_options = [*compiler, *memory, *jvm_options,
                             *(f"-D{name}={value}" for name, value in (system_properties or {}).items())]
         self.directory = Path(tempfile.mkdtemp(prefix="concordat-kafka-"))
         self.log = self.directory / "broker.log"
@@ -174,13 +175,13 @@ class KafkaBroker:
         if not poll(self._answers, START_SECONDS, first_pause=0.05):
             raise KafkaFailure(f"the broker did not start in {START_SECONDS} s:\n{self.log_since(marker)}")
 
-    def stop(self):
+    def stop(self, seconds=STOP_SECONDS):
         """Orderly stop."""
         if self.process is None:
             return
         self.process.terminate()
         try:
-            self.process.wait(STOP_SECONDS)
+            self.process.wait(seconds)
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()
@@ -264,6 +265,8 @@ class KafkaBroker:
             "background.threads": "2",
             "controlled.shutdown.enable": "false",
             "metadata.max.idle.interval.ms": "0",  # else an idle broker writes twice a second
+            "metrics.jmx.exclude": ".*",
+            "auto.include.jmx.reporter": "false",
         }
         if sasl_users:
             users = " ".join(f'user_{name}="{password}"' for name, password in sasl_users.items())

@@ -36,6 +36,9 @@ START_SECONDS = 300
 _AS_ROOT = ["--user=root"] if os.geteuid() == 0 else []
 _SMALL = {"mariadb": ["--innodb-log-file-size=16M", "--innodb-buffer-pool-size=32M"],
           "mysql": ["--innodb-redo-log-capacity=16M", "--innodb-buffer-pool-size=32M", "--performance-schema=OFF"]}
+# Options for tests. The system's cache survives kill -9, so a sync shows nothing there, and it doubles the server's work.
+UNSYNCED = {"mariadb": ("--innodb-flush-method=nosync", "--debug-no-sync"),
+            "mysql": ("--innodb-flush-method=nosync", "--innodb-log-writer-threads=OFF")}
 
 
 def _made_once(folder: Path, make) -> Path:

@@ -18,6 +18,7 @@ import jsonschema
 import yaml
 
 SPECIFICATION = Path(__file__).resolve().parents[2] / "openapi.yaml"
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # Python's own needs almost a second
 
 
 def _known(_, values, instance, schema):
@@ -48,7 +49,7 @@ def _closed(node):
 
 class Specification:
     def __init__(self, path: Path = SPECIFICATION) -> None:
-        self.document = yaml.safe_load(path.read_text(encoding="utf-8"))
+        self.document = yaml.load(path.read_text(encoding="utf-8"), _LOADER)
         self._closed = _closed(self.document["components"])
         self._patterns = [
             (re.compile("^" + re.sub(r"\{[^}]*\}", "[^/]+", template) + "$"), template, item)

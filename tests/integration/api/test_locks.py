@@ -1,7 +1,7 @@
 """Locks over HTTP: claims, sessions and their leases, waiting, and what is refused."""
 
 import itertools
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 from api_client import transaction
@@ -68,7 +68,7 @@ def test_a_session_that_nobody_renews_ends(api, lock):
     kept, lost = (api("POST", "/v1/locks", claim(f"{lock}{name}", ttl="3s")).json for name in "ab")
     with ThreadPoolExecutor() as pool:
         waits = pool.submit(api, "POST", "/v1/locks", claim(f"{lock}b", owner="next"))
-        while not waits.done():
+        while not wait([waits], timeout=0.05).done:
             api("POST", f"/v1/sessions/{kept['session']}/renew")
         assert waits.result().json["state"] == "held"
     renewed = api("POST", f"/v1/sessions/{kept['session']}/renew").json

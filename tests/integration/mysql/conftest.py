@@ -11,7 +11,7 @@ import pytest
 from kafka import KafkaBroker
 from mysql_branches import Database
 from mysql_outbox import Outbox
-from mysql_server import MysqlServer
+from mysql_server import UNSYNCED, MysqlServer
 from page_participant import Participant
 from victims import SOON_BACK
 
@@ -34,7 +34,7 @@ def servers():
 
     def server(kind):
         if kind not in started:
-            started[kind] = MysqlServer(kind, *HOSTILE)
+            started[kind] = MysqlServer(kind, *HOSTILE, *UNSYNCED[kind])
         if not started[kind].is_running():
             started[kind].start()
         return started[kind]

@@ -4,6 +4,7 @@
 """
 
 import itertools
+import math
 import os
 import subprocess
 from pathlib import Path
@@ -23,6 +24,27 @@ NUMBERS = itertools.count(1)
 PERMISSIONS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                "allow.everyone.if.no.acl.found": "true"}
 MIGRATIONS = Path(os.environ.get("CONCORDAT_MIGRATIONS", SOURCE / "migrations")) / "participant"
+# Fixtures that start servers for a few tests.
+RARE_SERVERS = ("two_brokers", "mortal_kafka", "generous_kafka", "world", "guarded_kafka", "oldest")
+
+
+def pytest_collection_modifyitems(items):
+    """Keeps the tests of each rare server together, so that only one worker starts it.
+
+    Each worker gets a stretch of the list, and an idle worker takes tests from the end of another's. So these tests
+    begin the stretches.
+    """
+    ours = [item for item in items if item.path.parent == Path(__file__).parent]
+    stretches = [[] for _ in range(int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))]
+    for stretch, server in zip(itertools.cycle(stretches), RARE_SERVERS):
+        stretch += [item for item in ours if server in item.fixturenames]
+        ours = [item for item in ours if server not in item.fixturenames]
+    rare = set(itertools.chain(*stretches))
+    others = iter([item for item in items if item not in rare])
+    share = math.ceil(len(items) / len(stretches))
+    for stretch in stretches:
+        stretch += itertools.islice(others, max(0, share - len(stretch)))
+    items[:] = itertools.chain(*stretches)
 
 
 @pytest.fixture(scope="session")
@@ -39,8 +61,15 @@ def kafka():
 
 @pytest.fixture(scope="session")
 def mortal_kafka():
-    """For tests that kill the broker: it takes work again as soon as it is back."""
-    with KafkaBroker(SOON_BACK) as broker:
+    """For tests that kill the broker: it takes work again as soon as it is back. It forgets old producers at once."""
+    with KafkaBroker({**SOON_BACK, "producer.id.expiration.check.interval.ms": "100"}) as broker:
+        yield broker
+
+
+@pytest.fixture(scope="session")
+def guarded_kafka():
+    """It asks for a password."""
+    with KafkaBroker(sasl_users={"relay": "secret"}) as broker:
         yield broker
 
 

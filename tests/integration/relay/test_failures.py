@@ -2,8 +2,7 @@
 
 import pytest
 
-from conftest import Outbox, assert_in_order, backends, murmur2, values_by_key
-from kafka import KafkaBroker
+from conftest import assert_in_order, backends, murmur2, values_by_key
 from relay_process import MockCluster, header, pause, probe
 from stack import wait_until
 
@@ -74,28 +73,26 @@ def test_rows_behind_the_first_one_of_a_new_partition_do_not_pass_it(outbox):
         assert {record["partition"] for record in outbox.records(topic)} == {0, 1}
 
 
-def test_rows_of_days_ago_do_not_pass_the_one_before_them(postgres, tmp_path):
+def test_rows_of_days_ago_do_not_pass_the_one_before_them(outbox_of_mortal_kafka):
     """O4: brokers forget a producer by the time stamps of its records, here looked at every 100 ms: a backlog of days."""
-    with KafkaBroker({"producer.id.expiration.check.interval.ms": "100"}) as kafka:
-        outbox = Outbox(postgres, kafka, tmp_path)
-        topic = outbox.topic(partitions=1, max_message_bytes=20_000)
+    outbox = outbox_of_mortal_kafka
+    topic = outbox.topic(partitions=1, max_message_bytes=20_000)
 
-        def publish_old(*sizes):
-            with outbox.connect() as connection, connection.transaction():
-                for size in sizes:
-                    connection.execute(
-                        "INSERT INTO concordat_outbox (topic, key, created_at, payload) "
-                        "VALUES (%s, 'key', now() - interval '2 days', %s)", (topic, b"x" * size))
+    def publish_old(*sizes):
+        with outbox.connect() as connection, connection.transaction():
+            for size in sizes:
+                connection.execute(
+                    "INSERT INTO concordat_outbox (topic, key, created_at, payload) "
+                    "VALUES (%s, 'key', now() - interval '2 days', %s)", (topic, b"x" * size))
 
-        with outbox.relay(kafka__batch_bytes="16384") as relay:
-            publish_old(1000)
-            outbox.wait_empty()
-            pause(1)  # nothing tells that the broker has forgotten
-            publish_old(30_000, *[10_000] * 9)
-            wait_until(lambda: relay.metric("parked_total") == 1, relay.log)
-            assert outbox.outstanding() == 10
-        assert [record["size"] for record in outbox.records(topic)] == [1000]
-        postgres.drop_database(outbox.database)
+    with outbox.relay(kafka__batch_bytes="16384") as relay:
+        publish_old(1000)
+        outbox.wait_empty()
+        pause(1)  # nothing tells that the broker has forgotten
+        publish_old(30_000, *[10_000] * 9)
+        wait_until(lambda: relay.metric("parked_total") == 1, relay.log)
+        assert outbox.outstanding() == 10
+    assert [record["size"] for record in outbox.records(topic)] == [1000]
 
 
 def assert_in_order_allowing_repeats(found, count):
@@ -140,7 +137,7 @@ def test_payload_that_no_message_can_hold_is_not_even_read(outbox):
     """Two hundred megabytes in one row: refused by its size, with the memory of any other day; the others go on."""
     topic = outbox.topic()
     outbox.execute("INSERT INTO concordat_outbox (topic, key, payload) SELECT %s, 'huge', "
-                   "decode(repeat('00', 200 * 1000 * 1000), 'hex')", (topic,))
+                   "convert_to(repeat(repeat('a', 1000), 200 * 1000), 'UTF8')", (topic,))
     outbox.publish(topic, "huge", "behind")
     outbox.publish_many(topic, 100)
     with outbox.relay() as relay:
@@ -401,20 +398,19 @@ def test_passing_broker_errors_are_waited_out(outbox, code):
         assert relay.metric("dead_total") + relay.metric("parked_total") == 0
 
 
-def test_wrong_password_is_said_clearly_and_loses_nothing(outbox, tmp_path):
+def test_wrong_password_is_said_clearly_and_loses_nothing(outbox, guarded_kafka, tmp_path):
     """Authentication refused: not ready, with the reason; a relay with the right password drains the outbox."""
     right, wrong = tmp_path / "right", tmp_path / "wrong"
     right.write_text("secret\n", encoding="utf-8")
     wrong.write_text("guess\n", encoding="utf-8")
-    with KafkaBroker(sasl_users={"relay": "secret"}) as guarded:
-        sasl = {"bootstrap": guarded.bootstrap, "kafka__security_protocol": "sasl_plaintext",
-                "kafka__sasl_mechanism": "PLAIN", "kafka__sasl_username": "relay"}
-        outbox.publish_many("guarded", 20)
-        with outbox.relay(kafka__sasl_password_file=wrong, **sasl) as relay:
-            wait_until(lambda: "uthentication" in relay.get("/readyz")[1]["reasons"].get("kafka", ""), relay.log)
-            assert outbox.outstanding() == 20
-            assert "guess" not in relay.log()
-        with outbox.relay(kafka__sasl_password_file=right, **sasl) as relay:
-            wait_until(lambda: "Unknown topic" in str(relay.get("/v1/outbox")[1]["troubles"]), relay.log)
-            assert relay.get("/readyz")[0] == 200
-            assert outbox.outstanding() == 20
+    sasl = {"bootstrap": guarded_kafka.bootstrap, "kafka__security_protocol": "sasl_plaintext",
+            "kafka__sasl_mechanism": "PLAIN", "kafka__sasl_username": "relay"}
+    outbox.publish_many("guarded", 20)
+    with outbox.relay(kafka__sasl_password_file=wrong, **sasl) as relay:
+        wait_until(lambda: "uthentication" in relay.get("/readyz")[1]["reasons"].get("kafka", ""), relay.log)
+        assert outbox.outstanding() == 20
+        assert "guess" not in relay.log()
+    with outbox.relay(kafka__sasl_password_file=right, **sasl) as relay:
+        wait_until(lambda: "Unknown topic" in str(relay.get("/v1/outbox")[1]["troubles"]), relay.log)
+        assert relay.get("/readyz")[0] == 200
+        assert outbox.outstanding() == 20

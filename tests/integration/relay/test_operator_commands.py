@@ -186,7 +186,8 @@ def test_of_a_large_dead_row_the_beginning_is_shown(outbox):
     """A relay's memory is not the place for two hundred megabytes; the operator reads where the rest is."""
     [(row,)] = outbox.execute(
         "INSERT INTO concordat_outbox_dead (row_id, event_id, created_at, topic, type, reason, payload) VALUES "
-        "(1, gen_random_uuid(), now(), 't', '', 'test', decode(repeat('61', 200 * 1000 * 1000), 'hex')) RETURNING id")
+        "(1, gen_random_uuid(), now(), 't', '', 'test', "
+        "convert_to(repeat(repeat('a', 1000), 200 * 1000), 'UTF8')) RETURNING id")
     with outbox.relay() as relay:
         relay.wait_ready()
         shown = concordat("outbox", "dead", "show", row, relay=relay)

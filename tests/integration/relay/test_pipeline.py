@@ -222,10 +222,10 @@ def test_poll_stays_cheap_over_dead_rows_that_vacuum_cannot_remove(outbox):
             polls = []
             last = relay.metric("polls_total")
             while len(polls) < 25:
+                wait_until(lambda last=last: relay.metric("polls_total") > last, relay.log)
                 now = relay.metrics()
-                if now["concordat_outbox_polls_total"] > last:
-                    last = now["concordat_outbox_polls_total"]
-                    polls.append(now["concordat_outbox_last_poll_seconds"])
+                last = now["concordat_outbox_polls_total"]
+                polls.append(now["concordat_outbox_last_poll_seconds"])
             with outbox.connect() as connection:
                 for setting in ("enable_seqscan", "enable_bitmapscan", "jit"):
                     connection.execute(f"SET {setting} = off")

@@ -21,9 +21,15 @@ def test_quota_is_heeded_and_named(outbox):
         assert re.search(r"broker \S*127\.0\.0\.1:\d+\S* takes nothing for \d+ ms: a quota", told)
         outbox.publish_many(topic, 10, start=30)
         wait_until(lambda: relay.metric("rows_at_kafka") > 0, relay.log)
-        while outbox.outstanding() > 0:
-            assert relay.reasons() == {}
-            assert "quota" in relay.get("/v1/outbox")[1]["troubles"]
+
+        def is_through():
+            reasons, troubles = relay.reasons(), relay.get("/v1/outbox")[1]["troubles"]
+            if outbox.outstanding() == 0:
+                return True
+            assert reasons == {} and "quota" in troubles
+            return False
+
+        wait_until(is_through, relay.log)
         assert relay.metric("throttled_seconds_total") > 1
         assert relay.metric("producer_resets_total") == 0
     assert_in_order(outbox.records(topic), 40)

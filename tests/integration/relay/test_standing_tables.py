@@ -4,7 +4,7 @@ import re
 
 import pytest
 from conftest import MIGRATIONS, first_deliveries
-from relay_process import Relay
+from relay_process import Relay, pause
 from rights import documented_rights
 from stack import wait_until
 
@@ -74,11 +74,12 @@ def test_row_security_that_hides_rows_is_told(outbox, login, table):
     assert len(first_deliveries(outbox.records(topic))) == 1
 
 
-def assert_never_ready(relay, cause):
-    """Each new connection succeeds, and its first statement fails."""
+def assert_never_ready(relay, cause, every=0):
+    """Each new connection succeeds, and its first statement fails. `every` is far shorter than that statement."""
     wait_until(lambda: relay.event("database_error"), relay.log)
     while len(relay.events("database_error")) < 4:
         assert cause in relay.reasons()["database"]
+        pause(every)
 
 
 def test_locked_outbox_is_told_until_it_is_free(outbox):
@@ -87,7 +88,7 @@ def test_locked_outbox_is_told_until_it_is_free(outbox):
     with outbox.relay(database__timeout="1s") as relay, outbox.connect(autocommit=False) as other:
         relay.wait_ready()
         other.execute("LOCK TABLE concordat_outbox")
-        assert_never_ready(relay, "timeout")
+        assert_never_ready(relay, "timeout", every=0.05)
         other.rollback()
         outbox.publish(topic, "key", "payload")
         outbox.wait_empty(relay.log)

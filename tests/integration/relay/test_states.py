@@ -71,24 +71,23 @@ def test_broker_with_a_wrong_address_is_named(outbox):
         wait_until(lambda: f"127.0.0.1:{port}" in relay.reasons().get("acknowledgements", ""), relay.log)
 
 
-def test_corrected_password_is_used_without_a_restart(outbox, tmp_path):
+def test_corrected_password_is_used_without_a_restart(outbox, guarded_kafka, tmp_path):
     """Authentication refused: not ready, with the reason; the file is read again until its password is right."""
     password = tmp_path / "password"
     password.write_text("guess\n", encoding="utf-8")
-    with KafkaBroker(sasl_users={"relay": "secret"}) as guarded:
-        sasl = {"bootstrap": guarded.bootstrap, "kafka__security_protocol": "sasl_plaintext",
-                "kafka__sasl_mechanism": "PLAIN", "kafka__sasl_username": "relay",
-                "kafka__sasl_password_file": password}
-        outbox.publish_many("guarded", 20)
-        with outbox.relay(**sasl) as relay:
-            wait_until(lambda: "uthentication" in relay.reasons().get("kafka", ""), relay.log)
-            assert "uthentication" in relay.told("kafka_trouble")["message"]
-            assert outbox.outstanding() == 20
-            password.write_text("secret\n", encoding="utf-8")
-            # The broker has no such topic: that it can say so shows that both clients are in.
-            wait_until(lambda: "Unknown topic" in str(relay.get("/v1/outbox")[1]["troubles"]), relay.log)
-            wait_until(lambda: relay.reasons() == {}, relay.log)
-            assert "guess" not in relay.log() and "secret" not in relay.log()
+    sasl = {"bootstrap": guarded_kafka.bootstrap, "kafka__security_protocol": "sasl_plaintext",
+            "kafka__sasl_mechanism": "PLAIN", "kafka__sasl_username": "relay",
+            "kafka__sasl_password_file": password}
+    outbox.publish_many("guarded", 20)
+    with outbox.relay(**sasl) as relay:
+        wait_until(lambda: "uthentication" in relay.reasons().get("kafka", ""), relay.log)
+        assert "uthentication" in relay.told("kafka_trouble")["message"]
+        assert outbox.outstanding() == 20
+        password.write_text("secret\n", encoding="utf-8")
+        # The broker has no such topic: that it can say so shows that both clients are in.
+        wait_until(lambda: "Unknown topic" in str(relay.get("/v1/outbox")[1]["troubles"]), relay.log)
+        wait_until(lambda: relay.reasons() == {}, relay.log)
+        assert "guess" not in relay.log() and "secret" not in relay.log()
 
 
 def test_missing_database_is_named_and_used_when_it_is_there(outbox):
