@@ -10,3 +10,5 @@ s/boot\.(tomcat\.autoconfigure\.servlet|webmvc\.autoconfigure)/boot.autoconfigur
 s/boot\.restclient\.autoconfigure/boot.autoconfigure.web.client/
 s/boot\.restclient/boot.web.client/
 s/TomcatServletWebServerAutoConfiguration/ServletWebServerFactoryAutoConfiguration/
+# There only Spring Data offers an EntityManager as a bean, and Liquibase runs if it is on the class path.
+s/^spring.data.jpa.repositories.enabled=false/spring.liquibase.enabled=false/
