@@ -46,14 +46,16 @@ class Books:
 
 
 def submission(number: int, xid: str, books: list[Books], choice: random.Random) -> dict:
-    """Each fourth is refused by one of the services."""
-    protocol, refuses = PROTOCOLS[number % 3], choice.choice(books) if number % 4 == 0 else None
+    """Each fourth is refused by one of the services. Some sagas fail at their last step, so all languages undo."""
+    fails_last = number % 24 == 8
+    protocol, refuses = PROTOCOLS[number % 3], choice.choice(books) if number % 4 == 0 and not fails_last else None
     branches = [
         {"participant": one.participant, "payload": {"order": xid, "quantity": 0 if one is refuses else 1}}
         for one in books
     ]
-    branches.append({"participant": "inventory", "payload": {"sku": "lamp", "quantity": 1}})
-    choice.shuffle(branches)
+    branches.append({"participant": "inventory", "payload": {"sku": "lamp", "quantity": 10**6 if fails_last else 1}})
+    if not fails_last:
+        choice.shuffle(branches)
     if protocol != "saga":
         return {"protocol": protocol, "timeout": "60s", "branches": branches}
     return {
