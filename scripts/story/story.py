@@ -19,7 +19,7 @@ import time
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(SOURCE / "tests" / "harness"))
+sys.path[:0] = [str(SOURCE / "tests" / "harness"), str(SOURCE / "scripts")]  # as in pytest.ini
 sys.dont_write_bytecode = True
 
 from authority import DemoCertificates  # noqa: E402
