@@ -65,6 +65,7 @@ def test_demo_and_tests_compile_alike_whatever_test_libraries_there_are(clone, t
     run(clone, "scripts/configure", "demo", *damaged)
     run(clone, "scripts/configure", "release", package(tmp_path / "part", "GTest", WITHOUT_GMOCK))
     assert compile_commands(clone, "demo") == compile_commands(clone, "release") != set()
+    assert [file.name for file in (clone / "build").rglob("together/*.cpp") if '"build/' in file.read_text()] == []
 
 
 def test_other_libraries_and_a_stale_folder_do_not_reach_the_build(clone, foreign, foreign_variables):
