@@ -1,5 +1,5 @@
 """Runs the linters on what is newer than the released version: clang-tidy and ruff on all of it, mypy on new Python
-that is no test. Older files stay as they are.
+that is no test, ShellCheck on scripts that are newer than 0.5.0. Older files stay as they are.
 
     build/venv/bin/python scripts/lint.py              what scripts/test runs
     build/venv/bin/python scripts/lint.py --thorough   clang's static analyser as well: ten times longer
@@ -27,6 +27,7 @@ import needs
 
 SOURCE = Path(__file__).resolve().parent.parent
 RELEASED = "aa1b374"
+RELEASED_SCRIPTS = "8b047cc"
 COMMANDS = SOURCE / "build/dev"  # there every source has a compile command of its own
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/clang-tidy"
 TIDY = Path(sys.executable).with_name("clang-tidy")
@@ -52,9 +53,19 @@ def lint_python(files: Sequence[Path]) -> bool:
     return (not typed or succeeds(sys.executable, "-m", "mypy", "--strict", f"--cache-dir={CACHE.parent / 'mypy'}", *typed)) and linted
 
 
+def is_shell_script(file: Path) -> bool:
+    with file.open("rb") as text:
+        return file.suffix == ".sh" or re.match(rb"#!.*\b(ba|da)?sh\b", text.readline(200)) is not None
+
+
+def lint_scripts(files: Sequence[Path]) -> bool:
+    scripts = [file for file in files if is_shell_script(file)]
+    return not scripts or succeeds("shellcheck", "--norc", "--external-sources", *scripts)
+
+
 def compile_flags() -> dict[Path, str]:
     """The compiler's options for each source."""
-    output_of("cmake", "--preset", "dev")
+    output_of(SOURCE / "scripts/configure", "dev")
     output_of("ninja", "-C", COMMANDS, "generated/coordinator/log/encoding/command.pb.h")
     entries = json.loads((COMMANDS / "compile_commands.json").read_text(encoding="utf-8"))
     return {Path(entry["file"]): re.sub(r"^\S+ | -o \S+ -c \S+$", "", entry["command"]) for entry in entries}
@@ -151,9 +162,12 @@ def main() -> int:
     needs.history(RELEASED)
     files = git_files.new_files(RELEASED)
     python = lint_python([file for file in files if file.suffix == ".py"])
+    if not (lint_scripts(git_files.new_files(RELEASED_SCRIPTS)) and python):
+        print("clang-tidy has not run: fix the findings above first")
+        return 1
     sources = lint_sources([file for file in files if file.suffix in (".cpp", ".hpp")], options)
-    print(f"{len(files)} files are newer than {RELEASED}: {'clean' if python and sources else 'see above'}")
-    return 0 if python and sources else 1
+    print(f"{len(files)} files are newer than {RELEASED}: {'clean' if sources else 'see above'}")
+    return 0 if sources else 1
 
 
 if __name__ == "__main__":

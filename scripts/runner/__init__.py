@@ -1,8 +1,13 @@
 """The program behind scripts/test. It runs before any Python package is installed, so it imports none.
 
 jobs.py       the table of jobs: what each runs, builds and needs
+campaigns.py  the table of what only scripts/campaign runs
+choice.py     the jobs that the arguments name
 changes.py    the jobs that a changed file concerns
+failures.py   the jobs that --failed repeats
+stress.py     the busy loops of --stress
 plan.py       adds the builds to the chosen jobs
+programs.py   the folder with a job's programs
 seeds.py      the seed of a run, and the seeds that have failed
 schedule.py   runs jobs side by side
 commands.py   calls ninja, ctest and pytest

@@ -1,26 +1,34 @@
-"""The command line of scripts/test: chooses jobs, installs what they need, runs them."""
+"""The command line of scripts/test and scripts/campaign: chooses jobs, installs what they need, runs them."""
 
 from __future__ import annotations
 
 import argparse
 import os
+import secrets
 import signal
 import subprocess
 import sys
 import textwrap
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 import needs
 from needs import SOURCE
 
-from . import changes
+from . import changes, choice
+from .campaigns import CAMPAIGNS, ON_REQUEST
 from .commands import RESULTS
-from .jobs import GROUPS, JOBS, NAMES
+from .failures import Failures
+from .jobs import GROUPS, NAMES
 from .plan import plan
 from .schedule import Job, Schedule
 from .seeds import Seeds, seed_of
+from .stress import stressed
 from .summary import print_summary
+
+FAILURES = Failures(RESULTS / "failed-jobs")
+STRESS_TIMES = 3
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -34,33 +42,63 @@ def _parser() -> argparse.ArgumentParser:
         ),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("names", nargs="*", metavar="JOB", help="a job, or a group of jobs")
-    parser.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
+    parser.add_argument("names", nargs="*", metavar="JOB", help="a job, a group of jobs, or tests/FILE.py[::TEST]")
+    scope = parser.add_mutually_exclusive_group()
+    scope.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
+    scope.add_argument("--all", action="store_true", help="all jobs, as continuous integration runs them")
+    scope.add_argument("--failed", action="store_true", help="the tests that have failed, and have not passed since")
     parser.add_argument("--since", metavar="COMMIT", help="as --changed, but compare with this commit")
-    parser.add_argument("--all", action="store_true", help="all jobs, as continuous integration runs them")
+    parser.add_argument("--stress", action="store_true", help="repeat the chosen or changed tests beside busy loops")
+    parser.add_argument("--times", type=int, metavar="N", help=f"the rounds of --stress ({STRESS_TIMES})")
+    parser.add_argument("--keep-going", action="store_true", help="go on after a cheap job or a build has failed")
     parser.add_argument("--list", action="store_true", help="print the chosen jobs and their needs, and run nothing")
     return parser
 
 
-def _chosen(options: argparse.Namespace) -> set[str]:
+def _campaign_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="scripts/campaign",
+        description="Runs what continuous integration leaves out, for hours. docs/internals/testing.md describes it.",
+        epilog=f"parts: {', '.join(CAMPAIGNS)}",
+    )
+    parser.add_argument("names", nargs="*", metavar="PART", help=f"by default all but {', '.join(ON_REQUEST)}")
+    parser.add_argument("--list", action="store_true", help="print the chosen parts and their needs, and run nothing")
+    parser.set_defaults(keep_going=True)
+    return parser
+
+
+def _chosen_campaigns(names: Sequence[str]) -> list[Job]:
+    if unknown := sorted(set(names) - set(CAMPAIGNS)):
+        raise ValueError(f"there is no part '{unknown[0]}'; --help lists the parts")
+    return [job for name, job in CAMPAIGNS.items() if name in names or not (names or name in ON_REQUEST)]
+
+
+def _chosen(options: argparse.Namespace) -> list[Job]:
     """Raises ValueError or NoBase with a message for the user."""
-    names = {job for name in options.names for job in GROUPS.get(name, (name,))}
-    if unknown := sorted(names - set(NAMES)):
-        raise ValueError(f"there is no job '{unknown[0]}'; --help lists the jobs")
-    if options.all:
-        return set(NAMES)
-    if options.changed or options.since is not None:
+    if options.times is not None and (options.times < 1 or not options.stress):
+        raise ValueError("--times needs --stress, and a number from 1")
+    if options.failed and options.stress:
+        raise ValueError("--stress cannot go with --failed; name the test: --stress tests/FILE.py::TEST")
+    if options.failed:
+        failed = [job for job in choice.jobs_of(options.names or NAMES) if job.name in FAILURES.jobs()]
+        if not failed:
+            raise ValueError("no failure is on record, so --failed has nothing to repeat")
+        return [replace(job, only_failed=True) for job in failed]
+    words = {*options.names, *(NAMES if options.all else ())}
+    if options.changed or options.since is not None or (options.stress and not words):
         files = changes.changed_files(SOURCE, options.since)
         print(f"changed files: {len(files)}", file=sys.stderr)
-        return names | set(GROUPS["quick"]) | changes.concerned(files)
-    return names or set(GROUPS["quick"])
+        words |= choice.changed_tests(files) if options.stress else {"quick", *changes.concerned(files)}
+    jobs = choice.jobs_of(sorted(words) or ["quick"])
+    return [stressed(job, options.times or STRESS_TIMES) for job in jobs] if options.stress else jobs
 
 
-def _seeds() -> Seeds:
+def _seeds(is_fresh: bool) -> Seeds:
     given = os.environ.get("CONCORDAT_SEED", "").strip()
     if given and not (given.isascii() and given.isdigit() and len(given) < 19):
         raise ValueError(f"CONCORDAT_SEED must be a whole number of at most 18 digits, not '{given}'")
-    return Seeds(int(given) if given else seed_of(SOURCE), RESULTS / "failed-seeds", is_given=bool(given))
+    own = secrets.randbits(32) if is_fresh else seed_of(SOURCE)
+    return Seeds(int(given) if given else own, RESULTS / "failed-seeds", is_given=bool(given))
 
 
 def _report_missing(jobs: Sequence[Job]) -> int:
@@ -77,7 +115,7 @@ def _report_missing(jobs: Sequence[Job]) -> int:
     return len(lacking)
 
 
-def run(jobs: Sequence[Job], seeds: Seeds) -> bool:
+def run(jobs: Sequence[Job], seeds: Seeds, keep_going: bool = False) -> bool:
     wanted = sorted({need for job in jobs for need in job.needs})
     if subprocess.run([SOURCE / "scripts/setup", *wanted], check=False).returncode != 0:
         print("what the jobs need could not be installed\n0 passed, 1 failed")
@@ -93,26 +131,29 @@ def run(jobs: Sequence[Job], seeds: Seeds) -> bool:
         for seed in seeds.of(job.name)[:-1]:
             print(f"{job.name} has failed with the seed {seed}, so it runs with that seed first", flush=True)
     started = time.monotonic()
-    done = Schedule(jobs, SOURCE, RESULTS / "logs", seeds).run()
-    left_out = [name for name in NAMES if all(job.name != name for job in jobs)]
-    return not print_summary(done, time.monotonic() - started, left_out).failed
+    done = Schedule(jobs, SOURCE, RESULTS / "logs", seeds, FAILURES, keep_going).run()
+    return not print_summary(jobs, done, time.monotonic() - started).failed
 
 
 def main() -> int:
-    parser = _parser()
-    options = parser.parse_intermixed_args()
+    is_campaign = sys.argv[1:2] == ["--campaign"]
+    parser = _campaign_parser() if is_campaign else _parser()
+    options = parser.parse_intermixed_args(sys.argv[2:] if is_campaign else sys.argv[1:])
     try:
-        jobs, seeds = plan(JOBS, _chosen(options)), _seeds()
+        jobs = plan(_chosen_campaigns(options.names) if is_campaign else _chosen(options))
+        seeds = _seeds(is_fresh=is_campaign)
     except (ValueError, changes.NoBase) as error:
         parser.error(str(error))
     if options.list:
         for job in jobs:
             print(f"{job.name:<17} {' '.join(job.needs)}".rstrip())
         return 0
+    # A shell ignores SIGINT in what it starts with &. The jobs would inherit that, and nothing could interrupt them.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup ignores it
         signal.signal(signal.SIGHUP, signal.default_int_handler)  # a closed terminal ends the jobs as Ctrl-C does
     try:
-        return 0 if run(jobs, seeds) else 1
+        return 0 if run(jobs, seeds, options.keep_going) else 1
     except KeyboardInterrupt:
         print("\ninterrupted")
         return 130

@@ -13,6 +13,7 @@ from pathlib import Path, PurePosixPath
 from .commands import Pytest
 from .jobs import JOBS, NAMES
 
+_LIBRARIES = ("lint-libraries", "languages", "scenes")
 _SANITIZED = ("unit-sanitized", "golden-sanitized")
 
 # The first prefix that fits a path counts. A file in the folder of a job concerns that job and needs no row.
@@ -25,47 +26,47 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "docs/internals/protocols.md": ("models",),
     "docs/start.md": ("orders",),
     "README.md": ("orders",),
-    "docs/operating/": ("package", "postgres", "mysql", "relay"),
+    "docs/operating/": ("charts", "package", "postgres", "mysql", "relay"),
     **dict.fromkeys(("docs/", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),
-    "coordinator/core/": (*_SANITIZED, "simulation", "models", "faults", "costs"),
+    "coordinator/core/": (*_SANITIZED, "simulation", "models", "faults", "linearizability", "costs"),
     "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "faults", "crash-points", "upgrades", "costs"),
     "coordinator/console/": ("console",),
     "coordinator/cli/cuts/": ("orders", "demo"),
     "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay"),
-    "coordinator/": (*_SANITIZED, "fuzz", "faults", "costs"),
-    **{f"participant-sdk/{name}/": ("languages", "scenes") for name in ("python", "java", "typescript", "go")},
-    "tests/languages/": ("languages", "scenes"),
+    "coordinator/": (*_SANITIZED, "fuzz", "faults", "shop-races", "costs"),
+    **{f"participant-sdk/{name}/": _LIBRARIES for name in ("python", "java", "typescript", "go")},
+    "tests/languages/": _LIBRARIES,
     **{
         f"participant-sdk/{name}/": ("unit-sanitized", "relay", "mysql")
         for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
     },
     "participant-sdk/src/mysql/": ("unit-sanitized", "mysql"),
     "participant-sdk/src/store/": ("unit-sanitized", "postgres", "scenes", "mysql", "simulation", "crash-points"),
-    "participant-sdk/src/": ("unit-sanitized", "postgres", "scenes", "simulation", "crash-points"),
+    "participant-sdk/src/": ("unit-sanitized", "unit-races", "postgres", "scenes", "simulation", "crash-points"),
     "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),
     "participant-sdk/examples/purchase/": ("languages",),
     "participant-sdk/examples/short/": ("package",),
     "participant-sdk/examples/": ("orders", "demo"),
     "migrations/participant-mysql": ("mysql", "languages", "scenes"),
     "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades"),
-    "scripts/story/": ("demo",),
-    "scripts/demo": ("demo",),
+    **dict.fromkeys(("scripts/story/", "scripts/demo", "scripts/container", ".devcontainer/"), ("demo",)),
     "scripts/package": ("languages", "package"),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
     "tests/harness/processor_time.py": ("costs", "models"),
-    "tests/fault/conftest.py": ("faults", "crash-points"),
+    "tests/fault/conftest.py": ("faults", "crash-points", "linearizability"),
     "tests/integration/postgres/programs/": ("postgres", "scenes"),
     "tests/unit/": ("unit-sanitized",),
     "tests/golden/": ("golden-sanitized",),
     "tests/fuzz/": ("fuzz",),
     "tests/simulation/": ("simulation", "models"),
     "tests/bench/hot_paths/": ("costs",),
-    **dict.fromkeys(("helm/", "tests/helm/", "tests/bench/", "tests/kubernetes/", "tests/fault/linearizability/"), ()),
+    "helm/": ("charts",),
+    **dict.fromkeys(("tests/bench/", "tests/kubernetes/"), ()),
 }
 # These check files of a kind, wherever the files are.
 _BY_SUFFIX = {
-    "lint": (".cpp", ".hpp", ".py"),
+    "lint": (".cpp", ".hpp", ".py", ".sh", ""),
     "format": (".py", ".java", ".ts", ".mts", ".cts", ".mjs", ".cjs", ".js", ".go"),
 }
 

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
+import subprocess
 import threading
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import needs
@@ -21,7 +24,7 @@ PYTHON = BUILD / "venv/bin/python"
 HARNESS = SOURCE / "tests/harness"
 # Each Python process would otherwise compile the harness, the library and its tests again.
 BYTECODE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/bytecode"
-RELEASE, SANITIZED = "release", "asan"  # presets of CMake
+RELEASE, SANITIZED, THREADS = "release", "asan", "tsan"  # presets of CMake
 
 # Programs inherit no variable that begins like these. Such a one could leave out tests, or switch their assertions off.
 _SCRUBBED = ("GTEST_", "CTEST_", "PYTEST_", "PYTHON", "UPDATE_GOLDEN", "UPDATE_COSTS")
@@ -34,14 +37,15 @@ def _processors() -> str:
     return str(max(2, len(os.sched_getaffinity(0))))
 
 
-def _environment(console: Console, preset: str = RELEASE, **extra: str) -> dict[str, str]:
+def _environment(console: Console, **extra: str) -> dict[str, str]:
     return {
         # Node.js ignores the machine's certificate authorities, which a company's proxy may need.
         "NODE_EXTRA_CA_CERTS": "/etc/ssl/certs/ca-certificates.crt",
         **{name: value for name, value in os.environ.items() if not name.startswith(_SCRUBBED)},
         "PATH": f"{needs.TOOLS}:{os.environ['PATH']}",
         "CONCORDAT_SOURCE_DIR": str(SOURCE),
-        "CONCORDAT_BUILD_DIR": str(BUILD / preset),
+        "CONCORDAT_BUILD_DIR": str(console.build or ""),
+        "TSAN_OPTIONS": f"log_path='{RESULTS / console.path.stem / results.RACE}'",
         "CONCORDAT_SEED": str(console.seed),
         "PYTHONHASHSEED": str(console.seed % 2**32),  # the order of a set is a choice too
         "PYTHONPYCACHEPREFIX": str(BYTECODE),
@@ -62,32 +66,57 @@ def build(preset: str, *targets: str) -> Work:
 
     def work(console: Console) -> Result:
         with _configuring:
-            if preset not in _configured and console.run(["cmake", "--preset", preset, "-DCONCORDAT_BUILD_TESTS=ON"]):
+            if preset not in _configured and console.run([SOURCE / "scripts/configure", preset]):
                 _configured.add(preset)
-        if preset in _configured and console.run(["ninja", "-C", BUILD / preset, "-j", _processors(), *targets]):
+        compilers = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
+        if preset in _configured and console.run(["ninja", "-C", BUILD / preset, "-j", compilers, *targets]):
             return Result()
         return Result().broken(f"the build of {', '.join(targets)} ({preset}) failed")
 
     return work
 
 
-def ctest(preset: str, label: str) -> Work:
-    """Runs the C++ programs that have this label. There must be at least one."""
+def _counts(defaults: Mapping[str, object]) -> dict[str, str]:
+    """Variables whose names begin with CONCORDAT_, such as the number of kills. The user's own values win."""
+    return {f"CONCORDAT_{name}": os.environ.get(f"CONCORDAT_{name}") or str(value) for name, value in defaults.items()}
+
+
+def in_turn(*parts: Work) -> Work:
+    """Stops at the first part that fails."""
 
     def work(console: Console) -> Result:
+        total = Result()
+        for part in parts:
+            total.add(part(console))
+            if total.failed:
+                break
+        return total
+
+    return work
+
+
+def ctest(preset: str, label: str, *names: str) -> Work:
+    """Runs the C++ programs that have this label, or the named ones among them. There must be at least one."""
+
+    def work(console: Console) -> Result:
+        summary = RESULTS / console.path.stem / "ctest.xml"
+        chosen = (results.failed_programs(summary) if console.only_failed else ()) or names
         details = _fresh_reports(console)
-        summary = details / "ctest.xml"
         environment = _environment(
             console,
-            preset,
             GTEST_OUTPUT=f"xml:{details}/",
+            # ThreadSanitizer allows no new thread after a fork.
+            GTEST_DEATH_TEST_STYLE="threadsafe" if preset == THREADS else "fast",
             ASAN_OPTIONS="abort_on_error=0:detect_leaks=1:strict_string_checks=1",
             UBSAN_OPTIONS="print_stacktrace=1:halt_on_error=1",
-            CONCORDAT_SANITIZED="1" if preset == SANITIZED else "",
+            CONCORDAT_SANITIZED="" if preset == RELEASE else "1",
         )
         options = ["-j", _processors(), "--output-on-failure", "--no-tests=error", "--output-junit", str(summary)]
-        succeeded = console.run(["ctest", "--test-dir", BUILD / preset, "-L", f"^{label}$", *options], environment)
-        return results.of_ctest(summary, details).ended(succeeded, f"ctest -L {label}")
+        options += ["-L", f"^{label}$", "-R", f"^({'|'.join(map(re.escape, chosen)) or '.*'})$"]
+        succeeded = console.run(["ctest", "--test-dir", BUILD / preset, *options], environment)
+        result = results.of_ctest(summary, details)
+        result.add(results.of_races(details))
+        return result.ended(succeeded, f"ctest -L {label}")
 
     return work
 
@@ -100,6 +129,7 @@ class Pytest:
     without: tuple[str, ...] = ()
     workers: int = 1  # each worker has servers of its own
     options: tuple[str, ...] = ("--timeout=600",)
+    counts: Mapping[str, object] = field(default_factory=dict)  # see _counts()
 
     def covers(self, path: str) -> bool:
         """Whether a file, relative to tests/, lies in what this runs."""
@@ -110,17 +140,26 @@ class Pytest:
         return is_in(tuple(place.partition("::")[0] for place in self.paths)) and not is_in(self.without)
 
     def __call__(self, console: Console) -> Result:
-        junit = _fresh_reports(console) / "pytest.xml"
+        reports = _fresh_reports(console)
+        junit, suites = reports / "pytest.xml", reports / "suites"
+        suites.mkdir()  # for the JUnit files of test programs that the tests start
         arguments = [
             *(f"tests/{path}" for path in self.paths),
             *(f"--deselect=tests/{path}" if "::" in path else f"--ignore=tests/{path}" for path in self.without),
             *(("--dist=worksteal", f"--numprocesses={self.workers}") if self.workers > 1 else ()),
-            *("-q", "--maxfail=10", "--durations=5", "-p", "no:cacheprovider", f"--junitxml={junit}"),
+            *("-q", "--maxfail=10", "--durations=5", f"--junitxml={junit}"),
+            *("-o", f"cache_dir={RESULTS / 'failed-tests' / console.path.stem}"),
+            *(("--last-failed",) if console.only_failed else ()),
             *("-o", "junit_family=xunit2", "-o", "xfail_strict=true"),
             *self.options,
         ]
-        succeeded = console.run([PYTHON, "-m", "pytest", *arguments], _environment(console))
-        return results.of_junit(junit, self.paths[0]).ended(succeeded, f"pytest {self.paths[0]}")
+        environment = _environment(console, CONCORDAT_REPORTS=str(suites), **_counts(self.counts))
+        succeeded = console.run([PYTHON, "-m", "pytest", *arguments], environment)
+        result = results.of_junit(junit, self.paths[0])
+        for file in sorted(suites.rglob("*.xml")):
+            result.add(results.of_junit(file, str(file.relative_to(suites))))
+        result.add(results.of_races(reports))
+        return result.ended(succeeded, f"pytest {self.paths[0]}")
 
 
 def fetch_broker(console: Console) -> Result:
@@ -136,16 +175,8 @@ def build_released(console: Console) -> Result:
         needs.history()
     except needs.Missing:
         return Result()  # the tests report it
-    wanted = {
-        "e141d34": ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service"),
-        "825b72f": ("concordatd",),
-        "f02bd46": ("concordatd",),
-    }
     environment = _environment(console, PYTHONPATH=str(SOURCE / "scripts"))
-    succeeded = all(
-        console.run([PYTHON, HARNESS / "released.py", commit, *programs], environment)
-        for commit, programs in wanted.items()
-    )
+    succeeded = console.run([PYTHON, HARNESS / "released.py"], environment)
     return Result().ended(succeeded, "the build of released versions")
 
 
@@ -156,6 +187,17 @@ def check(script: str, *arguments: str) -> Work:
         if console.run([PYTHON, SOURCE / "scripts" / script, *arguments], _environment(console)):
             return Result(passed=1)
         return Result().broken(f"failed: scripts/{script}")
+
+    return work
+
+
+def shell(line: str, **counts: object) -> Work:
+    """Runs a line of Bash at the top of the clone, which counts as one test."""
+
+    def work(console: Console) -> Result:
+        if console.run(["bash", "-euo", "pipefail", "-c", line], _environment(console, **_counts(counts))):
+            return Result(passed=1)
+        return Result().broken(f"failed: {line}")
 
     return work
 

@@ -2,38 +2,36 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import needs
 
-from .commands import RELEASE, SANITIZED, Pytest, build_released, check, ctest, fetch_broker, lint
+from .commands import RELEASE, SANITIZED, THREADS, Pytest, build_released, check, ctest, fetch_broker, lint
+from .programs import programs
 from .schedule import Build, Job, Targets
 
-# The first build runs in the foreground, for every quick job waits for it. Builds of one preset run one at a time.
-_QUICK = Build("build-quick", RELEASE, ("gtest",), background=False)
-_REST = Build("build-programs", RELEASE, ("gtest",), behind=("build-quick",))
+# Builds of one preset run one at a time.
+_QUICK = Build("build-quick", RELEASE, ("gtest",), first=True)
+BUILD_PROGRAMS = Build("build-programs", RELEASE, ("gtest",), behind=("build-quick",))
 _SEARCHES = Build("build-simulator", RELEASE, ("gtest",), behind=("build-quick", "build-programs"))
-_SANITIZED = Build("build-sanitized", SANITIZED, ("gtest", "sanitizers"))
+BUILD_SANITIZED = Build("build-sanitized", SANITIZED, ("gtest", "sanitizers"))
+BUILD_THREADS = Build("build-threads", THREADS, ("gtest", "sanitizers"))
 
-_SHOP = ("concordatd", "concordat", "order-service", "inventory-service")
-_PROGRAMS = Targets(
-    _REST,
-    (
-        "coordinator/all",
-        "participant-sdk/all",
-        *(f"tests/integration/{folder}/all" for folder in ("api", "postgres", "relay", "upgrades", "mysql")),
-        "tests/fault/crash_points/all",
-        "hot_paths",
-        "concordat_load",
-        "concordat_relay_ceiling",
-        "concordat_launcher",
-    ),
-)
-_SIMULATOR = Targets(_SEARCHES, ("concordat_layer_simulation", "simulation_trace", "simulation_story"))
-_API_PROGRAMS = ("concordatd", "concordat", "concordat-relay", "lock_client", "concordat_sleeping_clock")
+_NODE = ("concordatd", "concordat")
+_SHOP = (*_NODE, "order-service", "inventory-service")
+_RELAY = ("concordat-relay", "kafka_probe")
+_EXAMPLES = (*_SHOP, *_RELAY, "shipping-service", "trip-service")
+_API = (*_NODE, "concordat-relay", "lock_client", "sleeping_clock.so")
+_WITH_CRASH_POINTS = ("concordatd-failpoints", "order-service-failpoints", "inventory-service-failpoints")
+_WITH_THREADS = ("unit_client", "unit_participant", "daemon_test", "concordat_transport_test")
+_LIBRARIES = ("coordinator/all", "participant-sdk/all")
+_SIMULATOR = programs(_SEARCHES, "simulation_trace", "simulation_story", also=("concordat_layer_simulation",))
 
 _SLOW_API = ("integration/api/test_lock_surroundings.py::test_a_job_waits_for_coordinators_that_come_late",)
 _SHOP_TESTS = tuple(f"integration/orders/test_{name}.py" for name in ("orders", "order_faults", "three_phase_orders"))
 # Jobs in the background may get a tenth of a core, so their tests limit processor time instead.
 _NO_CLOCK = ("--timeout=0",)
+_LINTERS = ("languages/test_linters.py",)
 _ALL_LANGUAGES = ("python", "java", "typescript", "go")
 
 QUICK = (
@@ -43,72 +41,91 @@ QUICK = (
         "api",
         Pytest(("integration/api",), without=_SLOW_API, workers=4),
         ("pytest", "http", "proxies", "networks"),
-        Targets(_QUICK, _API_PROGRAMS),
+        programs(_QUICK, *_API),
+        behind=("lint", "lint-libraries"),  # with empty caches they would starve the nodes
         wants=(needs.namespaces,),
     ),
     Job("unit", ctest(RELEASE, "unit"), (), Targets(_QUICK, ("concordat_layer_unit",)), seeded=True),
     Job("golden", ctest(RELEASE, "golden"), (), Targets(_QUICK, ("concordat_layer_golden",))),
-    Job("shop", Pytest(_SHOP_TESTS), ("pytest", "postgres", "spans"), Targets(_QUICK, _SHOP)),
+    Job(
+        "shop",
+        Pytest(_SHOP_TESTS),
+        ("pytest", "postgres", "spans"),
+        programs(_QUICK, *_SHOP),
+        behind=("lint", "lint-libraries"),
+    ),
 )
 
-# Steps that other jobs name in `after`.
-_FETCH_BROKER = Job("fetch-broker", fetch_broker, ("venv", "kafka"), is_step=True)
-_BUILD_RELEASED = Job(
-    "build-released", build_released, ("venv", "programs", "clang", "history"), is_step=True, background=True
+_CHECKS = (
+    Job("lint", lint, ("lint",), wants=(needs.history,)),
+    Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,)),
+    Job("lint-libraries", Pytest(_LINTERS, options=("--timeout=1500",)), ("pytest", *_ALL_LANGUAGES)),
+)
+
+# Jobs name these in `after`.
+STEPS = (
+    Job("fetch-broker", fetch_broker, ("venv", "kafka"), is_step=True),
+    Job("build-released", build_released, ("venv", "programs", "clang", "history"), is_step=True, background=True),
 )
 
 # Jobs start in this order. In the foreground the longest ones go first. `languages`, `scenes` and `relay` each keep
 # two cores busy, so they run in turn: together they starve each other's services, which also poll for longer.
 JOBS = (
-    *QUICK,
-    _FETCH_BROKER,
+    *(replace(job, first=True) for job in (*_CHECKS, *QUICK)),
     Job(
         "relay",
         Pytest(("integration/relay",), workers=3),
-        ("pytest", "postgres", "pgbouncer", "kerberos", "networks", "http"),
-        _PROGRAMS,
+        ("pytest", "postgres", "old-postgres", "pgbouncer", "kerberos", "networks", "http"),
+        programs(BUILD_PROGRAMS, *_NODE, *_RELAY, "outbox_writer", "inbox_worker", "branch_service"),
         after=("fetch-broker",),
         behind=("languages", "scenes"),
-        wants=(needs.namespaces, needs.mounts),
+        wants=(needs.namespaces, needs.mounts, needs.old_postgres),
         seeded=True,
     ),
     Job(
         "languages",
-        Pytest(("languages",), workers=2),
+        Pytest(("languages",), without=_LINTERS, workers=2),
         ("pytest", "postgres", "mariadb", "mysql", "http", "history", *_ALL_LANGUAGES),
-        _PROGRAMS,
-        wants=(needs.mysql,),
+        programs(BUILD_PROGRAMS, *_SHOP, "concordat_load"),
+        wants=(needs.mysql, needs.history),
     ),
     Job(
         "scenes",
         Pytest(("scenes",)),
-        ("pytest", "postgres", "mariadb", "mysql", "networks", *_ALL_LANGUAGES),
-        _PROGRAMS,
+        ("pytest", "postgres", "mariadb", "mysql", "networks", "history", *_ALL_LANGUAGES),
+        programs(BUILD_PROGRAMS, *_NODE, "inventory-service", "scene_service"),
         behind=("languages",),
-        wants=(needs.mysql,),
+        wants=(needs.mysql, needs.history),
     ),
     Job(
         "mysql",
         Pytest(("integration/mysql",), options=("--timeout=1500",)),
-        ("pytest", "postgres", "mariadb", "mysql", "http"),
-        _PROGRAMS,
+        ("pytest", "postgres", "mariadb", "mysql", "http", "history"),
+        programs(BUILD_PROGRAMS, *_SHOP, *_RELAY, "mysql_service", "branch_service"),
         after=("fetch-broker",),
-        wants=(needs.mysql,),
+        wants=(needs.mysql, needs.history),
         seeded=True,
     ),
-    Job("crash-points", Pytest(("fault/crash_points",)), ("pytest", "postgres"), _PROGRAMS, seeded=True),
+    Job(
+        "crash-points",
+        Pytest(("fault/crash_points",)),
+        ("pytest", "postgres"),
+        programs(BUILD_PROGRAMS, *_EXAMPLES, *_WITH_CRASH_POINTS, also=_LIBRARIES),
+        seeded=True,
+    ),
     Job(
         "postgres",
         Pytest(("integration/postgres",), workers=2),
-        ("pytest", "postgres", "pgbouncer", "proxies", "http"),
-        _PROGRAMS,
+        ("pytest", "postgres", "pgbouncer", "proxies", "http", "history"),
+        programs(BUILD_PROGRAMS, *_NODE, "branch_service", "joined_bank", "tormented_service"),
+        wants=(needs.history,),
         seeded=True,
     ),
     Job(
         "faults",
         Pytest(("fault",), without=("fault/crash_points", "fault/linearizability"), workers=2),
         ("pytest", "postgres", "networks", "http", "proxies"),
-        _PROGRAMS,
+        programs(BUILD_PROGRAMS, *_SHOP, "branch_service", "sleeping_clock.so"),
         wants=(needs.namespaces,),
         seeded=True,
     ),
@@ -116,7 +133,7 @@ JOBS = (
         "orders",
         Pytest(("integration/orders",), without=_SHOP_TESTS),
         ("pytest", "postgres", "spans", "proxies", "networks", "http", "python"),
-        _PROGRAMS,
+        programs(BUILD_PROGRAMS, *_EXAMPLES),
         after=("fetch-broker",),
         wants=(needs.namespaces,),
     ),
@@ -124,49 +141,77 @@ JOBS = (
         "console",
         Pytest(("console",)),
         ("pytest", "browser", "node", "proxies", "http"),
-        _PROGRAMS,
+        programs(BUILD_PROGRAMS, *_NODE),
         wants=(needs.mounts,),
     ),
     Job(
         "package",
         Pytest(("package",)),
         ("pytest", "packaging", "archive", "clang", "systemd", "postgres", "mysql", "spans", "networks", "http"),
-        _PROGRAMS,
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordat_launcher", also=_LIBRARIES),
         wants=(needs.systemd, needs.mysql),
     ),
-    Job("api-slow", Pytest(_SLOW_API), ("pytest",), Targets(_REST, _API_PROGRAMS)),
+    Job(
+        "linearizability",
+        Pytest(("fault/linearizability",)),
+        ("pytest", "postgres", "networks", "go"),
+        programs(BUILD_PROGRAMS, *_NODE),
+        wants=(needs.namespaces,),
+        seeded=True,
+    ),
+    # Debian's OpenTelemetry is not instrumented. ThreadSanitizer cannot see its lock-free queue, and reports each span.
+    Job(
+        "shop-races",
+        Pytest(_SHOP_TESTS, counts={"SPANS": 0}),
+        ("pytest", "postgres", "spans"),
+        programs(BUILD_THREADS, *_SHOP),
+    ),
+    Job("unit-races", ctest(THREADS, "unit", *_WITH_THREADS), (), Targets(BUILD_THREADS, _WITH_THREADS), seeded=True),
+    Job(
+        "charts",
+        Pytest(("helm/rendered",)),
+        ("pytest", "charts"),
+        programs(BUILD_PROGRAMS, *_NODE, "concordat-relay"),
+        wants=(needs.history,),
+    ),
+    Job("api-slow", Pytest(_SLOW_API), ("pytest",), programs(BUILD_PROGRAMS, *_API)),
     Job(
         "clients",
         Pytest(("clients",), options=("--timeout=600", "-k", "go or typescript")),
         ("pytest", "go", "node"),
-        Targets(_REST, ("concordatd",)),
+        programs(BUILD_PROGRAMS, "concordatd"),
     ),
-    Job("costs", Pytest(("bench/hot_paths",), options=_NO_CLOCK), ("pytest", "valgrind"), _PROGRAMS, background=True),
+    Job(
+        "costs",
+        Pytest(("bench/hot_paths",), options=_NO_CLOCK),
+        ("pytest", "valgrind"),
+        programs(BUILD_PROGRAMS, "hot_paths", also=("concordat_relay_ceiling",)),
+        background=True,
+    ),
     Job(
         "unit-sanitized",
         ctest(SANITIZED, "unit"),
-        targets=Targets(_SANITIZED, ("concordat_layer_unit",)),
+        targets=Targets(BUILD_SANITIZED, ("concordat_layer_unit",)),
         seeded=True,
     ),
     Job(
         "golden-sanitized",
         ctest(SANITIZED, "golden"),
-        targets=Targets(_SANITIZED, ("concordat_layer_golden",)),
+        targets=Targets(BUILD_SANITIZED, ("concordat_layer_golden",)),
         background=True,
     ),
     Job(
         "fuzz",
         ctest(SANITIZED, "fuzz"),
-        targets=Targets(_SANITIZED, ("concordat_layer_fuzz",)),
+        targets=Targets(BUILD_SANITIZED, ("concordat_layer_fuzz",)),
         seeded=True,
         background=True,
     ),
-    _BUILD_RELEASED,
     Job(
         "upgrades",
         Pytest(("integration/upgrades",)),
         ("pytest", "postgres", "http"),
-        _PROGRAMS,
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordatd-next"),
         after=("fetch-broker", "build-released"),
         wants=(needs.history,),
         seeded=True,
@@ -183,17 +228,15 @@ JOBS = (
     Job(
         "demo",
         Pytest(("demo",), options=("--timeout=1500",)),
-        ("pytest", "demo"),
-        _PROGRAMS,
+        ("pytest", "demo", "history"),
+        programs(BUILD_PROGRAMS, *_EXAMPLES),
         after=("fetch-broker",),
+        wants=(needs.namespaces,),
     ),
-    Job("lint", lint, ("lint",), wants=(needs.history,), background=True),
-    Job("format", check("formatting.py", "--check"), ("format",), wants=(needs.history,), background=True),
     Job(
         "formatters",
         Pytest(("house/test_formatting.py",)),
         ("pytest", "format"),
-        behind=("format",),
         wants=(needs.history,),
         background=True,
     ),
@@ -214,8 +257,8 @@ GROUPS = {
         "clients",
         "console",
     ),
-    "fault": ("faults", "crash-points"),
+    "fault": ("faults", "crash-points", "linearizability"),
     "kills": ("faults", "crash-points", "postgres", "mysql", "orders", "relay", "upgrades", "demo"),
-    "sanitized": ("unit-sanitized", "golden-sanitized", "fuzz"),
+    "sanitized": ("unit-sanitized", "golden-sanitized", "fuzz", "unit-races", "shop-races"),
 }
-NAMES = tuple(job.name for job in JOBS if not job.is_step)
+NAMES = tuple(job.name for job in JOBS)

@@ -14,6 +14,8 @@ from xml.etree import ElementTree
 
 import needs
 
+RACE = "race"  # ThreadSanitizer writes its reports to race.PID
+
 
 @dataclass
 class Result:
@@ -90,4 +92,22 @@ def of_ctest(summary: Path, details: Path) -> Result:
             # It crashed, timed out or was never built: what it counted before that proves nothing.
             counted = Result().broken(f"{name}: {program.get('status')}")
         result.add(counted)
+    return result
+
+
+def failed_programs(summary: Path) -> tuple[str, ...]:
+    """The programs that did not pass in the run of ctest that wrote `summary`. Empty if there was no such run."""
+    try:
+        return tuple(program.get("name", "") for program in test_cases(summary) if program.get("status") != "run")
+    except (OSError, ElementTree.ParseError):
+        return ()
+
+
+def of_races(folder: Path) -> Result:
+    """Each report of ThreadSanitizer is a failure. An exit code would not tell, because tests kill their processes."""
+    result = Result()
+    for report in sorted(folder.glob(f"{RACE}.*")):
+        lines = report.read_text(encoding="utf-8", errors="replace").splitlines()
+        finding = next((line for line in lines if line.startswith("SUMMARY: ")), "ThreadSanitizer has reported")
+        result.broken(f"{finding.removeprefix('SUMMARY: ')}; see {report}")
     return result

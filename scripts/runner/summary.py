@@ -5,31 +5,43 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 
+from .jobs import NAMES
 from .results import Result
-from .schedule import Done
+from .schedule import Done, Job
 
 SLOWEST = 10
 
 
-def print_summary(done: Sequence[Done], seconds: float, left_out: Sequence[str]) -> Result:
-    """`left_out`: the jobs that were not chosen. Returns the sum of all results."""
+def print_summary(planned: Sequence[Job], done: Sequence[Done], seconds: float) -> Result:
+    """Returns the sum of all results."""
+    left_out = [name for name in NAMES if all(job.name != name for job in planned)]
+    stopped = [job.name for job in planned if not job.is_step and all(one.job is not job for one in done)]
+    is_campaign = len(left_out) == len(NAMES)
     total = Result()
     for one in done:
         total.add(one.result)
-    if not left_out:
+    if not left_out and not stopped:
         _print_slowest(done)
     print("\n== summary")
     for problem in total.problems:
         print(f"    {problem}")
     for what, tests in total.missing.items():
         print(f"{tests} tests did not run, because this machine lacks {what}")
-    if left_out:
-        text = f"jobs that did not run: {', '.join(left_out)}. `scripts/test --all` runs them too"
-        print(textwrap.fill(text, 120, break_on_hyphens=False))
+    _print_jobs("jobs that ran in part: {}", [job.name for job in planned if job.is_partial or job.only_failed])
+    _print_jobs("jobs that the failure has stopped: {}. `--keep-going` runs them too", stopped)
+    if not is_campaign:
+        _print_jobs("jobs that did not run: {}. `scripts/test --all` runs them too", left_out)
+        if total.failed:
+            print("`scripts/test --failed` repeats what has failed")
     busy = sum(one.processor_seconds for one in done)
     print(f"{seconds:.0f} s, {busy:.0f} s of processor time; the logs are in build/results/logs")
     print(f"{total.passed} passed, {total.failed} failed", flush=True)
     return total
+
+
+def _print_jobs(sentence: str, names: Sequence[str]) -> None:
+    if names:
+        print(textwrap.fill(sentence.format(", ".join(names)), 120, break_on_hyphens=False))
 
 
 def _print_slowest(done: Sequence[Done]) -> None:

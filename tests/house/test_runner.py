@@ -10,15 +10,18 @@ import pytest
 from needs import SOURCE
 from runner import __main__ as command
 from runner import changes
+from runner.campaigns import CAMPAIGNS
+from runner.choice import jobs_of
 from runner.commands import Pytest, check
+from runner.failures import Failures
 from runner.jobs import GROUPS, JOBS, NAMES
 from runner.plan import plan
 from runner.results import Result
 from runner.schedule import Console, Job, Schedule
 from runner.seeds import Seeds, seed_of
 
-# Only scripts/campaign runs these. The job `languages` runs the tests of the Python library by a pytest of their own.
-ELSEWHERE = ("helm/rendered/", "kubernetes/", "fault/linearizability/", "languages/python/")
+# Only scripts/campaign runs the first. The job `languages` runs the second by a pytest of its own.
+ELSEWHERE = ("kubernetes/", "languages/python/")
 
 
 def run(*command, **environment):
@@ -39,7 +42,7 @@ def packages(*needs):
 
 
 def needs_of(*names):
-    return {need for job in plan(JOBS, names) for need in job.needs}
+    return {need for job in plan(jobs_of(names)) for need in job.needs}
 
 
 def write(folder, name, text):
@@ -57,6 +60,14 @@ def test_every_file_of_tests_belongs_to_a_job():
     assert [file for file in forgotten if not file.startswith(ELSEWHERE)] == []
 
 
+def test_the_campaigns_name_every_file_of_theirs_and_no_missing_one():
+    table = (SOURCE / "scripts/runner/campaigns.py").read_text(encoding="utf-8")
+    named = {SOURCE / "tests" / path for path in re.findall(r'"(\w+/[\w/]+\.py)"', table)}
+    assert [file for file in named if not file.exists()] == []
+    with_tests = {file for file in (SOURCE / "tests").rglob("campaign_*.py") if "def test_" in file.read_text()}
+    assert with_tests <= named
+
+
 def test_a_single_test_that_one_job_leaves_out_is_run_by_another():
     selections = [job.work for job in JOBS if isinstance(job.work, Pytest)]
     left_out = {test for selection in selections for test in selection.without if "::" in test}
@@ -72,7 +83,7 @@ def test_without_arguments_the_quick_jobs_run_after_one_build():
 
 
 def test_a_named_job_brings_only_its_own_steps():
-    assert listed("relay") == ["fetch-broker", "build-programs", "relay"]
+    assert listed("relay") == ["build-programs", "fetch-broker", "relay"]
     assert listed("house") == ["house"]
 
 
@@ -109,7 +120,7 @@ def test_an_unknown_job_or_seed_is_refused():
 def test_every_name_of_a_job_exists():
     named = {job for table in (GROUPS, changes.CONCERNS) for jobs in table.values() for job in jobs}
     assert named <= set(NAMES)
-    everything = plan(JOBS, NAMES)
+    everything = plan(JOBS)
     assert {name for job in everything for name in (*job.after, *job.behind)} <= {job.name for job in everything}
 
 
@@ -117,7 +128,7 @@ def test_the_manual_describes_every_job():
     first_cells = re.findall(
         r"^\| ([^|]+) \|", (SOURCE / "docs/internals/testing.md").read_text(encoding="utf-8"), re.MULTILINE
     )
-    assert set(NAMES) <= set(re.findall(r"`([a-z-]+)`", " ".join(first_cells)))
+    assert {*NAMES, *CAMPAIGNS} <= set(re.findall(r"`([a-z-]+)`", " ".join(first_cells)))
 
 
 # --------------------------------------------------------------------------------------------------- needs
@@ -155,7 +166,7 @@ def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, ca
     ("path", "jobs"),
     [
         ("CHANGELOG.md", set()),
-        ("participant-sdk/go/client.go", {"languages", "scenes", "format"}),
+        ("participant-sdk/go/client.go", {"lint-libraries", "languages", "scenes", "format"}),
         ("participant-sdk/src/mysql/session.cpp", {"mysql", "unit-sanitized", "lint"}),
         ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
         ("tests/integration/relay/README.md", {"relay"}),
@@ -227,7 +238,9 @@ def seeded(tmp_path):
             return Result().broken("no") if console.seed in failing else Result(passed=1)
 
         seeds = Seeds(seed, tmp_path / "seeds", is_given)
-        [done] = Schedule([Job("search", work, seeded=True)], tmp_path, tmp_path / "logs", seeds).run()
+        [done] = Schedule(
+            [Job("search", work, seeded=True)], tmp_path, tmp_path / "logs", seeds, Failures(tmp_path)
+        ).run()
         return not done.result.failed, seen
 
     return run_job
@@ -250,5 +263,5 @@ def test_a_given_seed_runs_alone_and_does_not_hide_a_failed_one(seeded):
 def test_a_job_does_not_run_after_its_build_has_failed(tmp_path):
     ran = []
     jobs = [Job("build", lambda _: Result().broken("no"), is_step=True), Job("test", ran.append, after=("build",))]
-    done = Schedule(jobs, tmp_path, tmp_path / "logs", Seeds(1, tmp_path)).run()
+    done = Schedule(jobs, tmp_path, tmp_path / "logs", Seeds(1, tmp_path), Failures(tmp_path)).run()
     assert [one.result.failed for one in done] == [1, 1] and not ran

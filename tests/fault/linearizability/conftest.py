@@ -1,5 +1,6 @@
 """The checker of histories, built by Go's ordinary client."""
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -18,3 +19,9 @@ def checker(tmp_path_factory):
         return subprocess.run([program, *files], capture_output=True, text=True, check=False)
 
     return check
+
+
+@pytest.fixture(params=os.environ.get("CONCORDAT_GROUP_SIZES", "3").split())
+def count(request):
+    """The number of nodes."""
+    return int(request.param)

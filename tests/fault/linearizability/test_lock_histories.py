@@ -33,7 +33,6 @@ def database() -> Iterator[PostgresCluster]:
         yield server
 
 
-@pytest.mark.parametrize("count", [3, 5])
 @in_own_network
 def test_locks_have_one_holder(tmp_path: Path, database: PostgresCluster, rng: random.Random, count: int) -> None:
     with MachineCluster(count, tmp_path, FAST) as cluster:

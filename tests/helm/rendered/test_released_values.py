@@ -11,7 +11,7 @@ import pytest
 import yaml
 from rendering import CHART, SOURCE, of_kind, render, run, settings_of
 
-RELEASED = {"0.1.0": "aa1b374", "0.2.0": "f02bd46", "0.3.0": "825b72f", "0.4.0": "e141d34"}
+RELEASED = {"0.1.0": "aa1b374", "0.2.0": "f02bd46", "0.3.0": "825b72f", "0.4.0": "e141d34", "0.5.0": "8b047cc"}
 CHANGEABLE = {"replicas", "template", "updateStrategy", "persistentVolumeClaimRetentionPolicy", "minReadySeconds", "ordinals"}
 
 
@@ -26,6 +26,7 @@ def examples(chart: Path) -> dict[str, dict]:
 class Upgrade:
     """What the released chart made of these values, and what this one makes of them."""
 
+    chart: Path
     values: dict
     before: list[dict]
     after: list[dict]
@@ -38,7 +39,7 @@ def upgrades(request, tmp_path_factory) -> dict[str, Upgrade]:
     archive = subprocess.run(["git", "-C", SOURCE, "archive", RELEASED[request.param], "helm/concordat"], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     chart = folder / "helm/concordat"
-    return {name: Upgrade(values, render(values, chart=chart), render(values, "--is-upgrade"))
+    return {name: Upgrade(chart, values, render(values, chart=chart), render(values, "--is-upgrade"))
             for name, values in examples(chart).items()}
 
 
@@ -61,21 +62,30 @@ def test_an_upgrade_with_old_values_changes_nothing_that_is_fixed(upgrades):
         assert what_never_changes(upgrade.after) == what_never_changes(upgrade.before), name
 
 
+def names(items: list[dict]) -> set[tuple[str, str]]:
+    return {(item["kind"], item["metadata"]["name"]) for item in items}
+
+
 def test_old_values_keep_every_object(upgrades):
     for name, upgrade in upgrades.items():
-        before, after = ({(item["kind"], item["metadata"]["name"]) for item in items} for items in (upgrade.before, upgrade.after))
-        assert before <= after, name
+        missing = names(upgrade.before) - names(upgrade.after)
+        if missing:  # only a job that the released chart, too, runs at the installation alone
+            assert {kind for kind, _ in missing} == {"Job"}, name
+            assert not missing & names(render(upgrade.values, "--is-upgrade", chart=upgrade.chart)), name
 
 
 def test_old_values_keep_the_settings_of_nodes(upgrades):
     for name, upgrade in upgrades.items():
+        if not of_kind(upgrade.before, "StatefulSet"):  # a release of relays alone
+            assert not of_kind(upgrade.after, "StatefulSet"), name
+            continue
         before, after = settings_of(upgrade.before), settings_of(upgrade.after)
         for section, settings in (upgrade.values.get("config") or {}).items():
             assert after[section].items() >= settings.items(), name
         assert after["node"]["cluster_name"] == before["node"]["cluster_name"]
 
 
-@pytest.mark.parametrize("version", ["0.3.0", "0.4.0"])
+@pytest.mark.parametrize("version", ["0.3.0", "0.4.0", "0.5.0"])
 def test_values_that_are_reused_do_not_need_those_of_this_version(version, tmp_path):
     """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones."""
     needs.history(RELEASED[version])

@@ -1,5 +1,4 @@
-"""What Helm makes of the chart, seen by those who read it: Kubernetes' schemas, concordatd, Prometheus. Needs helm (or its path in
-CONCORDAT_HELM), promtool, and kubernetes-validate from PyPI: `scripts/campaign helm`."""
+"""What Helm makes of the chart, seen by those who read it: Kubernetes' schemas, concordatd, Prometheus."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Fixtures of the order tests: PostgreSQL, three nodes and both services, once for all tests of this folder."""
 
 import itertools
+import os
 
 import pytest
 
@@ -25,7 +26,8 @@ def postgres():
 def collector():
     """Gets the spans of all programs of this folder."""
     with Collector() as running, pytest.MonkeyPatch.context() as environment:
-        environment.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", running.url)
+        if os.environ.get("CONCORDAT_SPANS") != "0":
+            environment.setenv("OTEL_EXPORTER_OTLP_ENDPOINT", running.url)
         yield running
 
 

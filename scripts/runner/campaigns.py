@@ -1,0 +1,138 @@
+"""The table of what continuous integration leaves out. docs/internals/testing.md says what each part does.
+
+A keyword such as KILLS=100 is the default of the variable CONCORDAT_KILLS.
+"""
+
+from __future__ import annotations
+
+import os
+from glob import glob
+
+from .commands import Pytest, check, in_turn, shell
+from .jobs import BUILD_PROGRAMS, BUILD_SANITIZED, BUILD_THREADS, JOBS, STEPS
+from .programs import EVERYTHING
+from .schedule import Build, Job, Targets, Work
+
+_BUILD_SINGLY = Build("build-singly", "dev", ("gtest",))  # compiles each source on its own
+_NEEDS = tuple(sorted({"campaigns", *(need for job in (*JOBS, *STEPS) for need in job.needs)}))
+_POSTGRES_VERSIONS = os.environ.get("CONCORDAT_POSTGRES_VERSIONS", "").split() or glob("/usr/lib/postgresql/*/bin")
+_KAFKA_VERSIONS = os.environ.get("CONCORDAT_KAFKA_VERSIONS", "").split() or ["4.4.0"]
+_CTEST = 'ctest --test-dir "$CONCORDAT_BUILD_DIR" -j 2 --timeout 1000000 --output-on-failure --no-tests=error'
+_RELAY_KILLS = "integration/relay/test_kill_everything.py"
+
+ON_REQUEST = ("kubernetes",)  # needs a cluster
+
+
+def _tests(*paths: str, workers: int = 1, **counts: object) -> Work:
+    """The log gets what the tests print, such as their figures."""
+    return Pytest(paths, workers=workers, options=("-s",), counts=counts)
+
+
+def _part(name: str, *works: Work, build: Build | None = BUILD_PROGRAMS) -> tuple[str, Job]:
+    targets = Targets(build, EVERYTHING) if build else None
+    return name, Job(f"campaign-{name}", in_turn(*works), _NEEDS, targets, alone=True)
+
+
+_PARTS = (
+    _part("helm", _tests("helm/rendered")),
+    _part("clients", _tests("clients")),
+    _part("languages", _tests("languages/test_killed_services.py", "languages/campaign_pages.py", TRANSACTIONS=340)),
+    _part("scenes", _tests("scenes", EVERY_STORE=1)),
+    _part("joining", _tests("scenes/campaign_chain.py", "scenes/campaign_lock_holders.py")),
+    _part(
+        "sdk",
+        shell("python3 -m venv build/tools/conan && build/tools/conan/bin/pip install --quiet 'conan>=2.1,<3'"),
+        _tests("package/services/campaign_ways_in.py", "package/services/campaign_kills.py"),
+    ),
+    _part(
+        "models",
+        shell("tests/models/run --large"),
+        shell(
+            'build/release/bin/simulation_trace 1 "$CONCORDAT_TRACES" | '
+            "tests/models/check_traces.py --runs --complete -",
+            TRACES=2000,
+        ),
+    ),
+    _part(
+        "tidy",
+        check("lint.py", "--thorough"),
+        shell(
+            "build/venv/bin/run-clang-tidy.py -extra-arg=-DFMT_CONSTEVAL= "  # as scripts/lint.py does, for fmt 10
+            "-clang-tidy-binary build/venv/bin/clang-tidy -quiet -p build/dev "
+            r"'/(coordinator|participant-sdk)/.*\.cpp$'"
+        ),
+        build=_BUILD_SINGLY,
+    ),
+    _part("fuzz", shell('for one in build/asan/bin/*_fuzz; do "$one" --rounds 10000000; done'), build=BUILD_SANITIZED),
+    _part("asan", shell(f"{_CTEST} -L '^simulation$'", SANITIZED=1), build=BUILD_SANITIZED),
+    _part(
+        "tsan",
+        shell(
+            f"GTEST_DEATH_TEST_STYLE=threadsafe TSAN_OPTIONS=halt_on_error=1 {_CTEST} -L '^(unit|golden|simulation)$'",
+            SANITIZED=1,
+        ),
+        build=BUILD_THREADS,
+    ),
+    _part(
+        "simulation",
+        shell(f"CONCORDAT_SEEDS=2000 {_CTEST} -R '^((core|log|relay)_unit_test|unit_(wire|participant))$'"),
+        shell(f"{_CTEST} -L '^simulation$'", SEEDS=100_000),
+    ),
+    _part("processes", _tests("integration", "fault"), build=BUILD_SANITIZED),
+    _part("kills", _tests("fault/test_kill_cycles.py", "fault/test_three_phase.py", CYCLES=2000, IN_FLIGHT=1000)),
+    _part(
+        "plain",
+        shell("CONCORDAT_SEEDS=1000 build/release/bin/simulation_test --gtest_filter='*plain*'"),
+        _tests("fault/test_plain_services.py", SAGAS=1000),
+    ),
+    _part("cuts", _tests("fault/campaign_cuts.py")),
+    _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
+    _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),
+    _part("crash-points", _tests("fault/crash_points", CRASH_CASES="all", CRASH_REPEAT=100)),
+    _part(
+        "relay-kills",
+        _tests(_RELAY_KILLS, RELAY_EVENTS=100_000, RELAY_KILLS=200),
+        _tests("integration/relay/test_inbox.py", CONSUMER_KILLS=10),
+        _tests("integration/relay/campaign_restore_page.py"),
+    ),
+    _part("relay-mutants", shell("build/venv/bin/python tests/integration/relay/techniques.py"), build=_BUILD_SINGLY),
+    _part(
+        "databases",
+        _tests("integration/orders/test_switchovers.py", SWITCHOVERS=50),
+        *(
+            _tests(_RELAY_KILLS, RELAY_DATABASE=form, RELAY_EVENTS=34_000, RELAY_KILLS=66)
+            for form in ("german", "ascii", "latin1")
+        ),
+        # Before scripts/setup has installed a PostgreSQL, the list is empty. The tests then find it themselves.
+        *(_tests("integration/postgres", workers=2, POSTGRES=folder) for folder in _POSTGRES_VERSIONS or [""]),
+        *(_tests("integration/relay", workers=2, KAFKA=version) for version in _KAFKA_VERSIONS),
+    ),
+    _part(
+        "mysql",
+        _tests("integration/mysql/campaign_times.py"),  # fails without MySQL
+        _tests("integration/mysql/campaign_detach.py"),
+        _tests("integration/mysql/test_mysql_kills.py", TRANSACTIONS=10_000, KILLS=100),
+        _tests("scenes/campaign_databases.py"),
+        _tests("scenes", ALL_DATABASES=1, EVERY_STORE=1, STORES="mariadb"),
+    ),
+    _part("mysql-relay", _tests("integration/mysql/test_mysql_relay_kills.py", RELAY_EVENTS=100_000, RELAY_KILLS=100)),
+    _part(
+        "upgrades", _tests("integration/upgrades", UPGRADE_FROM="aa1b374 f02bd46 825b72f e141d34 8b047cc", UPGRADES=20)
+    ),
+    _part("packages", shell("tests/package/on_bare_debian")),
+    _part("archive", _tests("package/campaign_archive.py")),
+    _part("console", shell("build/venv/bin/python tests/bench/console.py")),
+    _part("bare", shell("tests/package/readme_on_bare_debian bookworm bookworm+tools trixie"), build=None),
+    _part(
+        "image",
+        shell(
+            'tool="$(command -v docker || command -v podman || command -v buildah)" || '
+            '{ echo "docker, podman or buildah is needed"; exit 1; }; '
+            '"$tool" build --tag concordat:0.5.0 ${CONCORDAT_BASE_IMAGE:+--build-arg "BASE=$CONCORDAT_BASE_IMAGE"} .'
+        ),
+        build=None,
+    ),
+    _part("compose", _tests("demo/campaign_compose.py"), build=None),
+    _part("kubernetes", shell('PATH="$PWD/build/release/bin:$PATH" build/venv/bin/pytest -s tests/kubernetes')),
+)
+CAMPAIGNS = dict(_PARTS)

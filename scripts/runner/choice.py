@@ -1,0 +1,58 @@
+"""Turns the arguments of a run into its jobs. Each function raises ValueError with a message for the user."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from pathlib import PurePosixPath
+
+from needs import SOURCE
+
+from .commands import Pytest
+from .jobs import GROUPS, JOBS, NAMES
+from .schedule import Job
+
+_IN_CPP = ("unit", "golden", "fuzz", "simulation")  # folders of tests/ that have a job of the same name
+
+
+def jobs_of(words: Collection[str]) -> list[Job]:
+    """A word is a job, a group, or a file of pytest. The file may be followed by ::TEST."""
+    tests = [str(PurePosixPath(word)).removeprefix("tests/") for word in words if "/" in word]
+    names = {job for word in words if "/" not in word for job in GROUPS.get(word, (word,))}
+    if unknown := sorted(names - set(NAMES)):
+        raise ValueError(f"there is no job '{unknown[0]}'; --help lists the jobs")
+    owners = {test: _owner(test) for test in tests}
+    if unknown := [test for test, owner in owners.items() if owner is None]:
+        raise ValueError(f"no job runs a file 'tests/{unknown[0]}'; give its path from the top of the clone")
+    chosen = []
+    for job in JOBS:
+        own = tuple(test for test, owner in owners.items() if owner is job)
+        if job.name in names:
+            chosen.append(job)
+        elif own and isinstance(job.work, Pytest):
+            chosen.append(replace(job, work=replace(job.work, paths=own, without=()), is_partial=True))
+    return chosen
+
+
+def changed_tests(files: Iterable[str]) -> set[str]:
+    """The words for jobs_of() that run these files. A fixture or a test in another language brings its whole job."""
+    words = set()
+    for file in files:
+        below = file.removeprefix("tests/")
+        if below == file or file.endswith(".md"):
+            continue
+        if (folder := below.partition("/")[0]) in _IN_CPP:
+            words.add(folder)
+        elif owner := _owner(below):
+            is_collected = PurePosixPath(file).match("test_*.py") and not below.startswith("languages/python/")
+            words.add(file if is_collected else owner.name)
+    if not words:
+        raise ValueError("no test has changed; name the jobs or files that --stress shall repeat")
+    return words
+
+
+def _owner(test: str) -> Job | None:
+    file = test.partition("::")[0]
+    if not (SOURCE / "tests" / file).is_file():
+        return None
+    return next((job for job in JOBS if isinstance(job.work, Pytest) and job.work.covers(file)), None)
