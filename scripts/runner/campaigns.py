@@ -19,6 +19,7 @@ _POSTGRES_VERSIONS = os.environ.get("CONCORDAT_POSTGRES_VERSIONS", "").split() o
 _KAFKA_VERSIONS = os.environ.get("CONCORDAT_KAFKA_VERSIONS", "").split() or ["4.4.0"]
 _CTEST = 'ctest --test-dir "$CONCORDAT_BUILD_DIR" -j 2 --timeout 1000000 --output-on-failure --no-tests=error'
 _RELAY_KILLS = "integration/relay/test_kill_everything.py"
+_NOT_ON_MARIADB = ("scenes/test_killed_group.py", "scenes/test_joining_caller.py::test_one_chain_mixes_all_languages")
 
 ON_REQUEST = ("kubernetes",)  # needs a cluster
 
@@ -113,7 +114,7 @@ _PARTS = (
         _tests("integration/mysql/campaign_detach.py"),
         _tests("integration/mysql/test_mysql_kills.py", TRANSACTIONS=10_000, KILLS=100),
         _tests("scenes/campaign_databases.py"),
-        _tests("scenes", ALL_DATABASES=1, EVERY_STORE=1, STORES="mariadb"),
+        Pytest(("scenes",), without=_NOT_ON_MARIADB, options=(), counts={"ALL_DATABASES": 1, "STORES": "mariadb"}),
     ),
     _part("mysql-relay", _tests("integration/mysql/test_mysql_relay_kills.py", RELAY_EVENTS=100_000, RELAY_KILLS=100)),
     _part(

@@ -29,6 +29,8 @@ RELEASE, SANITIZED, THREADS = "release", "asan", "tsan"  # presets of CMake
 # Programs inherit no variable that begins like these. Such a one could leave out tests, or switch their assertions off.
 _SCRUBBED = ("GTEST_", "CTEST_", "PYTEST_", "PYTHON", "UPDATE_GOLDEN", "UPDATE_COSTS")
 
+_MOST_FAILURES = 10  # pytest then leaves out the remaining tests
+
 _configuring = threading.Lock()
 _configured: set[str] = set()
 
@@ -77,8 +79,9 @@ def build(preset: str, *targets: str) -> Work:
 
 
 def _counts(defaults: Mapping[str, object]) -> dict[str, str]:
-    """Variables whose names begin with CONCORDAT_, such as the number of kills. The user's own values win."""
-    return {f"CONCORDAT_{name}": os.environ.get(f"CONCORDAT_{name}") or str(value) for name, value in defaults.items()}
+    """Variables whose names begin with CONCORDAT_, such as the number of kills. The user may replace numbers."""
+    named = {f"CONCORDAT_{name}": value for name, value in defaults.items()}
+    return {name: (isinstance(value, int) and os.environ.get(name)) or str(value) for name, value in named.items()}
 
 
 def in_turn(*parts: Work) -> Work:
@@ -143,12 +146,13 @@ class Pytest:
         reports = _fresh_reports(console)
         junit, suites = reports / "pytest.xml", reports / "suites"
         suites.mkdir()  # for the JUnit files of test programs that the tests start
+        memory = RESULTS / "failed-tests" / console.path.stem
         arguments = [
             *(f"tests/{path}" for path in self.paths),
             *(f"--deselect=tests/{path}" if "::" in path else f"--ignore=tests/{path}" for path in self.without),
             *(("--dist=worksteal", f"--numprocesses={self.workers}") if self.workers > 1 else ()),
-            *("-q", "--maxfail=10", "--durations=5", f"--junitxml={junit}"),
-            *("-o", f"cache_dir={RESULTS / 'failed-tests' / console.path.stem}"),
+            *("-q", f"--maxfail={_MOST_FAILURES}", "--durations=5", f"--junitxml={junit}"),
+            *("-o", f"cache_dir={memory}"),
             *(("--last-failed",) if console.only_failed else ()),
             *("-o", "junit_family=xunit2", "-o", "xfail_strict=true"),
             *self.options,
@@ -159,6 +163,9 @@ class Pytest:
         for file in sorted(suites.rglob("*.xml")):
             result.add(results.of_junit(file, str(file.relative_to(suites))))
         result.add(results.of_races(reports))
+        if result.failed >= _MOST_FAILURES or not all(one.startswith(results.FAILED) for one in result.problems):
+            # pytest remembers no race, skip or test that it left out. Without its memory, --failed runs every test.
+            shutil.rmtree(memory, ignore_errors=True)
         return result.ended(succeeded, f"pytest {self.paths[0]}")
 
 

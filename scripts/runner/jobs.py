@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 
 import needs
@@ -88,6 +89,7 @@ JOBS = (
         ("pytest", "postgres", "mariadb", "mysql", "http", "history", *_ALL_LANGUAGES),
         programs(BUILD_PROGRAMS, *_SHOP, "concordat_load"),
         wants=(needs.mysql, needs.history),
+        seeded=True,
     ),
     Job(
         "scenes",
@@ -95,6 +97,7 @@ JOBS = (
         ("pytest", "postgres", "mariadb", "mysql", "networks", "history", *_ALL_LANGUAGES),
         programs(BUILD_PROGRAMS, *_NODE, "inventory-service", "scene_service"),
         behind=("languages",),
+        is_partial=bool(os.environ.get("CONCORDAT_STORES")),
         wants=(needs.mysql, needs.history),
     ),
     Job(

@@ -14,6 +14,7 @@ from xml.etree import ElementTree
 
 import needs
 
+FAILED = "failed: "  # before the name of a test
 RACE = "race"  # ThreadSanitizer writes its reports to race.PID
 
 
@@ -67,7 +68,7 @@ def of_junit(path: Path, what: str) -> Result:
         result.times.append((float(case.get("time") or 0), name))
         said = {child.tag: child.get("message", "") for child in case}
         if said.keys() & {"failure", "error"}:
-            result.broken(f"failed: {name}")
+            result.broken(FAILED + name)
         elif "skipped" in said or case.get("status") in ("notrun", "disabled"):
             result.skipped(name, said.get("skipped", "disabled"))
         else:

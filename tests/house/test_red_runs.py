@@ -81,6 +81,17 @@ def test_only_the_failed_test_is_repeated_until_it_passes(run, failures, tmp_pat
     assert failures.jobs() == set()
 
 
+@pytest.mark.parametrize(("failing", "last"), [(10, "assert False"), (1, "pytest.skip()")])
+def test_the_whole_job_is_repeated_if_it_ended_early_or_had_other_problems(run, tmp_path, failing, last):
+    tests = "".join(f"def test_{number}(): assert os.path.exists('fixed')\n" for number in range(failing))
+    (tmp_path / "tests/test_x.py").write_text(f"import os, pytest\n{tests}def test_last(): {last}")
+    job = Job("x", Pytest(("test_x.py",)))
+    run(job)
+    (tmp_path / "fixed").touch()
+    [problem] = run(replace(job, only_failed=True))["x"].problems
+    assert "test_last" in problem
+
+
 def test_reports_of_other_suites_and_of_races_fail_a_job_whose_own_tests_pass(run, tmp_path):
     (tmp_path / "tests/test_x.py").write_text("""
 import os, pathlib

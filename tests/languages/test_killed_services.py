@@ -139,6 +139,9 @@ def test_all_books_are_equal(
     )
     print(f"{len(committed)} of {COUNT} committed, {len(killed)} kills")
     assert (len(outcomes), len(killed)) == (COUNT, KILLS) and 0 < len(committed) < COUNT
+    assert {PROTOCOLS[number % 3] for number in range(COUNT) if f"mixed-{number}" in committed} == set(PROTOCOLS)
+    undone = [call("GET", f"{url}/v1/transactions/mixed-{number}").member("detail") for number in range(8, COUNT, 24)]
+    assert any("out of stock" in detail for detail in undone), f"no saga has reached its last step: {undone}"
     assert {one.participant: one.orders() ^ committed for one in books} == {one.participant: set() for one in books}
     assert postgres.execute(stock, "SELECT quantity FROM stock") == [(before - len(committed),)]
     for one in books:

@@ -235,8 +235,8 @@ def scene_service(language, declared, stores, coordinators, log, variables=None,
 
 
 def sample(stores, name):
-    """The stores of one of the SAMPLES, unless the environment asks for more."""
-    if os.environ.get("CONCORDAT_EVERY_STORE") or os.environ.get("CONCORDAT_STORES"):
+    """The stores of one of the SAMPLES, unless the environment asks for more. Samples rely on stores on MySQL."""
+    if os.environ.get("CONCORDAT_EVERY_STORE") or os.environ.get("CONCORDAT_STORES") or not mysqld():
         return stores
     return [store for store in stores if store.name in SAMPLES[name]]
 
