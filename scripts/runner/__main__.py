@@ -146,7 +146,7 @@ def main() -> int:
         parser.error(str(error))
     if options.list:
         for job in jobs:
-            print(f"{job.name:<17} {' '.join(job.needs)}".rstrip())
+            print(f"{job.name:<24} {' '.join(job.needs)}".rstrip())
         return 0
     # A shell ignores SIGINT in what it starts with &. The jobs would inherit that, and nothing could interrupt them.
     signal.signal(signal.SIGINT, signal.default_int_handler)

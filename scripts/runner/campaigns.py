@@ -1,6 +1,6 @@
 """The table of what continuous integration leaves out. docs/internals/testing.md says what each part does.
 
-A keyword such as KILLS=100 is the default of the variable CONCORDAT_KILLS.
+A number such as KILLS=100 is the default of the variable CONCORDAT_KILLS.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ def jobs_of(words: Collection[str]) -> list[Job]:
         raise ValueError(f"there is no job '{unknown[0]}'; --help lists the jobs")
     owners = {test: _owner(test) for test in tests}
     if unknown := [test for test, owner in owners.items() if owner is None]:
-        raise ValueError(f"no job runs a file 'tests/{unknown[0]}'; give its path from the top of the clone")
+        raise ValueError(f"no job runs 'tests/{unknown[0]}'; name a job, or a file that exists below tests/")
     chosen = []
     for job in JOBS:
         own = tuple(test for test, owner in owners.items() if owner is job)

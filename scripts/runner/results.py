@@ -6,6 +6,7 @@ what a machine may lack (needs.py) is counted by itself, except where CI=true pr
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -65,6 +66,8 @@ def of_junit(path: Path, what: str) -> Result:
         return result.broken(f"{what}: no readable result file ({error})")
     for case in cases:
         name = f"{case.get('classname', '')}.{case.get('name', '')}".lstrip(".")
+        if in_pytest := re.match(r"(tests(?:\.\w+)*?\.test_\w+)\.(test_.*)", name):  # as scripts/test takes it
+            name = f"{in_pytest[1].replace('.', '/')}.py::{in_pytest[2]}"
         result.times.append((float(case.get("time") or 0), name))
         said = {child.tag: child.get("message", "") for child in case}
         if said.keys() & {"failure", "error"}:

@@ -73,11 +73,11 @@ def test_only_the_failed_test_is_repeated_until_it_passes(run, failures, tmp_pat
         "import os\ndef test_good(): pass\ndef test_bad(): assert os.path.exists('fixed')"
     )
     job = Job("x", Pytest(("test_x.py",)))
-    assert run(job)["x"].problems == ["failed: tests.test_x.test_bad"]
+    assert run(job)["x"].problems == ["failed: tests/test_x.py::test_bad"]
     run(replace(job, work=Pytest(("test_x.py::test_good",)), is_partial=True))
     assert failures.jobs() == {"x"}
     (tmp_path / "fixed").touch()
-    assert [name for _, name in run(replace(job, only_failed=True))["x"].times] == ["tests.test_x.test_bad"]
+    assert [name for _, name in run(replace(job, only_failed=True))["x"].times] == ["tests/test_x.py::test_bad"]
     assert failures.jobs() == set()
 
 
