@@ -114,6 +114,7 @@ def ctest(preset: str, label: str, *names: str) -> Work:
             UBSAN_OPTIONS="print_stacktrace=1:halt_on_error=1",
             CONCORDAT_SANITIZED="" if preset == RELEASE else "1",
         )
+        environment["TSAN_OPTIONS"] += ":handle_segv=0"  # a death test raises it; any other crash fails its program
         options = ["-j", _processors(), "--output-on-failure", "--no-tests=error", "--output-junit", str(summary)]
         options += ["-L", f"^{label}$", "-R", f"^({'|'.join(map(re.escape, chosen)) or '.*'})$"]
         succeeded = console.run(["ctest", "--test-dir", BUILD / preset, *options], environment)
