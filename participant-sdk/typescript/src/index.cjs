@@ -4,21 +4,27 @@
 // transaction, runs the work in it, and prepares it. Each store and each integration is a module of its own.
 //
 // The package is CommonJS, so that `import` and `require` give the same classes and the same AsyncLocalStorage.
-const { ambient, withTransaction } = require("./ambient.cjs");
-const { Client } = require("./client.cjs");
-const { currentBranch, currentTransaction, currentXid, outsideBranch, outsideTransaction } = require("./context.cjs");
-const { CutError } = require("./cuts.cjs");
-const { Conflict, Refused, TryLater } = require("./errors.cjs");
-const { once, publish } = require("./events.cjs");
-const { Groups } = require("./groups.cjs");
-const { wrapFetch } = require("./joined_fetch.cjs");
-const { Joining } = require("./joining.cjs");
-const { LockError } = require("./lock.cjs");
-const { Locks } = require("./locks.cjs");
-const { Aborted, NotBegun, OutcomeUnknown, SagaStopped, TransactionError } = require("./outcomes.cjs");
+const { Client } = require("./client/client.cjs");
+const { CutError } = require("./client/cuts.cjs");
+const { Groups } = require("./client/groups.cjs");
+const { once, publish } = require("./events/events.cjs");
+const { wrapFetch } = require("./joining/joined_fetch.cjs");
+const { Joining } = require("./joining/joining.cjs");
+const { LockError } = require("./locks/lock.cjs");
+const { Locks } = require("./locks/locks.cjs");
 const { Participants } = require("./participants.cjs");
+const { withRecovery } = require("./recovery/with_recovery.cjs");
 const { installSchema, mysqlSchemaStatements, mysqlTableNames, schemaSql, tableNames } = require("./schema.cjs");
-const { withRecovery } = require("./with_recovery.cjs");
+const {
+  currentBranch,
+  currentTransaction,
+  currentXid,
+  outsideBranch,
+  outsideTransaction,
+} = require("./shared/context.cjs");
+const { Conflict, Refused, TryLater } = require("./shared/errors.cjs");
+const { Aborted, NotBegun, OutcomeUnknown, SagaStopped, TransactionError } = require("./shared/outcomes.cjs");
+const { ambient, withTransaction } = require("./shared/stores/ambient.cjs");
 
 module.exports = {
   Aborted,

@@ -1,9 +1,9 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { SecureContextOptions } from "node:tls";
-import type { Group } from "./group_types.cjs";
+import type { Group } from "./client/group_types.cjs";
 
-export * from "./group_types.cjs";
-export * from "./lock_types.cjs";
+export * from "./client/group_types.cjs";
+export * from "./locks/lock_types.cjs";
 
 // Payloads
 

@@ -1,28 +1,28 @@
 // The participants of a service: their functions, their routes, and their start and stop.
-const { Batches, isBatch } = require("./batches.cjs");
-const { outsideBranch } = require("./context.cjs");
-const { TryLater, Unavailable, describe } = require("./errors.cjs");
-const { Exchange } = require("./exchange.cjs");
-const { explain, isPermanent, summarize, unavailable } = require("./failures.cjs");
-const { GroupList } = require("./group_list.cjs");
-const { Interactive } = require("./interactive.cjs");
-const { JoinedWork } = require("./joined_work.cjs");
-const { Joining, NO_COORDINATORS } = require("./joining.cjs");
-const { validate } = require("./json.cjs");
-const { prometheusText } = require("./metrics.cjs");
-const { Places } = require("./places.cjs");
-const { nameOf } = require("./prepared_branches.cjs");
-const { Protocol } = require("./protocol.cjs");
-const { Recovery } = require("./recovery.cjs");
-const { Reservations } = require("./reservations.cjs");
-const { isVote, isWork, readBody, readRoute, readStream, reply } = require("./routes.cjs");
-const { NO_SECRET, isAuthorized, secretProblem } = require("./secret.cjs");
-const { inSpan } = require("./tracing.cjs");
-const { Pending, settlesWithin } = require("./waiting.cjs");
+const { JoinedWork } = require("./joining/joined_work.cjs");
+const { Joining, NO_COORDINATORS } = require("./joining/joining.cjs");
+const { Batches, isBatch } = require("./participant/batches.cjs");
+const { Places } = require("./participant/places.cjs");
+const { nameOf } = require("./participant/prepared_branches.cjs");
+const { Protocol } = require("./participant/protocol.cjs");
+const { Reservations } = require("./participant/reservations.cjs");
+const { isVote, isWork, readBody, readRoute, readStream, reply } = require("./participant/routes.cjs");
+const { NO_SECRET, isAuthorized, secretProblem } = require("./participant/secret.cjs");
+const { Recovery } = require("./recovery/recovery.cjs");
+const { outsideBranch } = require("./shared/context.cjs");
+const { Exchange } = require("./shared/coordinators/exchange.cjs");
+const { GroupList } = require("./shared/coordinators/group_list.cjs");
+const { Interactive } = require("./shared/coordinators/interactive.cjs");
+const { TryLater, Unavailable, describe } = require("./shared/errors.cjs");
+const { explain, isPermanent, summarize, unavailable } = require("./shared/failures.cjs");
+const { validate } = require("./shared/json.cjs");
+const { prometheusText } = require("./shared/metrics.cjs");
+const { inSpan } = require("./shared/tracing.cjs");
+const { Pending, settlesWithin } = require("./shared/waiting.cjs");
 
-/** @import { Work } from "./functions.cjs" */
+/** @import { Work } from "./participant/functions.cjs" */
 /** @import { ParticipantOptions, Participants as Declared, Reply, Reservation, Schema, Store } from "./index.cjs" */
-/** @import { Call } from "./routes.cjs" */
+/** @import { Call } from "./participant/routes.cjs" */
 /** @import { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http" */
 
 /** @typedef {{ payload?: Schema<any>, result?: Schema<any> }} Schemas */

@@ -1,5 +1,5 @@
 // Concordat's tables and functions, for the application's migration tool.
-const { join, readFileSync } = require("./builtins.cjs");
+const { join, readFileSync } = require("./shared/builtins.cjs");
 
 /** @param {string} name */
 const read = (name) => readFileSync(join(__dirname, "..", "..", "..", "migrations", name), "utf8");

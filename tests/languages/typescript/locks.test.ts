@@ -8,7 +8,7 @@ import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import { Locks } from "concordat-sdk";
 import { until } from "./database.js";
-import { Lease } from "./sdk/lease.cjs";
+import { Lease } from "./sdk/locks/lease.cjs";
 
 const vectors = JSON.parse(readFileSync(new URL("../lease-vectors.json", import.meta.url), "utf8"));
 

@@ -1,0 +1,35 @@
+// A store on mysql2.
+const { corePool, leaseFrom, openBeside, queryValue } = require("../mysql/mysql_connection.cjs");
+const { MYSQL } = require("../mysql/mysql_driver.cjs");
+const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { DriverStore } = require("../shared/stores/driver_store.cjs");
+
+/** @import { Store } from "../index.cjs" */
+
+/** @extends {DriverStore<any>} @implements {Store<any>} */
+class Mysql2Store extends DriverStore {
+  #pool;
+
+  /** @param {unknown} given */
+  constructor(given) {
+    const pool = corePool(given);
+    if (!pool) throw new TypeError("Mysql2Store needs a pool of mysql2: make one with createPool()");
+    super(MYSQL, {
+      lease: () => leaseFrom(pool),
+      async begin(control) {
+        await control.query("START TRANSACTION", []);
+        return control.guarded.promise();
+      },
+      queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
+    });
+    this.#pool = pool;
+    this.connections = pool.config.connectionLimit || undefined;
+    forbidInParts(this, pool, "getConnection");
+  }
+
+  openConnection() {
+    return openBeside(this.#pool);
+  }
+}
+
+module.exports = { Mysql2Store };

@@ -1,0 +1,91 @@
+// Joined transactions in NestJS: two decorators, and an interceptor, which Nest runs after the guards.
+const { HttpException, Inject, SetMetadata } = require("@nestjs/common");
+const { from, lastValueFrom } = require("rxjs");
+const { sendProblem } = require("../joining/held_response.cjs");
+const { Joining, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
+const { Rejection } = require("../joining/part.cjs");
+const { currentPart } = require("../shared/context.cjs");
+const { describe } = require("../shared/errors.cjs");
+const { deferred } = require("../shared/waiting.cjs");
+
+/** @import { CallHandler, NestInterceptor } from "@nestjs/common" */
+/** @import { EndpointOptions } from "../index.cjs" */
+
+const JOINS = "concordat:joins";
+const INJECTED = "concordatJoining";
+
+/**
+ * Wraps a method. Its name stays, and so does what other decorators have noted on it.
+ * @param {PropertyDescriptor} descriptor
+ * @param {(call: () => unknown, instance: any) => unknown} around
+ */
+function wrapMethod(descriptor, around) {
+  const method = descriptor.value;
+  descriptor.value = new Proxy(method, {
+    apply: (_, instance, args) => around(() => method.apply(instance, args), instance),
+  });
+  for (const key of Reflect.getOwnMetadataKeys(method))
+    Reflect.defineMetadata(key, Reflect.getOwnMetadata(key, method), descriptor.value);
+}
+
+/** @type {typeof import("./nestjs.cjs").Joins} */
+function Joins(options = {}) {
+  return (target, key, descriptor) => {
+    // An interceptor of the application may turn an error into a value, or answer before the method has ended.
+    wrapMethod(descriptor, (call) => currentPart()?.nest(call, "the handler") ?? call());
+    SetMetadata(JOINS, options)(target, key, descriptor);
+  };
+}
+
+/** @type {typeof import("./nestjs.cjs").GlobalTransactional} */
+function GlobalTransactional(options = {}) {
+  return (target, key, descriptor) => {
+    const name = `${target.constructor.name}.${String(key)}`;
+    Inject(Joining)(target, INJECTED);
+    wrapMethod(descriptor, async (call, instance) => {
+      if (!instance?.[INJECTED]) throw new TypeError(`${name} needs an instance that Nest has created`);
+      return instance[INJECTED].transaction(call, { name, ...options });
+    });
+  };
+}
+
+/** @param {unknown} error */
+const asException = (error) =>
+  error instanceof Rejection ? new HttpException(error.problem, error.problem.status) : error;
+
+/**
+ * Returns the handler's value at once, because the part ends only after Nest has written the response.
+ * @param {InstanceType<typeof Joining>} joining
+ * @param {any[]} args the request and the response
+ * @param {CallHandler} next
+ * @param {EndpointOptions} options
+ */
+function join(joining, [request, response], next, options) {
+  const { promise, resolve, reject } = deferred();
+  let isAnswered = false;
+  const handle = async () => {
+    resolve(await lastValueFrom(next.handle()));
+    isAnswered = true;
+  };
+  joining.serve(request, response, handle, options).catch((error) => {
+    if (!isAnswered) reject(asException(error));
+    else sendProblem(response, error instanceof Rejection ? error : new Rejection("part-failed", describe(error)));
+  });
+  return from(promise);
+}
+
+/** @param {InstanceType<typeof Joining>} joining @returns {NestInterceptor} */
+const interceptorOf = (joining) => ({
+  intercept(context, next) {
+    if (context.getType() !== "http") return next.handle();
+    const [request, response] = context.getArgs();
+    const options = Reflect.getMetadata(JOINS, context.getHandler());
+    if (xidOf(request) === undefined) return options ? runUnjoined(request, () => next.handle()) : next.handle();
+    if (!options) throw asException(notListed());
+    return join(joining, [request, response], next, options);
+  },
+});
+
+exports.GlobalTransactional = GlobalTransactional;
+exports.Joins = Joins;
+exports.interceptorOf = interceptorOf;

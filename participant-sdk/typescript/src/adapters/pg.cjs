@@ -1,0 +1,37 @@
+// A store on pg.
+const { PG, leaseFrom, openBeside, outliveConnections, queryValue } = require("../postgres/pg_driver.cjs");
+const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { DriverStore } = require("../shared/stores/driver_store.cjs");
+
+/** @import { Store } from "../index.cjs" */
+/** @import { PgControl } from "../postgres/pg_driver.cjs" */
+/** @import { Pool, PoolClient } from "pg" */
+
+/** @extends {DriverStore<PoolClient>} @implements {Store<PoolClient>} */
+class PgStore extends DriverStore {
+  #pool;
+
+  /** @param {Pool} pool */
+  constructor(pool) {
+    if (!pool?.options?.max)
+      throw new TypeError("PgStore needs a Pool of pg, for PostgreSQL: on MySQL use Mysql2Store");
+    super(PG, {
+      lease: () => leaseFrom(pool),
+      async begin(control) {
+        /** @type {PgControl} */ (control).owesBegin = true;
+        return control.guarded;
+      },
+      queryIn: queryValue,
+    });
+    this.#pool = pool;
+    this.connections = pool.options.max;
+    outliveConnections(pool);
+    forbidInParts(this, pool, "connect");
+  }
+
+  openConnection() {
+    return openBeside(this.#pool);
+  }
+}
+
+module.exports = { PgStore };

@@ -1,0 +1,182 @@
+// A store on Sequelize 6. Inside a function, queries that name no transaction join that of the branch.
+const { MYSQL } = require("../mysql/mysql_driver.cjs");
+const { PG } = require("../postgres/pg_driver.cjs");
+const { currentContext, outsideBranch, runInContext } = require("../shared/context.cjs");
+const { otherDatabase } = require("../shared/errors.cjs");
+const { serverError } = require("../shared/failures.cjs");
+const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { ignore } = require("../shared/waiting.cjs");
+
+/** @import { Store, Value } from "../index.cjs" */
+/** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
+
+const WRITES = ["Create", "Update", "Destroy", "Restore", "Upsert", "BulkCreate", "BulkUpdate", "BulkDestroy"];
+const NO_CONNECTION = /^Sequelize(Connection|HostNot|InvalidConnection|AccessDenied)/;
+
+/** @type {WeakSet<object>} */
+const joined = new WeakSet();
+/** The store's transactions, by the connection that their savepoints share. @type {WeakMap<object, DriverControl>} */
+const controls = new WeakMap();
+
+/** @param {any} sequelize */
+const driverOf = (sequelize) => (["mysql", "mariadb"].includes(sequelize.getDialect()) ? MYSQL : PG);
+
+/** Returns the transaction that the running code has on this instance. @param {any} sequelize */
+function ambient(sequelize) {
+  const context = currentContext();
+  let tx = context?.store instanceof SequelizeStore && context.tx.sequelize === sequelize ? context.tx : undefined;
+  while (tx?.finished && tx.parent) tx = tx.parent;
+  return tx;
+}
+
+/** Makes queries, model hooks and new transactions join the branch. @param {any} sequelize */
+function joinBranches(sequelize) {
+  if (joined.has(sequelize)) return;
+  joined.add(sequelize);
+  const [query, transaction] = [sequelize.query.bind(sequelize), sequelize.transaction.bind(sequelize)];
+  const joining = (/** @type {any} */ options) =>
+    options?.transaction === undefined && ambient(sequelize)
+      ? { ...options, transaction: ambient(sequelize) }
+      : options;
+  sequelize.query = (/** @type {unknown} */ sql, /** @type {unknown} */ options) => query(sql, joining(options));
+  sequelize.transaction = (/** @type {any[]} */ ...args) => {
+    const [given, callback] = typeof args[0] === "function" ? [undefined, args[0]] : args;
+    const options = joining(given);
+    const control = controls.get(options?.transaction?.connection);
+    return control ? nest(control, transaction, options, callback) : transaction(...args);
+  };
+  if (driverOf(sequelize) === PG) avoidTemporaryFunctions(sequelize);
+  // The hooks of models find the transaction in their options.
+  for (const write of WRITES)
+    sequelize.addHook(`before${write}`, (/** @type {any[]} */ ...args) => {
+      Object.assign(args.at(-1), joining(args.at(-1)));
+    });
+}
+
+/**
+ * Begins a savepoint. Queries of its callback that name no transaction join the savepoint.
+ * @param {DriverControl} control
+ * @param {(options: any, callback?: (savepoint: any) => unknown) => Promise<any>} transaction Sequelize's method
+ * @param {any} options
+ * @param {(savepoint: any) => unknown} [callback]
+ */
+async function nest({ nesting }, transaction, options, callback) {
+  const context = ambient(options.transaction.sequelize) && currentContext();
+  const start = async (/** @type {typeof callback} */ work) => {
+    if (options.isolationLevel) await nesting.checkLevel(options.isolationLevel);
+    return transaction(options, work);
+  };
+  if (!callback) return adopt(await start(undefined));
+  const work = (/** @type {unknown} */ tx) =>
+    context ? runInContext({ ...context, tx }, () => callback(tx)) : callback(tx);
+  return nesting.run(() => start((savepoint) => work(adopt(savepoint))));
+}
+
+/**
+ * findOrCreate() catches a duplicate key in a temporary function, with which PostgreSQL prepares no transaction.
+ * A savepoint has the same effect.
+ * @param {any} sequelize
+ */
+function avoidTemporaryFunctions(sequelize) {
+  const queries = sequelize.getQueryInterface();
+  const insert = queries.insert.bind(queries);
+  /** @param {unknown} instance @param {unknown} table @param {unknown} values @param {any} options */
+  queries.insert = (instance, table, values, options) => {
+    if (!options?.exception || !ambient(sequelize)) return insert(instance, table, values, options);
+    return sequelize.transaction({ transaction: options.transaction }, (/** @type {unknown} */ transaction) =>
+      insert(instance, table, values, { ...options, exception: false, transaction }),
+    );
+  };
+}
+
+/** Makes a savepoint behave like the transaction that the application has asked for. @param {any} savepoint */
+function adopt(savepoint) {
+  // Sequelize repeats names on each level, and renames a savepoint after its child. A rollback would stop at the child.
+  const { name, parent } = savepoint;
+  savepoint.savepoints = parent.savepoints;
+  Object.defineProperty(savepoint, "name", { get: () => name, set: ignore });
+  // Sequelize runs the hooks of a savepoint at its release, when nothing is committed yet.
+  const afterRelease = savepoint.afterCommit.bind(savepoint);
+  savepoint.afterCommit = (/** @type {unknown} */ hook) => afterRelease(() => parent.afterCommit(hook));
+  return savepoint;
+}
+
+/** @param {any} sequelize @returns {Promise<Lease>} */
+async function lease({ connectionManager }) {
+  const client = await connectionManager.getConnection({ useMaster: true });
+  const release = (/** @type {boolean} */ isUnusable) => {
+    client.uuid = undefined;
+    return isUnusable ? connectionManager.destroyConnection(client) : connectionManager.releaseConnection(client);
+  };
+  return { client, release };
+}
+
+/** @param {any} sequelize @param {DriverControl} control */
+async function begin(sequelize, control) {
+  const { guard, guarded, ormHooks } = control;
+  controls.set(guarded, control);
+  const transaction = new sequelize.Sequelize.Transaction(sequelize, {});
+  transaction.connection = Object.assign(guarded, { uuid: transaction.id });
+  await outsideBranch(() => transaction.begin());
+  return Object.assign(transaction, {
+    commit: guard.commit,
+    rollback: guard.rollback,
+    afterCommit: (/** @type {(transaction: unknown) => unknown} */ hook) =>
+      void ormHooks.afterCommit.push(() => hook.call(transaction, transaction)),
+  });
+}
+
+/** @param {any} transaction @param {string} sql @param {Value[]} values */
+async function queryIn(transaction, sql, values) {
+  if (driverOf(transaction.sequelize) === MYSQL) {
+    if (transaction.finished) throw new Error("this is no open transaction of Sequelize");
+    return MYSQL.queryValue(transaction.connection, sql, values);
+  }
+  // A statement with parameters cannot follow the `SET search_path` of prependSearchPath in one message.
+  const parameters = values.length > 0 && { bind: values, supportsSearchPath: false };
+  const [row = {}] = await transaction.sequelize.query(sql, { transaction, type: "SELECT", raw: true, ...parameters });
+  return Object.values(row)[0];
+}
+
+/** @extends {DriverStore<any>} @implements {Store<any>} */
+class SequelizeStore extends DriverStore {
+  #sequelize;
+
+  /** @param {any} sequelize */
+  constructor(sequelize) {
+    super(driverOf(sequelize), {
+      lease: () => lease(sequelize),
+      begin: (control) => begin(sequelize, control),
+      queryIn,
+    });
+    this.#sequelize = sequelize;
+    this.connections = sequelize.connectionManager.config.pool.max;
+    joinBranches(sequelize);
+  }
+
+  async openConnection() {
+    const { connectionManager } = this.#sequelize;
+    const { config } = connectionManager;
+    const client = await connectionManager._connect(config.replication?.write ?? config);
+    client.queryType = "write"; // with replication, Sequelize's listener for errors reads it
+    return driverOf(this.#sequelize).asConnection(client);
+  }
+
+  check() {
+    const dialect = this.#sequelize.getDialect();
+    return dialect === "postgres" || this.dialect === "mysql" ? {} : { problem: otherDatabase(dialect) };
+  }
+
+  /** @param {any} error */
+  isConflict(error) {
+    return error?.name === "SequelizeOptimisticLockError";
+  }
+
+  /** @param {any} error */
+  explain(error) {
+    if (!NO_CONNECTION.test(error?.name)) return undefined;
+    return serverError(error)?.sqlstate === "53300" ? undefined : { sqlstate: "08001", message: error.message };
+  }
+}
+
+module.exports = { SequelizeStore };

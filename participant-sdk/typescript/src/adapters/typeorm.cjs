@@ -1,0 +1,179 @@
+// A store on TypeORM. Inside a function, the repositories of the data source join the transaction of the branch.
+const { MYSQL } = require("../mysql/mysql_driver.cjs");
+const { PG } = require("../postgres/pg_driver.cjs");
+const { withRecovery } = require("../recovery/with_recovery.cjs");
+const { currentContext, outsideBranch } = require("../shared/context.cjs");
+const { otherDatabase } = require("../shared/errors.cjs");
+const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { ignore } = require("../shared/waiting.cjs");
+
+/** @import { ParticipantOptions, Store, Value } from "../index.cjs" */
+/** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
+
+/** @typedef {Lease & { runner: any }} RunnerLease */
+
+// A savepoint commits nothing, so subscribers do not hear these events of it.
+const OUTERMOST_EVENTS = /^(Before|After)Transaction(Start|Commit)$/;
+const MIGRATES_UNATTENDED =
+  "migrations at the start wait for ever for a branch that an earlier process has left: use initializeWithRecovery()";
+
+/** Data sources whose query runners join branches. @type {WeakSet<object>} */
+const joined = new WeakSet();
+/** Data sources that initializeWithRecovery() has started. @type {WeakSet<object>} */
+const attended = new WeakSet();
+/** The transactions of the store, by their query runners. @type {WeakMap<object, DriverControl>} */
+const controls = new WeakMap();
+
+/** @param {any} dataSource */
+const isMysql = (dataSource) => ["mysql", "mariadb"].includes(dataSource.options.type);
+
+/** Returns the runner that the running code has on this data source. @param {any} dataSource */
+function ambient(dataSource) {
+  const context = currentContext();
+  const runner = context?.store instanceof TypeOrmStore ? context.tx.queryRunner : undefined;
+  return runner?.driver === dataSource.driver ? runner : undefined;
+}
+
+/** Repositories, query builders and transactions all get their runner from this one method. @param {any} dataSource */
+function joinBranches(dataSource) {
+  if (joined.has(dataSource)) return;
+  joined.add(dataSource);
+  const create = dataSource.createQueryRunner.bind(dataSource);
+  dataSource.createQueryRunner = (/** @type {unknown} */ mode) => ambient(dataSource) ?? create(mode);
+  watchNesting(dataSource.manager, () => controls.get(ambient(dataSource)));
+}
+
+/** @param {any} manager @param {() => DriverControl | undefined} control */
+function watchNesting(manager, control) {
+  const transaction = manager.transaction.bind(manager);
+  manager.transaction = (/** @type {unknown[]} */ ...args) =>
+    control()?.nesting.run(() => transaction(...args)) ?? transaction(...args);
+}
+
+/** @param {any} dataSource @returns {Promise<RunnerLease>} */
+async function lease(dataSource) {
+  const runner = outsideBranch(() => dataSource.createQueryRunner("master"));
+  const client = await runner.connect();
+  const giveBack = runner.release.bind(runner);
+  const release = (/** @type {boolean} */ isUnusable) => {
+    if (!isMysql(dataSource)) {
+      if (isUnusable) client.end().catch(ignore);
+      return giveBack();
+    }
+    runner.isReleased = true; // its own release() would go to the guarded connection
+    return isUnusable ? client.destroy() : client.release();
+  };
+  return { client, release, runner };
+}
+
+/** @param {any} dataSource @param {DriverControl} control @param {any} runner */
+async function begin(dataSource, control, runner) {
+  const { broadcaster } = runner;
+  const broadcast = broadcaster.broadcast.bind(broadcaster);
+  runner.databaseConnection = control.guarded;
+  await runner.startTransaction();
+  broadcaster.broadcast = async (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
+    OUTERMOST_EVENTS.test(event) ? undefined : broadcast(event, ...args);
+  keepOpen(runner, control);
+  controls.set(runner, control);
+  watchNesting(runner.manager, () => control);
+  control.beforeCommit = async () => {
+    await broadcast("BeforeTransactionCommit");
+    control.nesting.checkEnded(runner.transactionDepth > 1);
+  };
+  /** @param {string[]} events */
+  const report = async (...events) => {
+    // Subscribers know the transaction by its runner. The connection is gone, so they query through the pool.
+    Object.assign(runner, { isTransactionActive: false, transactionDepth: 0, manager: dataSource.manager });
+    for (const event of events) await broadcast(event);
+  };
+  control.ormHooks.afterCommit.push(() => report("AfterTransactionCommit"));
+  control.ormHooks.afterAbort.push(() => report("BeforeTransactionRollback", "AfterTransactionRollback"));
+  return runner.manager;
+}
+
+/** Lets the work end its savepoints, but neither the transaction nor the runner. @param {any} runner */
+function keepOpen(runner, /** @type {DriverControl} */ { guard, nesting }) {
+  const start = runner.startTransaction.bind(runner);
+  runner.startTransaction = async (/** @type {string | undefined} */ level) => {
+    if (level) await nesting.checkLevel(level);
+    return start(level);
+  };
+  const [commit, rollback] = [runner.commitTransaction.bind(runner), runner.rollbackTransaction.bind(runner)];
+  runner.commitTransaction = () => (runner.transactionDepth > 1 ? commit() : guard.commit());
+  runner.rollbackTransaction = () => (runner.transactionDepth > 1 ? rollback() : guard.rollback());
+  // destroy() releases runners until this list is empty. The pool then waits for the connection.
+  runner.release = async () => {
+    const connected = runner.driver.connectedQueryRunners;
+    if (connected?.includes(runner)) connected.splice(connected.indexOf(runner), 1);
+  };
+}
+
+/** @param {any} manager @param {string} sql @param {Value[]} values */
+async function queryIn(manager, sql, values) {
+  const [row = {}] = (await manager.query(sql, values)) ?? [];
+  return Object.values(row)[0];
+}
+
+/** @param {any} manager @param {string} sql @param {Value[]} values */
+async function queryInMysql({ queryRunner }, sql, values) {
+  if (!queryRunner || queryRunner.isReleased) throw new Error("this is no open transaction of TypeORM");
+  return MYSQL.queryValue(await queryRunner.connect(), sql, values);
+}
+
+/** @param {any} dataSource */
+async function openOnMysql({ driver, options }) {
+  if (driver.pool) return MYSQL.openBeside(driver.pool);
+  const pool = driver.mysql.createPool(driver.createConnectionOptions(options, options.replication?.master ?? options));
+  pool.end(ignore);
+  return MYSQL.openBeside(pool);
+}
+
+/** @extends {DriverStore<any, RunnerLease>} @implements {Store<any>} */
+class TypeOrmStore extends DriverStore {
+  #dataSource;
+  #hasMigratedAlone;
+
+  /** @param {any} dataSource */
+  constructor(dataSource) {
+    super(isMysql(dataSource) ? MYSQL : PG, {
+      lease: () => lease(dataSource),
+      begin: (control, { runner }) => begin(dataSource, control, runner),
+      queryIn: isMysql(dataSource) ? queryInMysql : queryIn,
+    });
+    const { extra, poolSize, migrationsRun, synchronize } = dataSource.options;
+    this.#dataSource = dataSource;
+    this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);
+    this.connections = extra?.max ?? (extra?.connectionLimit || undefined) ?? poolSize ?? 10;
+    joinBranches(dataSource);
+  }
+
+  /** Also works before the data source is initialized. */
+  async openConnection() {
+    if (this.dialect === "mysql") return openOnMysql(this.#dataSource);
+    const { driver, options } = this.#dataSource;
+    if (driver.master) return PG.openBeside(driver.master);
+    const pool = await driver.createPool(options, options.replication?.master ?? options);
+    await pool.end();
+    return PG.openBeside(pool);
+  }
+
+  check() {
+    const { type } = this.#dataSource.options;
+    if (type !== "postgres" && this.dialect !== "mysql") return { problem: otherDatabase(type) };
+    return this.#hasMigratedAlone ? { warning: MIGRATES_UNATTENDED } : {};
+  }
+
+  /** @param {any} error */
+  isConflict(error) {
+    return error?.name === "OptimisticLockVersionMismatchError";
+  }
+}
+
+/** @param {any} dataSource @param {ParticipantOptions} [options] */
+function initializeWithRecovery(dataSource, options) {
+  attended.add(dataSource);
+  return withRecovery(new TypeOrmStore(dataSource), () => dataSource.initialize(), options);
+}
+
+module.exports = { TypeOrmStore, initializeWithRecovery };

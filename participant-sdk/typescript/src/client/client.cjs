@@ -1,0 +1,212 @@
+// Starts transactions. An abort is an error, so that no caller takes it for a success.
+const { Joining } = require("../joining/joining.cjs");
+const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared/coordinators/exchange.cjs");
+const { Interactive } = require("../shared/coordinators/interactive.cjs");
+const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, hasConflictMark } = require("../shared/outcomes.cjs");
+const { inSpan } = require("../shared/tracing.cjs");
+const { runCut } = require("./cuts.cjs");
+const { SagaRun } = require("./saga.cjs");
+
+/** @import { Request } from "../shared/coordinators/exchange.cjs" */
+/** @import { HttpResponse } from "../shared/http_calls.cjs" */
+/** @import { Client as Declared, ClientOptions, Handle, Result } from "../index.cjs" */
+/** @import { Cut, CutOptions, Saga, SagaOptions, Status, Submission } from "../index.cjs" */
+
+/**
+ * A submission as text, so that each repetition sends the same.
+ * @typedef {object} Order
+ * @property {string} members the JSON object without `wait_for`
+ * @property {Submission["waitFor"]} waitFor
+ * @property {number} runs
+ * @property {number} limit milliseconds
+ * @property {boolean} isBegun an earlier call has begun the first run
+ */
+
+/** @param {string} xid @param {number} run */
+const xidOfRun = (xid, run) => (run === 1 ? xid : `${xid}.${run}`);
+
+/** The group keeps only the outcome of an old transaction, which has no branches then. @param {Status} status */
+const isReasonForgotten = ({ answer, isConflict }) =>
+  !isConflict && answer.reason === "participant_refused" && !answer.branches?.length;
+
+/** @implements {Declared} */
+class Client {
+  #exchange;
+  #deadline;
+  #json;
+
+  /** @param {Iterable<string>} coordinators @param {ClientOptions} [options] */
+  constructor(coordinators, { json = DEFAULT_JSON, ...options } = {}) {
+    this.#exchange = new Exchange(coordinators, options);
+    this.#deadline = this.#exchange.deadline;
+    this.#json = json;
+  }
+
+  /** @param {string} xid @param {Submission} submission @returns {Promise<Result>} */
+  async submit(xid, submission) {
+    return this.#result(xid, this.#order(xid, submission));
+  }
+
+  /** @param {string} xid @param {Submission} submission @returns {Promise<Handle>} */
+  async start(xid, submission) {
+    const order = this.#order(xid, submission);
+    const begin = () => this.#run(xid, { ...order, waitFor: "begun" }, performance.now() + this.#deadline);
+    await inSpan("begin transaction", { "concordat.xid": xid }, {}, begin);
+    const waitFor = order.waitFor === "begun" ? undefined : order.waitFor;
+    return {
+      xid,
+      result: () => this.#result(xid, { ...order, waitFor, isBegun: true }),
+      status: () => this.status(xid),
+      abort: () => this.abort(xid),
+    };
+  }
+
+  /** @template T @param {string} xid @param {(saga: Saga) => T | PromiseLike<T>} work @param {SagaOptions} [options] */
+  async saga(xid, work, options = {}) {
+    checkXid(xid);
+    const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
+    return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
+  }
+
+  /** @template T @param {(cut: Cut) => T | PromiseLike<T>} work @param {CutOptions} [options] */
+  cut(work, options = {}) {
+    return runCut(this.#exchange, work, options);
+  }
+
+  /** @param {string} name */
+  joining(name) {
+    return new Joining(name, new Interactive(this.#exchange));
+  }
+
+  /** @param {string} xid */
+  async status(xid) {
+    checkXid(xid);
+    return this.#read(xid, performance.now() + this.#deadline);
+  }
+
+  /** @param {string} xid */
+  async abort(xid) {
+    checkXid(xid);
+    const end = performance.now() + this.#deadline;
+    const abort = { method: "POST", path: `/v1/transactions/${xid}/abort`, body: "{}" };
+    let why = "there was no time";
+    for await (const response of this.#exchange.attempts(abort, end)) {
+      if (isAccepted(response) && response.body.outcome) return this.#statusOf(xid, response);
+      if (response.body.code === "already-decided") return this.#read(xid, end);
+      if (response.body.code === "transaction-not-found") return undefined;
+      why = reasonOf(response);
+    }
+    throw new OutcomeUnknown(xid, why);
+  }
+
+  /** @param {string} xid @param {Submission} submission @returns {Order} */
+  #order(xid, submission) {
+    // A program in JavaScript may spell `wait_for` as the API does.
+    const members = /** @type {Submission & { wait_for?: Submission["waitFor"] }} */ (submission);
+    const { timeout, wait_for: asInApi, waitFor = asInApi, conflictRetries = 0, ...rest } = members;
+    checkXid(xid);
+    if (!Number.isInteger(conflictRetries) || conflictRetries < 0)
+      throw new NotBegun(xid, "conflictRetries must be a whole number from 0");
+    if (!XID.test(xidOfRun(xid, conflictRetries + 1)))
+      throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
+    const text = this.#json.stringify({
+      ...(submission.steps && { protocol: "saga" }),
+      ...rest,
+      ...(timeout !== undefined && { timeout: duration(timeout) }),
+    });
+    const limit = this.#deadline + (submission.steps ? (timeout ?? 0) : 0);
+    return { members: String(text), waitFor, runs: conflictRetries + 1, limit, isBegun: false };
+  }
+
+  /** @param {string} xid @param {Order} order @returns {Promise<Result>} */
+  #result(xid, order) {
+    return inSpan("submit transaction", { "concordat.xid": xid }, {}, async () => {
+      const status = await this.#repeatAfterConflicts(xid, order);
+      const { outcome, completed, results, answer } = status;
+      if (outcome === "aborted") throw new Aborted(status.xid, status.reason ?? "aborted", status.isConflict);
+      return { xid: status.xid, outcome, completed, results, answer };
+    });
+  }
+
+  /** @param {string} xid @param {Order} order */
+  async #repeatAfterConflicts(xid, order) {
+    const end = performance.now() + order.limit;
+    let status = await this.#run(xid, order, end);
+    for (let run = 2; run <= order.runs && status.outcome === "aborted"; run += 1) {
+      const next = xidOfRun(xid, run);
+      // If the forgotten reason was a conflict, the next run has taken place.
+      const isBegun = isReasonForgotten(status) && (await this.#read(next, end)) !== undefined;
+      if (!isBegun && !status.isConflict) break;
+      if (!isBegun) await backOff(run, end);
+      // Another call with the same xid may do this run, so no failure makes the conflict final.
+      status = await this.#run(next, { ...order, isBegun: true }, end);
+    }
+    return status;
+  }
+
+  /** Submits under one xid. @param {string} xid @param {Order} order @param {number} end @returns {Promise<Status>} */
+  async #run(xid, { members, waitFor, isBegun }, end) {
+    const body = withWaitFor(members, waitFor ?? "completion");
+    const put = { method: "PUT", path: `/v1/transactions/${xid}`, body };
+    let [mayBeBegun, why] = [isBegun, "there was no time"];
+    /** @type {Status | undefined} */
+    let decided;
+    for await (const response of this.#exchange.attempts(put, end)) {
+      mayBeBegun ||= response.isSent && response.body.effect !== "none";
+      why = reasonOf(response);
+      if (!isAccepted(response)) continue;
+      const status = this.#statusOf(xid, response);
+      if (status.completed || waitFor === "begun") return status;
+      if (status.outcome === "undecided") continue;
+      if (waitFor === undefined && status.outcome === "committed") return this.#waitBriefly(put, status);
+      if (waitFor !== "completion") return status;
+      decided = status;
+    }
+    if (decided) return decided;
+    throw new (mayBeBegun ? OutcomeUnknown : NotBegun)(xid, why);
+  }
+
+  /** Gives the participants one more second to commit. @param {Request} put @param {Status} decided */
+  async #waitBriefly(put, decided) {
+    const response = await this.#exchange.send(put, { wait: 1, timeout: 3000 });
+    return response.body.outcome === "committed" ? this.#statusOf(decided.xid, response) : decided;
+  }
+
+  /** @param {string} xid @param {number} end */
+  async #read(xid, end) {
+    let why = "there was no time";
+    for await (const response of this.#exchange.attempts({ method: "GET", path: `/v1/transactions/${xid}` }, end)) {
+      if (isAccepted(response)) return this.#statusOf(xid, response);
+      if (response.body.code === "transaction-not-found") return undefined;
+      why = reasonOf(response);
+    }
+    throw new OutcomeUnknown(xid, why);
+  }
+
+  /** @param {string} xid @param {HttpResponse} response @returns {Status} */
+  #statusOf(xid, { status, text, body: answer }) {
+    const { state, reason, detail, conflict } = answer;
+    const outcome = answer.outcome === "committed" || answer.outcome === "aborted" ? answer.outcome : "undecided";
+    /** @type {Record<string, any>[]} */
+    const branches = (this.#json === DEFAULT_JSON ? answer : this.#json.parse(text)).branches ?? [];
+    const steps = branches.filter((one) => "step" in one && "result" in one);
+    return {
+      xid,
+      outcome,
+      completed: outcome !== "undecided" && (state === undefined ? status === 200 : state === outcome),
+      reason: detail ?? reason,
+      isConflict: outcome === "aborted" && (conflict ?? (reason === "participant_refused" && hasConflictMark(detail))),
+      results: Object.fromEntries(steps.map((one) => [one.step, one.result])),
+      answer,
+    };
+  }
+}
+
+/** @param {string} members a JSON object @param {string} waitFor */
+function withWaitFor(members, waitFor) {
+  const rest = members.trimStart().slice(1);
+  return `{"wait_for":${JSON.stringify(waitFor)}${rest.trim() === "}" ? "" : ","}${rest}`;
+}
+
+exports.Client = Client;

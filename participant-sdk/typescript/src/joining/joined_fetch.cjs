@@ -1,0 +1,50 @@
+// A fetch that carries the joined transaction, and collects the receipts.
+const { currentScope } = require("../shared/context.cjs");
+const { forwardedTrace } = require("../shared/tracing.cjs");
+const { isRead } = require("./part.cjs");
+
+/** @import { Part } from "./part.cjs" */
+
+/** A query may hold secrets, so errors name only the path. @param {string} url */
+const pathOf = (url) => (URL.canParse(url) ? new URL(url).pathname : url.split("?")[0]);
+
+/** @param {Part} part @param {RequestInit["headers"]} given */
+function headersFor(part, given) {
+  const headers = new Headers(given);
+  headers.set("Concordat-Transaction", part.xid);
+  headers.set("Concordat-Callers", [...part.callers, part.participant].join(","));
+  if (!headers.has("traceparent"))
+    for (const [name, value] of Object.entries(forwardedTrace())) headers.set(name, value);
+  return headers;
+}
+
+/** Tests and instrumentations may replace the global function later. @type {typeof fetch} */
+const globalFetch = (input, init) => fetch(input, init);
+
+/** @type {typeof import("../index.cjs").wrapFetch} */
+function wrapFetch(send = globalFetch) {
+  return async (input, init) => {
+    const request = typeof input === "object" && "url" in input ? input : undefined;
+    const method = (init?.method ?? request?.method ?? "GET").toUpperCase();
+    const what = `${method} ${pathOf(request?.url ?? String(input))}`;
+    const scope = currentScope();
+    const part = scope?.part;
+    if (!part || (part.isClosed && isRead(method))) {
+      if (isRead(method) || (scope && !scope.opened)) return send(input, init);
+      throw new Error(`${what} has no transaction, and would commit by itself: if it should, use outsideTransaction()`);
+    }
+    const call = async () => {
+      if (!isRead(method)) part.check(); // a repetition cannot save the transaction
+      // Following a redirect would lose its receipt, and could show the xid to another host.
+      const redirect = (init?.redirect ?? request?.redirect) === "error" ? "error" : "manual";
+      const headers = headersFor(part, init?.headers ?? request?.headers);
+      const response = await send(input, { ...init, headers, redirect });
+      const hasReceipt = response.status < 400 && part.collect(response.headers.get("Concordat-Steps"));
+      if (!hasReceipt && !isRead(method)) part.fail(`${what} answered ${response.status} without a receipt`);
+      return response;
+    };
+    return isRead(method) ? call() : part.nest(call, what);
+  };
+}
+
+exports.wrapFetch = wrapFetch;

@@ -1,0 +1,197 @@
+// The two ways into a joined transaction: as its caller, and as an endpoint.
+const { AsyncResource, randomUUID } = require("../shared/builtins.cjs");
+const {
+  currentContext,
+  currentScope,
+  currentTransaction,
+  outsideBranch,
+  runInScope,
+} = require("../shared/context.cjs");
+const { checkCommitted } = require("../shared/coordinators/interactive.cjs");
+const { Aborted, NotBegun, XID } = require("../shared/outcomes.cjs");
+const { inSpan } = require("../shared/tracing.cjs");
+const { awaitQueries } = require("../shared/waiting.cjs");
+const { HeldResponse, override, sendProblem } = require("./held_response.cjs");
+const { NAME, Part, Rejection, isRead } = require("./part.cjs");
+
+/** @import { EndpointOptions, Joining as Declared, TransactionOptions } from "../index.cjs" */
+/** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
+/** @import { JoinedWork } from "./joined_work.cjs" */
+/** @import { IncomingMessage, ServerResponse } from "node:http" */
+
+/** @typedef {IncomingMessage & { baseUrl?: string, route?: { path: unknown } }} Incoming */
+/** @typedef {(error?: any) => void} Next */
+
+const ABORT_WAIT = 3000;
+const NO_COORDINATORS = "joined transactions need the URL of a coordinator: set `coordinators`";
+
+/** Rolls back the work of a handler that has answered with a failure. */
+class ErrorStatus extends Error {}
+
+/** @param {IncomingMessage} request */
+const xidOf = (request) => request.headers["concordat-transaction"]?.toString();
+
+/** @param {Incoming} request */
+const routeOf = ({ baseUrl = "", route, url = "" }) => baseUrl + String(route?.path ?? url.split("?")[0]);
+
+const notListed = () => new Rejection("endpoint-does-not-join", "this endpoint does not join transactions");
+
+/**
+ * Runs a handler whose request has no transaction.
+ * @template T
+ * @param {IncomingMessage} request
+ * @param {() => T} task
+ */
+const runUnjoined = (request, task) =>
+  runInScope({ opened: 0 }, () => {
+    bindEvents(request);
+    return task();
+  });
+
+/** Listeners for the body would run in the context of the socket. @param {IncomingMessage} request */
+const bindEvents = (request) => override(request, { emit: AsyncResource.bind(request.emit.bind(request)) });
+
+/** @implements {Declared<any>} */
+class Joining {
+  /** @param {string} name @param {Interactive} [group] @param {JoinedWork} [local] none without a database */
+  constructor(name, group, local) {
+    if (typeof name !== "string" || !NAME.test(name))
+      throw new TypeError(`the name ${JSON.stringify(name)} does not match [a-z0-9-]{1,63}`);
+    this.name = name;
+    this.group = group;
+    this.local = local;
+  }
+
+  /** @param {(tx: any) => any} work @param {TransactionOptions} [options] */
+  async transaction(work, options = {}) {
+    const scope = currentScope();
+    if (scope?.part) return scope.part.nest(() => awaitQueries(work(this.#enclosingTransaction())));
+    const xid = this.group?.newXid() ?? randomUUID();
+    if (currentContext())
+      throw new NotBegun(xid, "a joined transaction cannot be part of a branch or a local transaction: open it first");
+    if (scope?.opened !== undefined) scope.opened += 1;
+    try {
+      return await inSpan("joined transaction", { "concordat.xid": xid }, {}, () => this.#call(xid, work, options));
+    } finally {
+      if (scope?.opened !== undefined) scope.opened -= 1;
+    }
+  }
+
+  #enclosingTransaction() {
+    const tx = this.local && currentTransaction(this.local.protocol.store);
+    if (this.local && !tx) throw new Error(`the enclosing transaction does not use the store of ${this.name}`);
+    return tx;
+  }
+
+  /** @param {string} xid @param {(tx: any) => unknown} work @param {TransactionOptions} options */
+  async #call(xid, work, { timeout, metadata, name = work.name || "transaction" }) {
+    const { group } = this;
+    if (!group) throw new NotBegun(xid, NO_COORDINATORS);
+    await group.open(xid, { timeout, metadata, joined: true });
+    const part = new Part(xid, this.name, { endpoint: name, access: "write", headers: {} });
+    const value = await this.#run(part, work).catch(async (error) => {
+      // No commit was sent, so the outcome is certain without an answer.
+      await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
+      throw error instanceof Rejection
+        ? Object.assign(new Aborted(xid, error.message, false), { cause: error.cause })
+        : error;
+    });
+    checkCommitted(xid, await group.commit(xid, [...part.receipts]));
+    return value;
+  }
+
+  /** Rejects with the error of the work, or with Rejection. @param {Part} part @param {(tx: any) => unknown} work */
+  async #run(part, work) {
+    /** @type {Promise<any> | undefined} */
+    let result;
+    const run = async (/** @type {unknown} */ tx) => {
+      result = (async () => awaitQueries(work(tx)))();
+      await result.catch((error) => {
+        part.isClosed = true;
+        throw error;
+      });
+    };
+    try {
+      if (!this.local) await runInScope({ part }, () => run(undefined).then(() => part.close()));
+      else if (this.group) await this.local.run(this.group, part, run);
+      else throw new Rejection("unavailable", NO_COORDINATORS);
+    } catch (error) {
+      part.isClosed = true;
+      await result; // the error of the work comes first
+      throw error;
+    }
+    return result;
+  }
+
+  /**
+   * Runs the handler of a request with the header, and sends its response. Rejects with the handler's error or with
+   * Rejection, and has then sent nothing.
+   * @param {Incoming} request
+   * @param {ServerResponse} response
+   * @param {(fail: Next) => unknown} handler
+   * @param {EndpointOptions} options
+   */
+  async serve(request, response, handler, { independent, route = routeOf(request) }) {
+    const [xid, { method, headers }] = [xidOf(request) ?? "", request];
+    if (!XID.test(xid) || xid === "." || xid === "..")
+      throw new Rejection("invalid-xid", "Concordat-Transaction is no xid");
+    const access = isRead(method) ? "read" : "write";
+    const part = new Part(xid, this.name, {
+      endpoint: `${method} ${route}`,
+      access: independent ? "independent" : access,
+      headers,
+    });
+    const held = new HeldResponse(response);
+    /** @type {Next} */
+    const fail = (error) => {
+      part.fail("the handler has failed");
+      held.fail(error);
+    };
+    const work = async () => {
+      const unbind = bindEvents(request);
+      await held.complete(() => handler(fail)).finally(unbind);
+      // MySQL cannot tell whether the handler has written before a redirect.
+      if (held.status >= (this.local?.protocol.store.dialect === "mysql" ? 300 : 400)) throw new ErrorStatus();
+    };
+    try {
+      await inSpan("join transaction", { "concordat.xid": xid }, headers, () =>
+        outsideBranch(() => this.#run(part, work)),
+      );
+    } catch (error) {
+      if (error instanceof ErrorStatus) return held.release();
+      held.discard();
+      throw error;
+    }
+    // A redirect without a step may lead to a login page.
+    held.release(held.status >= 300 && part.receipts.size === 0 ? undefined : part.receipts);
+  }
+
+  /** @param {(request: any, response: any, next: any) => unknown} handler @param {EndpointOptions} [options] */
+  endpoint(handler, options = {}) {
+    if (typeof handler !== "function") throw new TypeError("endpoint() takes the handler of a route");
+    /** @param {IncomingMessage} request @param {ServerResponse} response @param {Next} [next] */
+    return async (request, response, next) => {
+      // Error handlers run after the rollback, so that no answer of theirs gets a receipt.
+      /** @param {Next} fail @returns {Next} */
+      const nextOr = (fail) => (error) => (error && error !== "route" && error !== "router" ? fail : next)?.(error);
+      try {
+        if (xidOf(request) === undefined) await runUnjoined(request, () => handler(request, response, next));
+        else await this.serve(request, response, (fail) => handler(request, response, nextOr(fail)), options);
+      } catch (error) {
+        if (error instanceof Rejection) sendProblem(response, error);
+        else if (next) next(error || new Error("the handler has failed"));
+        else throw error;
+      }
+    };
+  }
+
+  /** @type {Declared["rejectOthers"]} */
+  rejectOthers = (request, response, next) =>
+    xidOf(request) === undefined ? next() : sendProblem(response, notListed());
+}
+
+exports.Joining = Joining;
+exports.NO_COORDINATORS = NO_COORDINATORS;
+exports.notListed = notListed;
+exports.runUnjoined = runUnjoined;
+exports.xidOf = xidOf;

@@ -1,0 +1,112 @@
+// The library's statements on a connection of the driver mysql2 or mariadb.
+const { promisify } = require("../shared/builtins.cjs");
+const { ignore } = require("../shared/waiting.cjs");
+
+/** @import { Lease } from "../shared/stores/driver_store.cjs" */
+/** @import { Connection, Value } from "../index.cjs" */
+
+/** Undoes the application's options for results. */
+const PLAIN_ROWS = {
+  rowsAsArray: true,
+  nestTables: false,
+  namedPlaceholders: false,
+  metaAsArray: false,
+  autoJsonMap: false,
+  jsonStrings: true,
+  typeCast: (/** @type {unknown} */ _, /** @type {() => unknown} */ next) => next(),
+};
+
+/**
+ * Calls a method that takes a callback or returns a promise.
+ * @param {any} client
+ * @param {string} method
+ * @param {unknown[]} args the statement and its values
+ * @returns {Promise<any[]>} the rows and the fields
+ */
+const send = (client, method, [statement, values]) =>
+  new Promise((resolve, reject) => {
+    /** @param {unknown} error @param {unknown[]} results */
+    const callback = (error, ...results) => (error ? reject(error) : resolve(results));
+    const result = client[method](statement, values, callback);
+    if (result?.finally) result.then((/** @type {unknown} */ rows) => resolve([rows]), reject);
+  });
+
+/** Uses the text protocol, and reads all results. @param {any} client @param {string} sql @param {Value[]} [values] */
+async function queryRows(client, sql, values = []) {
+  const [result] = await send(client, "query", [{ ...PLAIN_ROWS, sql }, values.length > 0 ? values : undefined]);
+  if (!Array.isArray(result)) return [];
+  /** @type {any[][]} */
+  const rows = /^\s*CALL\b/i.test(sql) ? result[0] : result;
+  return rows.map((row) => row.map((cell) => (Buffer.isBuffer(cell) ? cell.toString() : cell)));
+}
+
+/** @param {any} client @param {string} sql @param {Value[]} [values] */
+const queryValue = async (client, sql, values) => (await queryRows(client, sql, values))[0]?.[0];
+
+/** For decisions. An idle connection of mysql2 does not keep the process alive. @implements {Connection} */
+class MysqlConnection {
+  #isBroken = false;
+  #client;
+
+  /** @param {any} client @param {() => Promise<void>} close */
+  constructor(client, close) {
+    this.#client = client;
+    this.close = close;
+    for (const event of ["error", "end"]) client.on(event, () => (this.#isBroken = true));
+  }
+
+  /** @param {string} sql @param {Value[]} [values] */
+  rows(sql, values) {
+    this.#client.stream?.ref?.();
+    return queryRows(this.#client, sql, values).finally(() => this.#client.stream?.unref?.());
+  }
+
+  /** @param {string} sql @param {Value[]} values */
+  async query(sql, values) {
+    return (await this.rows(sql, values))[0]?.[0];
+  }
+
+  isBroken() {
+    return this.#isBroken;
+  }
+}
+
+/** Wraps a connected client. @param {any} client @param {any} [owner] ends the client */
+async function asConnection(client, owner = client) {
+  const connection = new MysqlConnection(client, async () => void (await owner.end(ignore)?.catch?.(ignore)));
+  try {
+    await connection.rows("SET autocommit = 1");
+    return connection;
+  } catch (error) {
+    await connection.close();
+    throw error;
+  }
+}
+
+/** Returns the pool of mysql2 that takes callbacks, or undefined for anything else. @param {any} pool */
+const corePool = (pool) => [pool?.pool, pool].find((one) => one?.config?.connectionConfig);
+
+/** @param {any} pool of mysql2 @returns {Promise<Lease>} */
+async function leaseFrom(pool) {
+  const client = await promisify(pool.getConnection).call(pool);
+  return { client, release: (isUnusable) => (isUnusable ? client.destroy() : client.release()) };
+}
+
+/** Opens a connection as the pool would, but outside it. @param {any} pool of mysql2 */
+async function openBeside(pool) {
+  const settings = pool.config.connectionConfig;
+  const connectionConfig = Object.create(Object.getPrototypeOf(settings), Object.getOwnPropertyDescriptors(settings));
+  const own = new pool.constructor({ config: { ...pool.config, connectionConfig, connectionLimit: 1, maxIdle: 1 } });
+  const { client } = await leaseFrom(own);
+  pool.emit("connection", client); // applications set the role or the database there
+  return asConnection(client, own);
+}
+
+exports.MysqlConnection = MysqlConnection;
+exports.asConnection = asConnection;
+exports.corePool = corePool;
+exports.leaseFrom = leaseFrom;
+exports.openBeside = openBeside;
+exports.queryRows = queryRows;
+exports.queryValue = queryValue;
+exports.send = send;

@@ -1,0 +1,226 @@
+// Calls Concordat's procedures in MySQL and MariaDB. docs/reference/contract.md has the protocol, and PgDatabase
+// describes the methods.
+const { outsideBranch } = require("../shared/context.cjs");
+const { Unavailable, describe } = require("../shared/errors.cjs");
+const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
+const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
+const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
+const { insertEvent, procedureCall } = require("./mysql_statements.cjs");
+const { MysqlWork } = require("./mysql_work.cjs");
+
+/** @import { Entry, Settings } from "../participant/database.cjs" */
+/** @import { Refusal } from "../shared/failures.cjs" */
+/** @import { Store, TransactionControl, Value } from "../index.cjs" */
+/** @import { MysqlConnection } from "./mysql_connection.cjs" */
+/** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
+
+/** @typedef {{ tag: string, xa: boolean } & Record<"refusal" | "problem" | "warning", string | null>} Readiness */
+
+const MOST_CALLS = 8;
+const WITH_HEARD = ["ready", "answer", "serve", "in_doubt", "propose", "tally"];
+const INSTALL = "run concordat schema apply --database URL, or on a new database the migrations";
+const PROBLEMS = new Map([
+  [1046, "the URL names no database: add its name as the path"],
+  [1305, `the database lacks Concordat's procedures (mysqldump needs --routines): ${INSTALL}`],
+  [1370, "the user cannot call Concordat's procedures: GRANT EXECUTE on the database"],
+]);
+
+/** Sends a statement that a procedure has asked for. @param {MysqlConnection} connection @param {string} sql */
+async function hear(connection, sql) {
+  try {
+    return { rows: (await connection.rows(sql)).map((row) => row.join(" ")) };
+  } catch (error) {
+    const known = serverError(error);
+    if (showsLoss(known)) throw error;
+    return { error: known?.errno };
+  }
+}
+
+/**
+ * Calls a procedure until it answers. `isEnded`: it has had a prepared branch committed or rolled back.
+ * @param {MysqlConnection} connection
+ * @param {string} name
+ * @param {Value[]} values without `heard`
+ * @returns {Promise<{ answer: any, isEnded: boolean }>}
+ */
+async function converse(connection, name, values) {
+  /** @type {Value[]} */
+  let reply = WITH_HEARD.includes(name) ? [null] : [];
+  let isEnded = false;
+  for (let calls = 0; calls < MOST_CALLS; calls += 1) {
+    const answer = await connection.query(procedureCall(name, [...values, ...reply]), []);
+    if (!answer?.startsWith('{"send"')) return { answer, isEnded };
+    const request = JSON.parse(answer);
+    const result = await hear(connection, request.send);
+    isEnded ||= !result.error && /^XA (COMMIT|ROLLBACK) /.test(request.send);
+    reply = [JSON.stringify({ ...request, ...result })];
+  }
+  throw new Error("the branch keeps changing");
+}
+
+class MysqlDatabase {
+  sharesPool = false;
+  waits = new PoolWaits();
+  /** @type {Readiness | undefined} */
+  #info;
+  /** Its connections never send XA START: MySQL can crash if such a connection ends a prepared branch. */
+  #decisions;
+  /** A fence may wait for a prepared branch, so it must not take a connection for decisions. */
+  #fences;
+  #settings;
+
+  /** @param {Store<any>} store @param {Settings} settings */
+  constructor(store, settings) {
+    /** @type {Partial<Store<any>>} */
+    const source = settings.decisions ?? store;
+    const open = source.dialect === "mysql" && source.openConnection?.bind(source);
+    if (!open) throw new TypeError("on MySQL and MariaDB, use one of the package's stores, and leave `decisions` out");
+    this.store = store;
+    this.#settings = settings;
+    this.#decisions = new DecisionPool(open, serverError);
+    this.#fences = new DecisionPool(open, serverError);
+  }
+
+  /** @param {string} name @param {Value[]} values */
+  async #decide(name, values) {
+    try {
+      return await this.#decisions.use((connection) => converse(connection, name, values));
+    } catch (error) {
+      if (isReadOnly(serverError(error))) await this.#decisions.closeIdle(); // the address may lead to a new primary
+      throw error;
+    }
+  }
+
+  /** @param {string} name @param {Value[]} values */
+  async call(name, values) {
+    return (await this.#decide(name, values)).answer;
+  }
+
+  async #refresh() {
+    const { preparedTransactions = true, ignoredTables = [], log } = this.#settings;
+    const problem = this.store.check?.().problem;
+    if (problem) throw new Error(problem);
+    /** @type {Readiness} */
+    const info = JSON.parse(await this.call("ready", [Number(preparedTransactions), JSON.stringify(ignoredTables)]));
+    if (info.warning && info.warning !== this.#info?.warning) log.warn(`concordat: ${info.warning}`);
+    this.#info = info;
+    if (info.problem) await this.#decisions.closeIdle();
+    return info;
+  }
+
+  async info() {
+    try {
+      return this.#info ?? (await this.#refresh());
+    } catch (error) {
+      throw error instanceof Unavailable ? error : new Error(this.#problemOf(error));
+    }
+  }
+
+  async problem() {
+    try {
+      return (await this.#refresh()).problem ?? undefined;
+    } catch (error) {
+      return this.#problemOf(error);
+    }
+  }
+
+  /** @param {unknown} error */
+  #problemOf(error) {
+    const known = serverError(error);
+    const problem = this.store.check?.().problem ?? PROBLEMS.get(known?.errno ?? 0);
+    return problem ?? `the database does not answer: ${known?.message ?? describe(error)}`;
+  }
+
+  joiningProblem() {
+    return this.info().then(() => undefined, describe);
+  }
+
+  async isCurrent() {
+    await this.info();
+    return true;
+  }
+
+  async refusal() {
+    return (await this.info()).refusal;
+  }
+
+  async needsConfirmation() {
+    return false;
+  }
+
+  /** @param {Entry} entry */
+  async enter(entry) {
+    return JSON.parse(entry.body).attempt > 1 ? this.knownVote(entry) : null;
+  }
+
+  /** Has nothing to record, because the claim does that. @returns {Promise<number[]>} */
+  async enterAll() {
+    return [];
+  }
+
+  /** @param {Entry} entry */
+  async knownVote(entry) {
+    const answer = await this.answer(entry);
+    return JSON.parse(answer).status === 503 ? null : answer;
+  }
+
+  /** @param {Entry} entry @param {boolean} countsAsBegun */
+  async enterReservation(entry, countsAsBegun) {
+    if (!countsAsBegun) return null;
+    const { xid, branch, body, work, payload } = entry;
+    const sql = procedureCall("enter_reservation", [xid, branch, body, work, payload]);
+    const entered = await this.waits
+      .run(() => this.store.query(sql, []))
+      .catch((cause) => {
+        throw isPermanent(explain(this.store, cause)) ? cause : new Unavailable(describe(cause), { cause });
+      });
+    return entered === null ? this.answer(entry) : null;
+  }
+
+  /** @param {TransactionControl & { mysql?: MysqlTransaction }} control */
+  workIn({ mysql }) {
+    if (!mysql || !this.#info) throw new TypeError("the store must hand the work its own transaction, unchanged");
+    return new MysqlWork(mysql, this.#info);
+  }
+
+  /** @param {Entry} entry */
+  vote(entry) {
+    return this.answer(entry);
+  }
+
+  /** @param {Entry} entry @param {Refusal} [refusal] @returns {Promise<string>} */
+  answer({ operation, xid, branch, body, work }, refusal) {
+    return this.call("answer", [operation, xid, branch, body, work, refusal?.reason ?? null, refusal?.errno ?? null]);
+  }
+
+  /** @param {"commit" | "abort"} decision @param {string} xid @param {number} branch */
+  finishPrepared(decision, xid, branch) {
+    return this.#decide("answer", [decision, xid, branch, "{}", null, null, null]);
+  }
+
+  /** Also notices that a missing right for XA has been granted. @param {number} milliseconds */
+  async inDoubt(milliseconds) {
+    const info = await this.info();
+    const { xa } = info.problem && info.problem === info.refusal ? await this.#refresh() : info;
+    return xa ? this.call("in_doubt", [milliseconds]) : "[]";
+  }
+
+  /** @param {unknown} tx @param {string} lock @param {string} token */
+  async fence(tx, lock, token) {
+    await outsideBranch(() => this.#fences.query(procedureCall("fence", [lock, token]), [])).catch((error) => {
+      throw error instanceof Unavailable || showsLoss(serverError(error)) ? unavailable(this.store, error) : error;
+    });
+    await this.store.query(procedureCall("fenced", [lock, token]), [], tx);
+  }
+
+  /** @param {unknown} tx @param {Value[]} values of an event */
+  publish(tx, values) {
+    return insertEvent(this.store, tx, values);
+  }
+
+  async close() {
+    await Promise.all([this.#decisions.close(), this.#fences.close()]);
+  }
+}
+
+exports.MysqlDatabase = MysqlDatabase;

@@ -1,0 +1,141 @@
+// One transaction on MySQL or MariaDB. The ORM begins it as a local one, and the library may replace that by XA.
+const { Refused } = require("../shared/errors.cjs");
+const { isReadOnly, serverError } = require("../shared/failures.cjs");
+const { ignore } = require("../shared/waiting.cjs");
+const { queryRows, queryValue } = require("./mysql_connection.cjs");
+const { mayWrite } = require("./mysql_statements.cjs");
+
+/** @import { Explanation, Value } from "../index.cjs" */
+
+// A deadlock, a changed record and a full lock table roll the whole transaction back. A lock time-out may do so.
+const ROLLED_BACK = [1020, 1206, 1213];
+const LOCK_TIMEOUT = 1205;
+const WROTE_EARLY = "on MySQL nothing may write in the transaction before the function: move that write into it";
+
+class MysqlTransaction {
+  /** The connection is lost, or may still be inside the transaction. */
+  isBroken = false;
+  /** XA PREPARE or a commit was sent. */
+  hasSentEnding = false;
+  /** The isolation level that the ORM has set for this transaction. @type {string | undefined} */
+  level;
+  #isReadOnly = false;
+  #hasWritten = false;
+  #isEnded = false;
+  /** The id of the XA transaction that this connection is in. @type {string | undefined} */
+  #id;
+  /** The error with which the server has rolled the transaction back. @type {unknown} */
+  #loss;
+  /** @type {Promise<unknown>} */
+  #queue = Promise.resolve();
+  #client;
+  #explain;
+
+  /** @param {any} client @param {(error: unknown) => Explanation | undefined} [explain] */
+  constructor(client, explain = serverError) {
+    this.#client = client;
+    this.#explain = explain;
+  }
+
+  /** The pool must not hand the connection out again. */
+  get isUnusable() {
+    return this.isBroken || this.#isReadOnly;
+  }
+
+  /** Throws if a statement would run outside the transaction. */
+  check() {
+    if (this.#loss) throw this.#loss;
+    if (this.#isEnded) throw new Error("the transaction has ended, so it takes no more statements");
+  }
+
+  /**
+   * Sends a statement after the earlier ones. In the driver's own queue it would commit by itself after a deadlock.
+   * @template T
+   * @param {string} sql
+   * @param {() => Promise<T>} send
+   */
+  run(sql, send) {
+    this.level ??= /^SET TRANSACTION ISOLATION LEVEL ([A-Z ]+)/i.exec(sql)?.[1]?.toUpperCase();
+    this.#hasWritten ||= mayWrite(sql);
+    const result = this.#queue.then(async () => {
+      this.check();
+      return send().catch((error) => this.noteError(error).then(() => Promise.reject(error)));
+    });
+    this.#queue = result.catch(ignore);
+    return result;
+  }
+
+  /** @param {unknown} error of a statement */
+  async noteError(error) {
+    const known = this.#explain(error);
+    this.#isReadOnly ||= isReadOnly(known);
+    const endsAtTimeout = () => queryValue(this.#client, "SELECT @@innodb_rollback_on_timeout").then(Number, () => 1);
+    if (ROLLED_BACK.includes(known?.errno ?? 0) || (known?.errno === LOCK_TIMEOUT && (await endsAtTimeout())))
+      this.#loss ??= error;
+  }
+
+  /** @param {string} sql @param {Value[]} [values] */
+  query(sql, values) {
+    return this.run(sql, () => queryValue(this.#client, sql, values));
+  }
+
+  async isolationLevel() {
+    const sql = "SHOW VARIABLES WHERE variable_name IN ('transaction_isolation', 'tx_isolation')";
+    return this.level ?? (await this.run(sql, () => queryRows(this.#client, sql)))[0]?.[1].replace("-", " ");
+  }
+
+  /** Ends the ORM's empty transaction, in which XA START would fail. */
+  async leaveLocal() {
+    if (this.#hasWritten) throw new Refused(WROTE_EARLY);
+    await this.query("ROLLBACK");
+  }
+
+  /** @param {string[]} statements one of them is XA START */
+  async startXa(statements) {
+    if (this.level) await this.query(`SET TRANSACTION ISOLATION LEVEL ${this.level}`);
+    for (const sql of statements) {
+      await this.query(sql);
+      this.#id ??= /^XA START (.*)/.exec(sql)?.[1];
+    }
+  }
+
+  prepare() {
+    return this.#end(`XA PREPARE ${this.#id}`);
+  }
+
+  commit() {
+    return this.#end(this.#id ? `XA COMMIT ${this.#id} ONE PHASE` : "COMMIT");
+  }
+
+  /** @param {string} sql */
+  async #end(sql) {
+    if (this.#id) await this.query(`XA END ${this.#id}`);
+    await this.run(sql, () => {
+      this.hasSentEnding = this.#isEnded = true;
+      return this.#sendOrBreak(sql);
+    });
+  }
+
+  /** Never rejects, and does nothing after prepare() or commit(). */
+  async rollBack() {
+    const wasEnded = this.#isEnded;
+    this.#isEnded = true;
+    await this.#queue;
+    if (wasEnded) return;
+    const id = this.#id;
+    if (id) await queryRows(this.#client, `XA END ${id}`).catch(ignore);
+    await this.#sendOrBreak(id ? `XA ROLLBACK ${id}` : "ROLLBACK").catch(ignore);
+  }
+
+  /** @param {string} sql */
+  async #sendOrBreak(sql) {
+    try {
+      await queryRows(this.#client, sql);
+    } catch (error) {
+      this.isBroken = true;
+      throw error;
+    }
+  }
+}
+
+exports.MysqlTransaction = MysqlTransaction;

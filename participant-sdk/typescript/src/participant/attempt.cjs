@@ -1,0 +1,180 @@
+// One transaction of the store, from the claim to the ending. It notes how far it got, whatever the store reports.
+const { PING } = require("../postgres/statements.cjs");
+const { AsyncLocalStorage } = require("../shared/builtins.cjs");
+const { runInContext, runInScope } = require("../shared/context.cjs");
+const { Refused, TryLater, Unavailable } = require("../shared/errors.cjs");
+const { explain, showsLoss } = require("../shared/failures.cjs");
+const { deferred, ignore } = require("../shared/waiting.cjs");
+
+/** @import { Scope } from "../shared/context.cjs" */
+/** @import { Database, WorkCalls } from "./database.cjs" */
+/** @import { CurrentBranch, Hooks, Store, TransactionControl } from "../index.cjs" */
+
+/**
+ * @typedef {object} Plan
+ * @property {(calls: WorkCalls) => Promise<boolean>} claim false: the work must not run
+ * @property {(attempt: Attempt, tx: any) => CurrentBranch} branch
+ * @property {(tx: any) => Promise<void>} work
+ * @property {(calls: WorkCalls) => Promise<unknown>} [leave] comes before the commit
+ * @property {(calls: WorkCalls, attempt: Attempt) => Promise<boolean>} [needsPrepare] Default: true without `leave`
+ * @property {Scope} [scope] of the outgoing calls of the work
+ */
+/** @typedef {"connecting" | "claiming" | "unclaimed" | "working" | "ending" | "prepared" | "committed"} Stage */
+
+/**
+ * Marks the code of a store's transaction(), without the function in it. A subclass may run queries after the work.
+ * @type {import("node:async_hooks").AsyncLocalStorage<Attempt | undefined>}
+ */
+const storeCode = new AsyncLocalStorage();
+
+/** Makes the store roll back a transaction that is empty. */
+class NothingToCommit extends Error {}
+
+/** Stands in for a store of two methods. @param {Store<any>} store @param {any} tx @returns {TransactionControl} */
+const plainControl = (store, tx) => ({ query: (sql, values) => store.query(sql, values, tx), close: async () => {} });
+
+/** @param {Hooks | undefined} hooks */
+const countHooks = (hooks) => (hooks ? hooks.afterCommit.length + hooks.afterAbort.length : 0);
+
+class Attempt {
+  /** @type {Stage} */
+  stage = "connecting";
+  /** @type {{ error: unknown } | undefined} */
+  failure;
+  /** The connection of the work is lost. */
+  isBroken = false;
+  /** The function has begun, and has not ended. */
+  isWorking = false;
+  /** The store vouches that a fulfilled transaction has committed. */
+  isControlled = false;
+  /** @type {Hooks} */
+  hooks = { afterCommit: [], afterAbort: [] };
+  /** @type {WorkCalls | undefined} */
+  calls;
+  /** @type {TransactionControl | undefined} */
+  #control;
+  #hooksOfStore = 0;
+  #database;
+  #plan;
+
+  /** @param {Database} database @param {Plan} plan */
+  constructor(database, plan) {
+    this.#database = database;
+    this.#plan = plan;
+  }
+
+  /** The work has registered a hook, with the library or with the ORM. Valid until the transaction ends. */
+  get hasHooks() {
+    return countHooks(this.hooks) + countHooks(this.#control?.hooks?.()) > this.#hooksOfStore;
+  }
+
+  /** A statement of the work came after its end, and was rejected. */
+  get hasLateStatement() {
+    return this.#control?.hasLateStatement?.() ?? false;
+  }
+
+  /** Never rejects: `stage` and `failure` tell the result. */
+  async run() {
+    try {
+      await this.#transact();
+      // Knex fulfils a transaction that the work has rolled back.
+      if (this.failure) [this.stage, this.isBroken] = ["working", false];
+      else if (this.stage === "ending") this.stage = "committed";
+      else if (this.stage === "connecting") throw new Error("the store's transaction() did not run its argument");
+    } catch (error) {
+      if (this.stage !== "prepared" && this.stage !== "unclaimed") this.failure ??= { error };
+    }
+    this.isBroken ||= this.#control?.isBroken?.() ?? false;
+    const ofOrm = this.#control?.hooks?.();
+    this.hooks.afterCommit.unshift(...(ofOrm?.afterCommit ?? []));
+    this.hooks.afterAbort.unshift(...(ofOrm?.afterAbort ?? []));
+    return this;
+  }
+
+  async #transact() {
+    this.#database.waits.check();
+    const begun = deferred();
+    let isAbandoned = false;
+    let body = Promise.resolve();
+    const transaction = storeCode.run(this, async () =>
+      this.#database.store.transaction((tx) => {
+        begun.resolve();
+        if (isAbandoned) return Promise.reject(new NothingToCommit());
+        return (body = storeCode.run(undefined, () => this.#body(tx)));
+      }),
+    );
+    isAbandoned = !(await this.#database.waits.wait(Promise.race([begun.promise, transaction])));
+    if (isAbandoned) throw new Unavailable("the pool has no free connection");
+    await transaction.finally(() => body.catch(ignore));
+  }
+
+  /** A store may run this again, in a new transaction. @param {any} tx */
+  async #body(tx) {
+    const { store } = this.#database;
+    const own = store.control?.(tx);
+    const control = (this.#control = own ?? plainControl(store, tx));
+    this.isControlled = own !== undefined;
+    [this.failure, this.isBroken, this.hooks] = [undefined, false, { afterCommit: [], afterAbort: [] }];
+    try {
+      await this.#advance(tx, control);
+    } catch (error) {
+      this.failure = { error };
+      if (this.stage === "working" && !control.isBroken) this.isBroken = await this.#probe(control, error);
+      throw error;
+    }
+    // A rollback keeps an ORM from treating prepared work as committed.
+    if (this.stage !== "ending") throw new NothingToCommit(`the branch is ${this.stage}`);
+  }
+
+  /** @param {any} tx @param {TransactionControl} control */
+  async #advance(tx, control) {
+    const calls = (this.calls = this.#database.workIn(control));
+    const { claim, leave, needsPrepare } = this.#plan;
+    this.stage = "claiming";
+    if (!(await claim(calls))) return void (this.stage = "unclaimed");
+    this.stage = "working";
+    this.#hooksOfStore = countHooks(control.hooks?.());
+    await runInScope(this.#plan.scope, () => this.#work(tx, control));
+    if (control.isBroken?.()) throw new Unavailable("the connection of the work is lost");
+    this.stage = "ending";
+    if (leave) return void (await leave(calls));
+    if (needsPrepare && !(await needsPrepare(calls, this))) return void (this.stage = "unclaimed");
+    await calls.prepare();
+    this.stage = "prepared";
+  }
+
+  /** @param {any} tx @param {TransactionControl} control */
+  async #work(tx, control) {
+    const isStoreCode = () => storeCode.getStore() === this;
+    this.isWorking = true;
+    try {
+      await runInContext({ store: this.#database.store, tx, branch: this.#plan.branch(this, tx) }, async () => {
+        await this.#plan.work(tx);
+        await control.beforeCommit?.();
+        this.#plan.scope?.part?.close();
+      });
+    } catch (error) {
+      this.isWorking = false;
+      await control.close(isStoreCode).catch(ignore);
+      throw error;
+    }
+    this.isWorking = false;
+    await control.close(isStoreCode);
+  }
+
+  /**
+   * Tells whether the connection is lost. A socket's error does not say whose socket it was, so this asks the server.
+   * @param {TransactionControl} control
+   * @param {unknown} error
+   */
+  async #probe(control, error) {
+    const { store } = this.#database;
+    if (error instanceof Refused || error instanceof TryLater || explain(store, error)) return false;
+    return control.query(PING, [""]).then(
+      () => false,
+      (failure) => !(failure instanceof Refused) && showsLoss(explain(store, failure)),
+    );
+  }
+}
+
+exports.Attempt = Attempt;

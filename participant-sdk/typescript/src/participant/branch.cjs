@@ -1,0 +1,59 @@
+// What a function knows of its branch, and can do with it.
+const { eventValues } = require("../events/events.cjs");
+const { isObject } = require("../shared/json.cjs");
+
+/** @import { Attempt } from "./attempt.cjs" */
+/** @import { Database } from "./database.cjs" */
+/** @import { CurrentBranch, Hook, Json } from "../index.cjs" */
+/** @import { Call } from "./routes.cjs" */
+
+const FIRST_UNDO_BRANCH = 32768;
+
+/** @param {Call} call */
+const isUndo = ({ operation, branch, body }) =>
+  operation === "commit-one-phase" && branch >= FIRST_UNDO_BRANCH && body.payload?.compensates !== undefined;
+
+/**
+ * @param {Call} call
+ * @param {{ participant: string, attempt: Attempt, tx: unknown, database: Database, json: Json }} work
+ * @returns {CurrentBranch}
+ */
+function branchOf(call, { participant, attempt, tx, database, json }) {
+  const { xid, branch, headers, payload } = call;
+  /** @param {string} name */
+  const header = (name) => headers[name.toLowerCase()]?.toString();
+  const isStep = header("concordat-results") !== undefined;
+  const hasResults = isStep && isObject(payload) && "payload" in payload && isObject(payload.results);
+  const checkWorking = () => {
+    if (!attempt.isWorking) throw new Error(`the function of ${xid}/${branch} has ended`);
+  };
+  /** @param {Hook[]} hooks @param {Hook} hook */
+  const add = (hooks, hook) => {
+    checkWorking();
+    if (typeof hook !== "function") throw new TypeError("a hook must be a function");
+    hooks.push(hook);
+  };
+  return {
+    xid,
+    branch,
+    participant,
+    isStep,
+    isUndo: isUndo(call),
+    results: hasResults ? payload.results : {},
+    header,
+    afterCommit: (hook) => add(attempt.hooks.afterCommit, hook),
+    afterAbort: (hook) => add(attempt.hooks.afterAbort, hook),
+    async fence(lock, token) {
+      checkWorking();
+      await database.fence(tx, lock, String(token));
+    },
+    async publish(topic, event, options) {
+      checkWorking();
+      return database.publish(tx, eventValues(topic, event, { json, ...options }));
+    },
+  };
+}
+
+exports.FIRST_UNDO_BRANCH = FIRST_UNDO_BRANCH;
+exports.branchOf = branchOf;
+exports.isUndo = isUndo;

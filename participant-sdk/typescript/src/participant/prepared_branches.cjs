@@ -1,0 +1,106 @@
+// The branches that this process has prepared, with the hooks that wait for their outcomes.
+const { outsideBranch } = require("../shared/context.cjs");
+const { describe } = require("../shared/errors.cjs");
+const { Pending, deferred } = require("../shared/waiting.cjs");
+
+/** @import { Database } from "./database.cjs" */
+/** @import { Hooks, Log } from "../index.cjs" */
+
+/** @typedef {{ xid: string, branch: number }} BranchId */
+
+const MOST_BRANCHES = 10_000;
+
+/** @param {BranchId} id */
+const nameOf = ({ xid, branch }) => `${xid}/${branch}`;
+
+class PreparedBranches {
+  /** Hooks that have begun. */
+  running = new Pending();
+  /** @type {Map<string, { id: BranchId, hooks: Hooks }>} */
+  #branches = new Map();
+  #emptied = deferred();
+  #log;
+
+  /** @param {Log} log */
+  constructor(log) {
+    this.#log = log;
+  }
+
+  get size() {
+    return this.#branches.size;
+  }
+
+  /** @param {BranchId} id */
+  has(id) {
+    return this.#branches.has(nameOf(id));
+  }
+
+  /** @param {BranchId} id @param {Hooks} hooks */
+  add({ xid, branch }, hooks) {
+    this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks });
+    const [oldest] = this.#branches.values();
+    if (oldest && this.size > MOST_BRANCHES) this.#forget(oldest.id);
+  }
+
+  /** Runs the hooks of a branch, if this process still has them. @param {BranchId} id @param {unknown} outcome */
+  settle(id, outcome) {
+    if (outcome !== "committed" && outcome !== "aborted") return;
+    const hooks = this.#take(id);
+    if (hooks) this.runHooks(id, hooks, outcome);
+  }
+
+  /** Starts hooks after the answer has left. @param {BranchId} id @param {Hooks} hooks @param {string} outcome */
+  runHooks(id, hooks, outcome) {
+    const due = outcome === "committed" ? hooks.afterCommit : hooks.afterAbort;
+    if (due.length === 0) return;
+    const run = async () => {
+      await new Promise((resolve) => setImmediate(resolve));
+      for (const hook of due) {
+        try {
+          await hook();
+        } catch (error) {
+          this.#log.error(`concordat: a hook of ${nameOf(id)} failed: ${describe(error)}`, error);
+        }
+      }
+    };
+    this.running.add(outsideBranch(run));
+  }
+
+  /** Learns the outcomes that other replicas have received. @param {Database} database @param {boolean} isStopping */
+  async poll(database, isStopping) {
+    const ids = [...this.#branches.values()].map(({ id }) => id);
+    if (ids.length === 0) return;
+    if (await database.isCurrent()) {
+      const ended = JSON.parse(await database.call("outcomes", [JSON.stringify(ids)]));
+      for (const one of ended) this.settle(one, one.outcome);
+    } else if (isStopping) {
+      const prepared = new Set(JSON.parse(await database.call("in_doubt", [0, MOST_BRANCHES])).map(nameOf));
+      for (const id of ids) if (!prepared.has(nameOf(id))) this.#forget(id);
+    }
+  }
+
+  /** Waits until all branches have ended. */
+  async drained() {
+    while (this.size > 0) await this.#emptied.promise;
+  }
+
+  /** @param {BranchId} id */
+  #forget(id) {
+    const hooks = this.#take(id);
+    if (hooks && hooks.afterCommit.length + hooks.afterAbort.length > 0)
+      this.#log.warn(`concordat: the outcome of ${nameOf(id)} is not known here, so its hooks do not run`);
+  }
+
+  /** @param {BranchId} id */
+  #take(id) {
+    const entry = this.#branches.get(nameOf(id));
+    if (this.#branches.delete(nameOf(id)) && this.size === 0) {
+      this.#emptied.resolve();
+      this.#emptied = deferred();
+    }
+    return entry?.hooks;
+  }
+}
+
+exports.PreparedBranches = PreparedBranches;
+exports.nameOf = nameOf;

@@ -1,0 +1,88 @@
+// Reads the HTTP calls of coordinators and of other participants.
+const { isObject } = require("../shared/json.cjs");
+
+/** @import { Json, Reply } from "../index.cjs" */
+/** @import { IncomingHttpHeaders } from "node:http" */
+
+/**
+ * A branch, and what is to be done with it.
+ * @typedef {object} Call
+ * @property {string} operation
+ * @property {string} xid
+ * @property {number} branch
+ * @property {Record<string, any>} body
+ * @property {any} payload as the application's JSON mapper has read it
+ * @property {IncomingHttpHeaders} headers
+ */
+
+const ORDERS = ["prepare", "commit", "abort", "commit-one-phase", "learn", "seal", "pre-commit"];
+const ROUTE = new RegExp(
+  `/([A-Za-z0-9._-]{1,64})/(0|[1-9][0-9]{0,4})(?:/(${ORDERS.join("|")}|ballots/promise|ballots/accept))?$`,
+);
+const LONGEST_BODY = 1 << 20;
+
+/** @param {number} status @param {string} reason @param {object} [more] @returns {Reply} */
+const reply = (status, reason, more) => ({ status, body: JSON.stringify({ status, ...more, reason }) });
+
+/** The work of a joined branch has run in its request, so its prepare only asks for the vote. @param {Call} call */
+const isVote = ({ operation, body }) => operation === "prepare" && body.joined === true;
+
+/** @param {Call} call */
+const isWork = (call) => (call.operation === "prepare" && !isVote(call)) || call.operation === "commit-one-phase";
+
+/**
+ * @param {string} method
+ * @param {string} path
+ * @returns {{ operation: string, xid: string, branch: number, isOrder: boolean } | Reply} a Reply is a rejection
+ */
+function readRoute(method, path) {
+  const [found, xid = "", branch, operation = "status"] = ROUTE.exec(path.split("?")[0] ?? "") ?? [];
+  if (!found || Number(branch) > 65535) return reply(404, "no such path");
+  if (method !== (operation === "status" ? "GET" : "POST")) return reply(405, "another method is needed");
+  const isOrder = ORDERS.includes(operation);
+  return { operation: operation.replace("ballots/", ""), xid, branch: Number(branch), isOrder };
+}
+
+/**
+ * Reads the body of a call. Returns undefined if it is no JSON object, or lacks what this order needs.
+ * @param {any} content text, bytes, or what a framework has parsed
+ * @param {string | undefined} order
+ * @param {Json} [json] the application's mapper
+ * @returns {Pick<Call, "body" | "payload"> | undefined}
+ */
+function readBody(content, order, json) {
+  try {
+    const isRaw = typeof content === "string" || ArrayBuffer.isView(content);
+    const text = isRaw ? Buffer.from(/** @type {any} */ (content)).toString() || "{}" : undefined;
+    const body = text === undefined ? (content ?? {}) : JSON.parse(text);
+    if (!isObject(body) || (order && (body.operation !== order || !Number.isInteger(body.epoch)))) return undefined;
+    return { body, payload: (json ? json.parse(text ?? JSON.stringify(body)) : body).payload ?? null };
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns undefined if the body is too long, or the caller has gone.
+ * @param {AsyncIterable<Uint8Array> | Uint8Array[]} stream
+ */
+async function readStream(stream) {
+  const parts = [];
+  let size = 0;
+  try {
+    for await (const part of stream) {
+      size += part.length;
+      if (size <= LONGEST_BODY) parts.push(part);
+    }
+  } catch {
+    return undefined;
+  }
+  return size > LONGEST_BODY ? undefined : Buffer.concat(parts);
+}
+
+exports.isVote = isVote;
+exports.isWork = isWork;
+exports.readBody = readBody;
+exports.readRoute = readRoute;
+exports.readStream = readStream;
+exports.reply = reply;

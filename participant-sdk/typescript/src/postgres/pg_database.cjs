@@ -1,0 +1,254 @@
+// Calls Concordat's SQL functions in PostgreSQL, each on the kind of connection that it belongs on.
+const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs");
+const { explain, isUnavailable } = require("../shared/failures.cjs");
+const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
+const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
+const { fence } = require("./fence.cjs");
+const { PgWork } = require("./pg_work.cjs");
+const { HAS_FUNCTION, PROBE_NAME, READ_PROBE, SET_PROBE, finishPrepared, functionCall } = require("./statements.cjs");
+
+/** @import { Entry, Query, Settings } from "../participant/database.cjs" */
+/** @import { Refusal } from "../shared/failures.cjs" */
+/** @import { Store, TransactionControl, Value } from "../index.cjs" */
+
+/**
+ * What concordat_ready() says.
+ * @typedef {{ version: number, schema: string, prefix: string, confirm: boolean, problem: string | null }} SchemaInfo
+ */
+
+// No such prepared transaction, it is another database's, or another replica is ending it.
+const NOT_HERE = ["42704", "0A000", "55000"];
+const SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation";
+const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
+const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
+
+class PgDatabase {
+  /** @type {SchemaInfo | undefined} */
+  #info;
+  #hasTransactions;
+  #canJoin = false;
+  #decisions;
+  #pool;
+  #maxPrepares;
+  #prepares;
+  #log;
+
+  /** @param {Store<any>} store @param {Settings} settings */
+  constructor(store, { decisions, maxPrepares, preparedTransactions = true, log }) {
+    this.store = store;
+    this.waits = new PoolWaits();
+    this.#decisions = decisions;
+    this.#prepares = preparedTransactions;
+    this.#maxPrepares = preparedTransactions ? maxPrepares : 0;
+    this.#log = log;
+    this.#hasTransactions = store.control !== undefined;
+    const open = store.openConnection?.bind(store);
+    this.#pool = open && !decisions ? new DecisionPool(open, (error) => explain(store, error)) : undefined;
+  }
+
+  get sharesPool() {
+    return !this.#decisions && !this.#pool;
+  }
+
+  /** Runs a statement of a decision. @type {Query} */
+  #decide = async (sql, values) => {
+    if (!this.#pool) return (this.#decisions ?? this.store).query(sql, values);
+    try {
+      return await this.#pool.query(sql, values);
+    } catch (error) {
+      // The application's pool may have all the connections that the server grants.
+      if (!(error instanceof Unavailable) || explain(this.store, error)?.sqlstate !== "53300") throw error;
+      const result = this.store.query(sql, values);
+      if (!(await this.waits.wait(result))) throw new Error(error.message);
+      return result;
+    }
+  };
+
+  /** Reads what concordat_ready() says. @returns {Promise<SchemaInfo>} */
+  async refresh() {
+    const problem = this.store.check?.().problem;
+    if (problem) throw new Error(problem);
+    const values = [this.#maxPrepares];
+    /** @type {SchemaInfo} */
+    const info = JSON.parse(String(await this.#decide(functionCall("ready", values), values)));
+    if (info.version < 2 && !this.#info)
+      this.#log.warn(`concordat: the SQL functions are those of 0.4.0, without ballots and reservations: ${INSTALL}`);
+    return (this.#info = info);
+  }
+
+  /** Returns what is known of the schema. Rejects with Unavailable, or with what is wrong. */
+  async info() {
+    try {
+      return this.#info ?? (await this.refresh());
+    } catch (error) {
+      throw error instanceof Unavailable ? error : new Error(this.#problemOf(error));
+    }
+  }
+
+  /** Tells whether the database has the functions of version 2. An upgrade needs no restart. */
+  async isCurrent() {
+    return (await this.info()).version >= 2 || (await this.refresh()).version >= 2;
+  }
+
+  /** Returns what keeps the service from taking part, with the remedy. @param {boolean} needsCurrent */
+  async problem(needsCurrent) {
+    try {
+      const { problem, version } = await this.refresh();
+      if (needsCurrent && version < 2) return `reservations need newer SQL functions: ${INSTALL}`;
+      return problem ?? (await this.#autocommitProblem());
+    } catch (error) {
+      return this.#problemOf(error);
+    }
+  }
+
+  /** Returns what keeps endpoints from joining, with the remedy. An upgrade needs no restart. */
+  async joiningProblem() {
+    try {
+      this.#canJoin ||= Boolean(await this.#decide(HAS_FUNCTION, [`${(await this.info()).schema}.concordat_join`]));
+      return this.#canJoin ? undefined : `joined transactions need newer SQL functions: ${INSTALL}`;
+    } catch (error) {
+      return describe(error);
+    }
+  }
+
+  /** @param {any} error */
+  #problemOf(error) {
+    const known = explain(this.store, error);
+    if (known?.sqlstate === "42883")
+      return `the database lacks Concordat's functions, or search_path does not lead to them: ${INSTALL}`;
+    const kind = /^(ER|SQLITE)_/.exec((error?.parent ?? error)?.code)?.[1];
+    if (kind) return kind === "ER" ? OWN_STORE : otherDatabase("SQLite");
+    return this.store.check?.().problem ?? `the database does not answer: ${known?.message ?? describe(error)}`;
+  }
+
+  /** Tries a store that the application has written, until one try has succeeded. */
+  async #autocommitProblem() {
+    if (this.#hasTransactions || this.waits.hasAbandoned) return undefined;
+    const probe = this.store.transaction(async (tx) => {
+      await this.store.query(SET_PROBE, ["on"], tx);
+      this.#hasTransactions = (await this.store.query(READ_PROBE, [PROBE_NAME], tx)) === "on";
+    });
+    if (!(await this.waits.wait(probe))) return undefined;
+    await probe;
+    if (this.#hasTransactions) return undefined;
+    return "the store runs the work with autocommit: its transaction() must begin one, and its query() must use `tx`";
+  }
+
+  /**
+   * Calls a function, wherever search_path leads to. By default it runs on a connection for decisions.
+   * @param {string} name
+   * @param {Value[]} values
+   * @param {Query} [query]
+   * @returns {Promise<any>}
+   */
+  async call(name, values, query = this.#decide) {
+    return query(functionCall(name, values, (await this.info()).schema), values);
+  }
+
+  /**
+   * Records a call through the application's pool. Rejects with Unavailable unless the server rejects the statement.
+   * @param {"enter" | "enter_all" | "enter_reservation"} name
+   * @param {Value[]} values
+   * @returns {Promise<string | null>}
+   */
+  async #enter(name, values) {
+    await this.info();
+    const result = this.waits.run(() => this.call(name, values, (sql) => this.store.query(sql, values)));
+    return result.catch((cause) => {
+      const sqlstate = explain(this.store, cause)?.sqlstate;
+      const isRejected = sqlstate && !isUnavailable(sqlstate) && !/^(28|3D)/.test(sqlstate); // not at the login
+      throw isRejected ? cause : new Unavailable(describe(cause), { cause });
+    });
+  }
+
+  /** Returns why the service prepares no transaction, or null if it does. */
+  async refusal() {
+    return this.#prepares ? null : SWITCHED_OFF;
+  }
+
+  /** Tells whether a success counts only after answer(), which waits for the synchronous standby. */
+  async needsConfirmation() {
+    return (await this.info()).confirm;
+  }
+
+  /** Returns the answer to a prepare that needs no work, or null. @param {Entry} entry */
+  enter({ xid, branch, body, payload, work }) {
+    return this.#enter("enter", [xid, branch, body, payload, work]);
+  }
+
+  /**
+   * Records several prepares. Returns the positions of those whose work must run. The others still need enter().
+   * @param {Entry[]} entries
+   * @returns {Promise<number[]>}
+   */
+  async enterAll(entries) {
+    if ((await this.info()).version < 2) return [];
+    const listed = entries.map(({ xid, branch, body, payload, work }) => [xid, branch, body, payload, work]);
+    return JSON.parse(String(await this.#enter("enter_all", [JSON.stringify(listed)])));
+  }
+
+  /** Does enter() without the application's pool. @param {Entry} entry @returns {Promise<string | null>} */
+  async knownVote({ xid, branch, body, payload, work }) {
+    return this.sharesPool ? null : this.call("enter", [xid, branch, body, payload, work]);
+  }
+
+  /** Returns the answer if `reserve` must not run, or null. @param {Entry} entry @param {boolean} countsAsBegun */
+  enterReservation({ xid, branch, body, payload }, countsAsBegun) {
+    return this.#enter("enter_reservation", [xid, branch, body, payload, countsAsBegun]);
+  }
+
+  /** Returns the calls for one transaction of the store. @param {TransactionControl} control */
+  workIn(control) {
+    return new PgWork(this, control);
+  }
+
+  /** Votes on a joined branch. @param {Entry} entry @returns {Promise<string>} */
+  vote({ xid, branch, body }) {
+    return this.call("vote", [xid, branch, body]);
+  }
+
+  /** @param {Entry} entry @param {Refusal} [refusal] @returns {Promise<string>} */
+  answer({ operation, xid, branch }, refusal) {
+    const why = refusal?.reason ?? (operation === "abort" ? "the transaction was aborted" : null);
+    return this.call("answer", [operation, xid, branch, why, refusal?.sqlstate ?? ""]);
+  }
+
+  /** Lists the prepared branches of at least this age. @param {number} milliseconds @returns {Promise<string>} */
+  inDoubt(milliseconds) {
+    return this.call("in_doubt", [milliseconds]);
+  }
+
+  /** @param {unknown} tx @param {string} lock @param {string} token */
+  fence(tx, lock, token) {
+    return fence(this, tx, lock, token);
+  }
+
+  /** @param {unknown} tx @param {Value[]} values of an event @returns {Promise<string>} */
+  publish(tx, values) {
+    return this.call("publish", values, (sql) => this.store.query(sql, values, tx));
+  }
+
+  /**
+   * Commits or rolls back a prepared transaction. `isEnded` is false if this call did not find it.
+   * @param {"commit" | "abort"} decision
+   * @param {string} xid
+   * @param {number} branch
+   * @returns {Promise<{ isEnded: boolean, answer?: string }>}
+   */
+  async finishPrepared(decision, xid, branch) {
+    try {
+      await this.#decide(finishPrepared(decision, (await this.info()).prefix, xid, branch), []);
+      return { isEnded: true };
+    } catch (error) {
+      if (error instanceof Unavailable || !NOT_HERE.includes(explain(this.store, error)?.sqlstate ?? "")) throw error;
+      await this.refresh(); // the prefix may be another one now
+      return { isEnded: false };
+    }
+  }
+
+  async close() {
+    await this.#pool?.close();
+  }
+}
+
+exports.PgDatabase = PgDatabase;

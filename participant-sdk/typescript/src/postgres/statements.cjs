@@ -1,0 +1,122 @@
+// The SQL that the library sends to PostgreSQL, and what it must know about the SQL of the work.
+
+/** @import { Value } from "../index.cjs" */
+
+const BEGIN = "BEGIN";
+const COMMIT = "COMMIT";
+const ROLLBACK = "ROLLBACK";
+const ISOLATION_LEVEL = "SHOW transaction_isolation";
+const HAS_FUNCTION = "SELECT to_regproc($1::text) IS NOT NULL";
+const PING = "SELECT $1::text";
+// A setting that is local to the transaction reaches the next statement only if there is a transaction.
+const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
+const READ_PROBE = "SELECT current_setting($1, true)";
+const PROBE_NAME = "concordat.probe";
+
+/**
+ * Calls one of Concordat's functions. Without a schema, search_path finds it.
+ * @param {string} name without the prefix
+ * @param {Value[]} values
+ * @param {string} [schema] quoted
+ */
+const functionCall = (name, values, schema) =>
+  `SELECT ${schema ? `${schema}.` : ""}concordat_${name}(${values.map((_, index) => `$${index + 1}`).join(", ")})`;
+
+/** A text never stands in the SQL as it is, unless it has only harmless characters. @param {Value} value */
+function literal(value) {
+  if (value === null || typeof value === "number" || typeof value === "boolean") return String(value);
+  const text = String(value);
+  if (/^[\w.-]*$/.test(text)) return `'${text}'`;
+  return `pg_catalog.convert_from(pg_catalog.decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;
+}
+
+/**
+ * Calls a function without parameters, so that the call can share a message with other statements.
+ * @param {string} name without the prefix
+ * @param {Value[]} values
+ * @param {string} schema quoted
+ */
+const literalCall = (name, values, schema) => `SELECT ${schema}.concordat_${name}(${values.map(literal).join(", ")})`;
+
+/** @param {"commit" | "abort"} decision @param {string} prefix @param {string} xid @param {number} branch */
+const finishPrepared = (decision, prefix, xid, branch) =>
+  `${decision === "commit" ? COMMIT : ROLLBACK} PREPARED '${`${prefix}:${xid}:${branch}`.replaceAll("'", "''")}'`;
+
+/** Each takes a lock and a token. Prisma cannot read the type void. @param {string} schema quoted */
+const fenceStatements = (schema) => ({
+  isRaised: `SELECT true AS raised FROM ${schema}.concordat_fence WHERE name = $1 AND token >= $2::text::bigint`,
+  raise: `SELECT ${schema}.concordat_fence($1, $2::text::bigint)::text FROM set_config('lock_timeout', '5s', true)`,
+  check: `SELECT ${schema}.concordat_fenced($1, $2::text::bigint)::text`,
+});
+
+const MAY_END = /\b(commit|rollback|abort|end|prepare)\b/i;
+const TOKEN = new RegExp(
+  [
+    /--[^\n\r]*|\/\*/,
+    /e'(?:[^'\\]+|\\[^]|'')*'?|'[^']*'?|"[^"]*"?/,
+    /\$(?:[a-z_\x80-\uffff][\w\x80-\uffff]*)?\$/,
+    /[\w\x80-\uffff][\w$\x80-\uffff]*|\S/,
+  ]
+    .map(({ source }) => source)
+    .join("|"),
+  "gi",
+);
+
+/** Returns the position after a comment that opens before `from`. Comments nest. @param {string} sql */
+function endOfComment(sql, from = 0) {
+  const marks = /\/\*|\*\//g;
+  marks.lastIndex = from;
+  for (let depth = 1; depth > 0;) {
+    const mark = marks.exec(sql);
+    if (!mark) return sql.length;
+    depth += mark[0] === "/*" ? 1 : -1;
+  }
+  return marks.lastIndex;
+}
+
+/** Returns the first three tokens of each statement, in lower case. @param {string} sql */
+function beginnings(sql) {
+  /** @type {string[][]} */
+  const statements = [[]];
+  TOKEN.lastIndex = 0;
+  for (let token; (token = TOKEN.exec(sql)?.[0]);) {
+    const words = statements.at(-1) ?? [];
+    if (token === ";") statements.push([]);
+    else if (token === "/*") TOKEN.lastIndex = endOfComment(sql, TOKEN.lastIndex);
+    else if (token.length > 1 && token.startsWith("$")) {
+      const end = sql.indexOf(token, TOKEN.lastIndex);
+      TOKEN.lastIndex = end < 0 ? sql.length : end + token.length;
+    } else if (!token.startsWith("--") && words.length < 3) words.push(token.toLowerCase());
+  }
+  return statements.filter((words) => words.length > 0).map((words) => words.join(" "));
+}
+
+/**
+ * Tells whether SQL would end the open transaction. Functions and procedures cannot end it, so statements suffice.
+ * @param {string} sql
+ * @returns {"rollback" | "other" | undefined} "rollback": the SQL does nothing else
+ */
+function transactionEnding(sql) {
+  if (!MAY_END.test(sql)) return undefined;
+  const statements = beginnings(sql);
+  const ending = statements.find((one) =>
+    /^(commit|end|abort|rollback(?!( \w+)? to\b)|prepare transaction)\b/.test(one),
+  );
+  if (!ending) return undefined;
+  return statements.length === 1 && /^(rollback|abort)/.test(ending) ? "rollback" : "other";
+}
+
+exports.BEGIN = BEGIN;
+exports.COMMIT = COMMIT;
+exports.HAS_FUNCTION = HAS_FUNCTION;
+exports.ISOLATION_LEVEL = ISOLATION_LEVEL;
+exports.PING = PING;
+exports.PROBE_NAME = PROBE_NAME;
+exports.READ_PROBE = READ_PROBE;
+exports.ROLLBACK = ROLLBACK;
+exports.SET_PROBE = SET_PROBE;
+exports.fenceStatements = fenceStatements;
+exports.finishPrepared = finishPrepared;
+exports.functionCall = functionCall;
+exports.literalCall = literalCall;
+exports.transactionEnding = transactionEnding;

@@ -1,0 +1,161 @@
+// The background work of a service: it renews registrations, and ends branches in doubt.
+const { nameOf } = require("../participant/prepared_branches.cjs");
+const { Reservations } = require("../participant/reservations.cjs");
+const { outsideBranch } = require("../shared/context.cjs");
+const { describe } = require("../shared/errors.cjs");
+const { baseUrls } = require("../shared/http_calls.cjs");
+const { untraced } = require("../shared/tracing.cjs");
+const { repeat } = require("../shared/waiting.cjs");
+const { Inquiry } = require("./inquiry.cjs");
+const { Registration, checkUrl } = require("./registration.cjs");
+
+/** @import { ParticipantOptions } from "../index.cjs" */
+/** @import { Doubt } from "./inquiry.cjs" */
+/** @import { Protocol } from "../participant/protocol.cjs" */
+
+const PAUSE = 1000;
+const HOUR = 3_600_000;
+const REPORTED_AFTER = 60_000;
+const KEPT_DAYS = 30;
+
+class Recovery {
+  /** The service has begun to stop. */
+  isStopping = false;
+  /** @type {Map<string, Registration>} */
+  #registrations = new Map();
+  /** The branches that the last polls have listed. @type {{ prepared: Doubt[], reserved: Doubt[] }} */
+  #inDoubt = { prepared: [], reserved: [] };
+  /** The errors that were logged, by their subjects. @type {Map<string, string>} */
+  #logged = new Map();
+  /** @type {(() => Promise<void>)[]} */
+  #loops = [];
+  #forgottenAt = -HOUR;
+  #protocol;
+  #options;
+  #settings;
+  #groups;
+
+  /**
+   * With `groups` the options have no coordinators, so inquiries go only to the nodes that a branch names.
+   * @param {Protocol} protocol
+   * @param {ParticipantOptions} options
+   * @param {import("../shared/coordinators/group_list.cjs").GroupList} [groups]
+   */
+  constructor(protocol, options, groups) {
+    const { token, tls, grace = 5000 } = options;
+    this.#protocol = protocol;
+    this.#options = options;
+    this.#settings = { token, tls, grace, coordinators: baseUrls(options.coordinators ?? []) };
+    this.#groups = groups?.all ?? [{ name: "", coordinators: this.#settings.coordinators }];
+    for (const { coordinators } of this.#groups) checkUrl(options.url, coordinators);
+  }
+
+  /** Reservations wait for the application's pool, and hooks must not wait for silent hosts: each has its own loop. */
+  start() {
+    if (this.#loops.length > 0) return;
+    this.#addRegistrations();
+    const { database, prepared } = this.#protocol;
+    /** @param {string} subject @param {() => Promise<void>} task */
+    const loop = (subject, task) => repeat(() => untraced(() => this.#try(subject, task)), PAUSE);
+    this.#loops = outsideBranch(() => [
+      loop("registration", () => this.#register()),
+      loop("branches in doubt", () => this.#endPrepared()),
+      loop("reservations in doubt", () => this.#endReservations()),
+      loop("outcomes of prepared branches", () => prepared.poll(database, this.isStopping)),
+    ]);
+  }
+
+  async stop() {
+    await Promise.all(this.#loops.splice(0).map((stop) => stop()));
+  }
+
+  /** A service with branches in doubt stays ready, because their outcomes must reach it. */
+  problem() {
+    if (this.#allInDoubt().length > 0) return undefined;
+    return [...this.#registrations.values()].find((one) => one.problem)?.problem;
+  }
+
+  #addRegistrations() {
+    if (!this.#options.url) return;
+    const { functions } = this.#protocol;
+    for (const { name: group, coordinators } of this.#groups)
+      for (const name of [...functions.names(), ...functions.joined]) {
+        const subject = group ? `${name} in the group ${group}` : name;
+        if (coordinators.length > 0 && !this.#registrations.has(subject))
+          this.#registrations.set(subject, new Registration(name, this.#options, coordinators));
+      }
+  }
+
+  async #register() {
+    const { request } = new Inquiry(this.#protocol, this.#settings);
+    this.#addRegistrations();
+    for (const [name, registration] of this.#registrations)
+      if (registration.isDue()) await this.#try(`participant ${name}`, () => registration.attempt(request));
+  }
+
+  /** Logs each error once. The next poll repeats the task. @param {string} subject @param {() => Promise<void>} task */
+  async #try(subject, task) {
+    try {
+      await task();
+      this.#logged.delete(subject);
+    } catch (error) {
+      const text = describe(error);
+      if (this.#logged.get(subject) !== text) this.#protocol.log.warn(`concordat: ${subject}: ${text}`);
+      this.#logged.set(subject, text);
+    }
+  }
+
+  async #endPrepared() {
+    const { database } = this.#protocol;
+    const doubts = JSON.parse(await database.inDoubt(this.#settings.grace));
+    await this.#endAll("prepared", doubts, (operation, doubt) => this.#protocol.finish(operation, doubt));
+    if (performance.now() - this.#forgottenAt >= HOUR && Number(await database.call("forget", [KEPT_DAYS])) < 1000)
+      this.#forgottenAt = performance.now();
+  }
+
+  async #endReservations() {
+    const { database, functions } = this.#protocol;
+    if (functions.reservations.size === 0 || !(await database.isCurrent())) return;
+    const values = [JSON.stringify([...functions.reservations.keys()]), this.#settings.grace];
+    const doubts = JSON.parse(await database.call("reservations_in_doubt", values));
+    const reservations = new Reservations(this.#protocol);
+    await this.#endAll("reserved", doubts, (operation, { xid, branch, context }) =>
+      reservations.answer({ operation, xid, branch, body: context ?? {}, payload: null, headers: {} }),
+    );
+  }
+
+  /**
+   * @param {"prepared" | "reserved"} kind
+   * @param {Doubt[]} doubts
+   * @param {(operation: "commit" | "abort", doubt: Doubt) => Promise<string> | undefined} finish
+   */
+  async #endAll(kind, doubts, finish) {
+    const inquiry = new Inquiry(this.#protocol, this.#settings);
+    /** @param {Doubt} doubt */
+    const end = async (doubt) => {
+      const found = doubt.outcome ? { outcome: doubt.outcome, by: undefined } : await inquiry.find(doubt);
+      if (!found && doubt.age_ms > REPORTED_AFTER)
+        throw new Error("prepared for more than a minute, and neither coordinators nor participants know the outcome");
+      const answer = found && (await finish(found.outcome === "committed" ? "commit" : "abort", doubt));
+      if (found?.by && answer && JSON.parse(answer).status === 200) this.#protocol.metrics.count("recovered", found.by);
+    };
+    this.#note(kind, doubts);
+    for (const doubt of doubts) if (this.#loops.length > 0) await this.#try(nameOf(doubt), () => end(doubt));
+  }
+
+  #allInDoubt() {
+    return [...this.#inDoubt.prepared, ...this.#inDoubt.reserved];
+  }
+
+  /** @param {"prepared" | "reserved"} kind @param {Doubt[]} doubts */
+  #note(kind, doubts) {
+    const names = new Set(doubts.map(nameOf));
+    for (const name of this.#inDoubt[kind].map(nameOf)) if (!names.has(name)) this.#logged.delete(name);
+    this.#inDoubt[kind] = doubts;
+    const ages = this.#allInDoubt().map((doubt) => doubt.age_ms / 1000);
+    this.#protocol.metrics.set("inDoubt", ages.length);
+    this.#protocol.metrics.set("oldestInDoubt", Math.max(0, ...ages));
+  }
+}
+
+exports.Recovery = Recovery;

@@ -1,0 +1,64 @@
+// The branch and the transaction that the running code belongs to.
+const { AsyncLocalStorage } = require("./builtins.cjs");
+
+/** @import { CurrentBranch, Store } from "../index.cjs" */
+/** @import { Part } from "../joining/part.cjs" */
+
+/** @typedef {{ store: Store<any>, tx: any, branch?: CurrentBranch }} Context */
+
+/** @type {import("node:async_hooks").AsyncLocalStorage<Context | undefined>} */
+const storage = new AsyncLocalStorage();
+
+/**
+ * Decides about outgoing calls. They belong to `part`. Without one they pass unchanged, unless `opened` counts running
+ * transactions that an endpoint without the header has opened.
+ * @typedef {{ part?: Part, opened?: number }} Scope
+ */
+
+/** @type {import("node:async_hooks").AsyncLocalStorage<Scope | undefined>} */
+const scopes = new AsyncLocalStorage();
+
+const currentScope = () => scopes.getStore();
+
+const currentPart = () => currentScope()?.part;
+
+/** @template T @param {Scope | undefined} scope @param {() => T} task */
+const runInScope = (scope, task) => scopes.run(scope, task);
+
+const currentContext = () => storage.getStore();
+
+/** Awaits inside the context, because ORMs return lazy queries. @param {Context} context @param {() => unknown} task */
+const runInContext = (context, task) => storage.run(context, async () => await task());
+
+/** @type {typeof import("../index.cjs").outsideBranch} */
+const outsideBranch = (task) => storage.run(undefined, () => (currentPart() ? runInScope(undefined, task) : task()));
+
+/** @type {typeof import("../index.cjs").outsideTransaction} */
+const outsideTransaction = (task) => outsideBranch(() => runInScope({}, async () => await task()));
+
+/** @type {typeof import("../index.cjs").currentXid} */
+const currentXid = () => (currentPart() ?? currentContext()?.branch)?.xid;
+
+/** @type {typeof import("../index.cjs").currentBranch} */
+function currentBranch() {
+  const branch = currentContext()?.branch;
+  if (!branch) throw new Error("currentBranch() was called outside the function of a participant");
+  return branch;
+}
+
+/** @type {typeof import("../index.cjs").currentTransaction} */
+function currentTransaction(store) {
+  const context = currentContext();
+  return context?.store === store ? context.tx : undefined;
+}
+
+exports.currentBranch = currentBranch;
+exports.currentContext = currentContext;
+exports.currentPart = currentPart;
+exports.currentScope = currentScope;
+exports.currentTransaction = currentTransaction;
+exports.currentXid = currentXid;
+exports.outsideBranch = outsideBranch;
+exports.outsideTransaction = outsideTransaction;
+exports.runInContext = runInContext;
+exports.runInScope = runInScope;

@@ -1,0 +1,102 @@
+// The requests of an interactive saga. Each of them may be repeated.
+const { randomUUID } = require("../builtins.cjs");
+const { Aborted, NotBegun, OutcomeUnknown } = require("../outcomes.cjs");
+const { duration, reasonOf } = require("./exchange.cjs");
+
+/** @import { Exchange } from "./exchange.cjs" */
+/** @import { TransactionOptions } from "../../index.cjs" */
+
+const COMPLETION_WAIT = 3; // seconds
+
+/** Cuts a text to 200 bytes, between two characters. @param {string} text */
+const shorten = (text) => new TextDecoder().decode(Buffer.from(text).subarray(0, 200), { stream: true });
+
+/** @param {string} xid @param {Record<string, any>} answer a transaction or a problem */
+const abortedBy = (xid, { detail, reason, conflict }) =>
+  new Aborted(xid, detail ?? reason ?? "aborted", conflict === true);
+
+/** Throws unless the answer to a commit says committed. @param {string} xid @param {Answer} answer */
+function checkCommitted(xid, answer) {
+  const outcome = answer.ok && answer.body.outcome;
+  if (outcome === "aborted" || answer.body.code === "already-decided") throw abortedBy(xid, answer.body);
+  if (outcome !== "committed") throw new OutcomeUnknown(xid, `the outcome of ${xid} is unknown: ${reasonOf(answer)}`);
+}
+
+/** @typedef {Awaited<ReturnType<Exchange["request"]>>} Answer */
+
+class Interactive {
+  #exchange;
+
+  /** @param {Pick<Exchange, "request" | "deadline">} exchange @param {() => string} [newXid] for a joined transaction */
+  constructor(exchange, newXid = randomUUID) {
+    this.#exchange = exchange;
+    this.newXid = newXid;
+  }
+
+  /**
+   * Returns the transaction. Rejects with NotBegun.
+   * @param {string} xid
+   * @param {TransactionOptions & { joined?: true, signal?: AbortSignal | undefined }} options
+   */
+  async open(xid, { timeout, metadata, joined, signal }) {
+    const body = JSON.stringify({
+      protocol: "saga",
+      mode: "interactive",
+      joined,
+      timeout: duration(timeout),
+      metadata,
+    });
+    const answer = await this.#exchange.request({ method: "PUT", path: `/v1/transactions/${xid}`, body, signal });
+    if (!answer.ok || (joined && answer.status !== 201)) throw new NotBegun(xid, reasonOf(answer));
+    return answer.body;
+  }
+
+  /** @param {string} xid */
+  read(xid) {
+    return this.#exchange.request({ method: "GET", path: `/v1/transactions/${xid}`, wait: 0 });
+  }
+
+  /** Returns when the step is durable. @param {string} xid @param {string} body @param {AbortSignal} [signal] */
+  addStep(xid, body, signal, wait = 0) {
+    const path = `/v1/transactions/${xid}/steps`;
+    return this.#exchange.request({ method: "POST", path, body, expects: "phase", wait, signal });
+  }
+
+  /**
+   * Waits for a step as long as nodes answer.
+   * @param {string} xid
+   * @param {string} body
+   * @param {AbortSignal} [signal]
+   */
+  async awaitStep(xid, body, signal) {
+    for (;;) {
+      const answer = await this.addStep(xid, body, signal, 2);
+      if (!answer.ok || answer.status !== 202) return answer;
+    }
+  }
+
+  /** @param {string} xid @param {string[]} steps */
+  commit(xid, steps) {
+    return this.#decide(`${xid}/commit`, { steps });
+  }
+
+  /** @param {string} xid @param {string} reason @param {number} [limit] milliseconds */
+  abort(xid, reason, limit) {
+    return this.#decide(`${xid}/abort`, { reason: shorten(reason) }, limit);
+  }
+
+  /** Asks until there is an outcome, a rejection, or no time. @param {string} route @param {object} members */
+  async #decide(route, members, limit = this.#exchange.deadline) {
+    const body = JSON.stringify({ ...members, wait_for: "completion" });
+    const request = { method: "POST", path: `/v1/transactions/${route}`, body, wait: COMPLETION_WAIT };
+    for (const end = performance.now() + limit; ;) {
+      const answer = await this.#exchange.request(request, end - performance.now());
+      if (!answer.ok || answer.body.outcome) return answer;
+    }
+  }
+}
+
+exports.Interactive = Interactive;
+exports.abortedBy = abortedBy;
+exports.checkCommitted = checkCommitted;
+exports.shorten = shorten;

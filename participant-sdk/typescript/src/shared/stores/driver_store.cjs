@@ -1,0 +1,144 @@
+// The base of the stores that hold a connection of the driver, and give the ORM a guarded stand-in for it.
+const { serverError, showsLoss } = require("../failures.cjs");
+const { deferred, ignore } = require("../waiting.cjs");
+const { Guard } = require("./guard.cjs");
+const { Nesting } = require("./nesting.cjs");
+
+/** @import { Connection, Dialect, Hooks, TransactionControl, Value } from "../../index.cjs" */
+/** @import { MysqlControl } from "../../mysql/mysql_driver.cjs" */
+/** @import { PgControl } from "../../postgres/pg_driver.cjs" */
+
+/** @typedef {{ client: any, release(isUnusable: boolean): unknown }} Lease a client of the application's pool */
+/** @typedef {PgControl | MysqlControl} DriverControl */
+/**
+ * @typedef {object} Driver
+ * @property {Dialect} dialect
+ * @property {new (client: any) => DriverControl} Control
+ * @property {(client: any) => Connection | Promise<Connection>} asConnection
+ * @property {(pool: any) => Promise<Lease>} leaseFrom
+ * @property {(pool: any) => Promise<Connection>} openBeside
+ * @property {(client: any, sql: string, values: Value[]) => Promise<unknown>} queryValue
+ */
+
+/** Controls one transaction. The ORM and the work get a subclass's `guarded`, the library uses the client itself. */
+class Control {
+  /** @type {Nesting} */
+  nesting = new Nesting(/** @type {any} */ (this));
+  /** The ORM has begun its transaction. */
+  isBegun = false;
+  /** The library ends the work and runs the hooks, because the transaction is a branch. */
+  isBranch = false;
+  /** @type {Hooks} */
+  ormHooks = { afterCommit: [], afterAbort: [] };
+  beforeCommit = async () => {};
+  giveUp = () => void this.guard.doom(new Error("the work must neither release nor close its connection"));
+
+  /** @param {ConstructorParameters<typeof Guard>[0]} endingOf */
+  constructor(endingOf) {
+    this.guard = new Guard(endingOf);
+  }
+
+  /** @param {() => boolean} [isExempt] */
+  close(isExempt) {
+    this.nesting.checkEnded();
+    return this.guard.close(isExempt);
+  }
+
+  hasLateStatement() {
+    return this.guard.hasLateStatement;
+  }
+
+  hooks() {
+    return this.ormHooks;
+  }
+}
+
+/**
+ * @template Tx
+ * @template {Lease} [Leased=Lease]
+ */
+class DriverStore {
+  /** @type {WeakMap<any, DriverControl>} */
+  #controls = new WeakMap();
+  #driver;
+  #orm;
+
+  /**
+   * @param {Driver} driver
+   * @param {object} orm
+   * @param {() => Promise<Leased>} orm.lease
+   * @param {(control: DriverControl, lease: Leased) => Promise<Tx>} orm.begin returns a handle on `control.guarded`
+   * @param {(tx: Tx, sql: string, values: Value[]) => Promise<unknown>} orm.queryIn for any of the ORM's handles
+   */
+  constructor(driver, orm) {
+    this.dialect = driver.dialect;
+    this.#driver = driver;
+    this.#orm = orm;
+  }
+
+  /** @param {(tx: Tx) => Promise<void>} work */
+  async transaction(work) {
+    const lease = await this.#orm.lease();
+    const control = new this.#driver.Control(lease.client);
+    /** @type {{ error: unknown } | undefined} */
+    let failure;
+    try {
+      const tx = await this.#orm.begin(control, lease);
+      this.#controls.set(tx, control);
+      control.isBegun = true;
+      await work(tx);
+      if (!control.isBranch) await control.beforeCommit();
+      await control.close();
+      await control.commit();
+    } catch (error) {
+      failure = { error };
+      await control.close().catch(ignore);
+      await control.rollBack();
+    }
+    await control.release(lease);
+    if (!control.isBranch && !(failure && control.isBroken()))
+      for (const hook of control.ormHooks[failure ? "afterAbort" : "afterCommit"]) await hook();
+    if (failure) throw failure.error;
+  }
+
+  /** @param {string} sql @param {Value[]} values @param {Tx} [tx] */
+  async query(sql, values, tx) {
+    if (tx) return this.#orm.queryIn(tx, sql, values);
+    const lease = await this.#orm.lease();
+    let isUnusable = false;
+    try {
+      return await this.#driver.queryValue(lease.client, sql, values);
+    } catch (error) {
+      isUnusable = showsLoss(serverError(error));
+      throw error;
+    } finally {
+      await lease.release(isUnusable);
+    }
+  }
+
+  /** @param {Tx} tx @returns {TransactionControl | undefined} */
+  control(tx) {
+    const control = this.#controls.get(tx);
+    if (control) control.isBranch = true;
+    return control;
+  }
+}
+
+/**
+ * Lets an ORM begin a transaction and hand it out. Its callback never returns, so the ORM never ends the transaction.
+ * @param {(callback: (tx: any) => Promise<void>) => PromiseLike<unknown>} transaction
+ * @returns {Promise<any>}
+ */
+function beginOnly(transaction) {
+  return new Promise((resolve, reject) => {
+    const callback = (/** @type {unknown} */ tx) => {
+      resolve(tx);
+      return deferred().promise;
+    };
+    transaction(callback).then(undefined, reject);
+  });
+}
+
+exports.Control = Control;
+exports.DriverStore = DriverStore;
+exports.beginOnly = beginOnly;
