@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
 )
 
 const (
@@ -37,7 +39,7 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
 		return nil, err
 	}
-	body, err := readBody(response, request)
+	body, err := participant.ReadBody(response, request)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +50,7 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 	}
 	if !isValid {
 		reason := "the body needs 1 to 256 requests, each with path, headers and body"
-		return nil, httpError{Status: http.StatusBadRequest, Reason: reason}
+		return nil, participant.HTTPError{Status: http.StatusBadRequest, Reason: reason}
 	}
 	return batch.Requests, nil
 }
@@ -58,7 +60,7 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *http.Request) (int, string) {
 	requests, err := p.readBatch(response, request)
 	if err != nil {
-		return p.answerCall(request.Context(), &call{operation: "batch"}, err)
+		return p.answerCall(request.Context(), &participant.Call{Operation: "batch"}, err)
 	}
 	answers, ended := make([]string, len(requests)), make(chan placedAnswer, len(requests))
 	for position, one := range requests {
@@ -87,19 +89,19 @@ func (p *Participants[Tx]) answerBatched(request batchedRequest) (answer string)
 	ctx, header := context.Background(), http.Header{}
 	defer func() { // net/http recovers only on its own goroutine
 		if value := recover(); value != nil {
-			_, answer = p.answerCall(ctx, &call{operation: "batch"}, fmt.Errorf("panic: %v", value))
+			_, answer = p.answerCall(ctx, &participant.Call{Operation: "batch"}, fmt.Errorf("panic: %v", value))
 		}
 	}()
 	for name, value := range request.Headers {
 		header.Set(name, value)
 	}
-	c, err := parsePath(http.MethodPost, request.Path, header)
+	c, err := participant.ParsePath(http.MethodPost, request.Path, header)
 	if err == nil {
-		err = parseBody(c, []byte(request.Body))
+		err = participant.ParseBody(c, []byte(request.Body))
 	}
 	defer p.batched.Add(-1)
 	if p.batched.Add(1) > maxBatched {
-		err = busy()
+		err = participant.Busy()
 	}
 	_, answer = p.answerCall(ctx, c, err)
 	return answer

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
 )
 
 var errNoBranch = errors.New("concordat: no function of a participant is running with this context")
@@ -29,7 +31,7 @@ type ActiveBranch struct {
 
 	header   http.Header
 	mutex    sync.Mutex
-	hooks    hooks
+	hooks    participant.Hooks
 	database branchDatabase // nil unless the function is running
 }
 
@@ -61,14 +63,14 @@ func (b *ActiveBranch) Header(name string) string {
 func (b *ActiveBranch) AfterCommit(hook func(context.Context) error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.hooks.afterCommit = append(b.hooks.afterCommit, hook)
+	b.hooks.AfterCommit = append(b.hooks.AfterCommit, hook)
 }
 
 // AfterAbort is like [ActiveBranch.AfterCommit], but the hook runs when the work has been rolled back.
 func (b *ActiveBranch) AfterAbort(hook func(context.Context) error) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.hooks.afterAbort = append(b.hooks.afterAbort, hook)
+	b.hooks.AfterAbort = append(b.hooks.AfterAbort, hook)
 }
 
 // Publish writes an event to the outbox, in the transaction of the branch. It fails if the event is invalid, if the
@@ -97,11 +99,11 @@ func (b *ActiveBranch) markHooks() (drop func()) {
 	}
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	earlier := slices.Clip(b.hooks.afterCommit)
+	earlier := slices.Clip(b.hooks.AfterCommit)
 	return func() {
 		b.mutex.Lock()
 		defer b.mutex.Unlock()
-		b.hooks.afterCommit = earlier
+		b.hooks.AfterCommit = earlier
 	}
 }
 
@@ -109,13 +111,27 @@ func (b *ActiveBranch) markHooks() (drop func()) {
 func (b *ActiveBranch) begin(ctx context.Context, database branchDatabase) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.database, b.hooks = database, hooks{ctx: Outside(context.WithoutCancel(ctx))}
+	b.database, b.hooks = database, participant.Hooks{Ctx: Outside(context.WithoutCancel(ctx))}
 }
 
 // end returns the hooks that the function has registered.
-func (b *ActiveBranch) end() hooks {
+func (b *ActiveBranch) end() participant.Hooks {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	b.database = nil
 	return b.hooks
+}
+
+func markSavepoint(ctx context.Context) (drop func()) { return CurrentBranch(ctx).markHooks() }
+
+// describe returns what the participant's function may know of the call.
+func describe(c *participant.Call, name string) *ActiveBranch {
+	branch := &ActiveBranch{XID: c.XID, Number: c.Branch, Participant: name, header: c.Header}
+	branch.IsUndo = c.Undo() != nil
+	branch.IsStep = !branch.IsUndo && c.Header.Get("Concordat-Results") != ""
+	var members map[string]json.RawMessage
+	if branch.IsStep && json.Unmarshal(c.Payload(), &members) == nil && len(members) == 2 && members["payload"] != nil {
+		_ = json.Unmarshal(members["results"], &branch.Results)
+	}
+	return branch
 }

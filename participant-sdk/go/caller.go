@@ -10,6 +10,10 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Transaction runs the work in a new distributed transaction. Its statements on tx commit together with the work of
@@ -22,7 +26,7 @@ import (
 func (p *Participants[Tx]) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context, tx Tx) error,
 ) error {
-	outer, hasLocal := partOf(ctx), p.protocol.localWorkOf(ctx) != nil
+	outer, hasLocal := joining.PartOf(ctx), p.protocol.localWorkOf(ctx) != nil
 	inPart := func(ctx context.Context) error { return p.WithTx(ctx, work) }
 	call := caller{p.groups, p.runPart, p.options.Log, nameOfFunction(work), inPart}
 	switch problem := p.joiningProblem(); {
@@ -33,7 +37,7 @@ func (p *Participants[Tx]) Transaction(
 	case hasLocal:
 		return notBegun("", "the context has a local transaction, which cannot join: call Transaction first")
 	case outer != nil:
-		return outer.blocks.run("a nested transaction", func() error { return call.join(ctx, outer) })
+		return outer.Blocks.Run("a nested transaction", func() error { return call.join(ctx, outer) })
 	}
 	return call.transact(ctx, options)
 }
@@ -50,7 +54,7 @@ func (p *Participants[Tx]) joiningProblem() string {
 	switch {
 	case p.options.Name == "":
 		return "joined transactions need the name of the service: set Options.Name"
-	case len(p.groups.First().coordinators) == 0:
+	case len(p.groups.First().nodes.Coordinators) == 0:
 		return "joined transactions need the URLs of the coordinators: set Options.Coordinators"
 	}
 	return ""
@@ -63,35 +67,38 @@ func nameOfFunction(function any) string {
 // caller is one call of Transaction.
 type caller struct {
 	groups   *Groups
-	runPart  partRunner
+	runPart  joining.PartRunner
 	log      *slog.Logger
 	function string
 	work     func(context.Context) error
 }
 
-func (c caller) newPart(xid string, callers []string) *part {
-	return &part{client: c.groups.joinedOwner(xid), xid: xid, endpoint: c.function, access: writeAccess, callers: callers}
+func (c caller) newPart(xid string, callers []string) *joining.Part {
+	return &joining.Part{
+		Nodes: c.groups.joinedOwner(xid).nodes, XID: xid, Endpoint: c.function,
+		Access: joining.WriteAccess, Callers: callers,
+	}
 }
 
 // join serves a transaction inside a part that has another database, or none. It acts as a callee in the same process.
-func (c caller) join(ctx context.Context, outer *part) error {
-	outer.hasCalled.Store(true)
-	inner := c.newPart(outer.xid, outer.chain())
+func (c caller) join(ctx context.Context, outer *joining.Part) error {
+	outer.HasCalled.Store(true)
+	inner := c.newPart(outer.XID, outer.Chain())
 	err := c.runPart(ctx, inner, c.work)
 	if err == nil {
-		outer.collect(inner.collected()...)
+		outer.Collect(inner.Collected()...)
 	}
-	resumePanic(ctx, c.log, err)
+	shared.ResumePanic(ctx, c.log, err)
 	return err
 }
 
 func (c caller) transact(ctx context.Context, options TransactionOptions) error {
-	if request := ordinaryOf(ctx); request != nil {
-		request.transactions.Add(1)
-		defer request.transactions.Add(-1)
+	if request := joining.OrdinaryOf(ctx); request != nil {
+		request.Transactions.Add(1)
+		defer request.Transactions.Add(-1)
 	}
 	part := c.newPart(c.groups.newJoinedXID(), nil)
-	if err := c.open(ctx, part.xid, options); err != nil {
+	if err := c.open(ctx, part.XID, options); err != nil {
 		return err
 	}
 	err := c.runPart(ctx, part, c.work)
@@ -102,11 +109,11 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 	if isDeliberate(err) {
 		reason, _ = reasonOf(err)
 	}
-	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), completionWait)
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CompletionWait)
 	defer cancel()
-	_, _ = part.client.abortSaga(limited, part.xid, reason) // no commit was sent, so the outcome is certain
-	resumePanic(ctx, c.log, err)
-	return cmp.Or(part.workErr, causedBy(ErrAborted, part.xid, err))
+	_, _ = part.Nodes.AbortSaga(limited, part.XID, reason) // no commit was sent, so the outcome is certain
+	shared.ResumePanic(ctx, c.log, err)
+	return cmp.Or(part.WorkErr, causedBy(ErrAborted, part.XID, err))
 }
 
 // open fails with ErrNotBegun even if the request had an effect, because a transaction without work changes nothing.
@@ -115,23 +122,23 @@ func (c caller) open(ctx context.Context, xid string, options TransactionOptions
 	if failure := (*TransactionError)(nil); errors.As(err, &failure) {
 		return notBegun(xid, failure.Reason)
 	}
-	if found.httpStatus != http.StatusCreated || hasOutcome(found) {
+	if found.HTTPStatus != http.StatusCreated || client.HasOutcome(found) {
 		return notBegun(xid, "the coordinators have not opened a new transaction")
 	}
 	return nil
 }
 
-func (c caller) commit(ctx context.Context, part *part) error {
-	found, err := part.client.commitSaga(ctx, part.xid, part.collected())
+func (c caller) commit(ctx context.Context, part *joining.Part) error {
+	found, err := part.Nodes.CommitSaga(ctx, part.XID, part.Collected())
 	switch {
 	case err != nil:
-	case hasOutcome(found):
-		_, err = found.result(part.xid)
+	case client.HasOutcome(found):
+		_, err = resultOf(found, part.XID)
 		return err
 	case found.Code == "already-decided":
-		return causedBy(ErrAborted, part.xid, errors.New(found.rejection()))
+		return causedBy(ErrAborted, part.XID, errors.New(found.Rejection()))
 	default:
-		err = errors.New(found.rejection())
+		err = errors.New(found.Rejection())
 	}
-	return causedBy(ErrOutcomeUnknown, part.xid, fmt.Errorf("the transaction %s may have committed: %w", part.xid, err))
+	return causedBy(ErrOutcomeUnknown, part.XID, fmt.Errorf("the transaction %s may have committed: %w", part.XID, err))
 }

@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
-)
 
-const invalidXID = "an xid has 1 to 64 letters, digits, '.', '_' and '-', including the suffix of a repetition"
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
 
 // ClientOptions configures a [Client]. Every field is optional.
 type ClientOptions struct {
@@ -29,18 +30,19 @@ type ClientOptions struct {
 
 // Client starts transactions. Any goroutine may use it.
 type Client struct {
-	coordinators []string
-	options      ClientOptions
-	http         httpClient
-	preferred    atomic.Int64 // the node that answered last
+	options ClientOptions
+	nodes   *client.Nodes
 }
 
 // NewClient creates a client for the base URLs of all nodes, separated by commas. It does not connect yet.
 // It panics if ClientOptions.Name is invalid.
 func NewClient(coordinators string, options ClientOptions) *Client {
-	checkName(options.Name)
+	joining.CheckName(options.Name)
 	options.Deadline = cmp.Or(options.Deadline, 30*time.Second)
-	return &Client{coordinators: urlsOf(coordinators), options: options, http: newHTTPClient(options.TLS)}
+	return &Client{options: options, nodes: &client.Nodes{
+		Coordinators: shared.URLsOf(coordinators), HTTP: shared.NewHTTPClient(options.TLS),
+		Name: options.Name, Token: options.Token, Deadline: options.Deadline, Trace: options.Propagator.trace,
+	}}
 }
 
 // Submit begins a transaction and waits for its outcome. The caller chooses the xid, which matches
@@ -73,7 +75,7 @@ func (c *Client) Start(ctx context.Context, xid string, submission Submission) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
 	defer cancel()
-	if _, err := c.newExchange(http.MethodPut, xid, "", body).until(ctx, hasState); err != nil {
+	if _, err := answerOf(ctx, c.nodes.NewExchange(http.MethodPut, xid, "", body), client.HasState); err != nil {
 		return nil, err
 	}
 	handle.hasBegun = true
@@ -89,13 +91,13 @@ func (c *Client) Status(ctx context.Context, xid string) (*Status, error) {
 }
 
 func (c *Client) status(ctx context.Context, xid string) (*Status, error) {
-	exchange := c.newExchange(http.MethodGet, xid, "", nil)
-	exchange.failure.kind = ErrOutcomeUnknown
-	found, err := exchange.until(ctx, hasState)
+	exchange := c.nodes.NewExchange(http.MethodGet, xid, "", nil)
+	exchange.Failure.Kind = ErrOutcomeUnknown
+	found, err := answerOf(ctx, exchange, client.HasState)
 	if err != nil {
 		return nil, err
 	}
-	return found.status(xid), nil
+	return statusOf(found, xid), nil
 }
 
 // Abort aborts a transaction that is not decided yet. It returns nil if the outcome is an abort. Otherwise the error
@@ -103,8 +105,8 @@ func (c *Client) status(ctx context.Context, xid string) (*Status, error) {
 func (c *Client) Abort(ctx context.Context, xid string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
 	defer cancel()
-	found, err := c.newExchange(http.MethodPost, xid, "/abort", []byte("{}")).until(ctx, hasOutcome)
-	if err == nil && found.Outcome == committed {
+	found, err := answerOf(ctx, c.nodes.NewExchange(http.MethodPost, xid, "/abort", []byte("{}")), client.HasOutcome)
+	if err == nil && found.Outcome == shared.Committed {
 		return &TransactionError{XID: xid, Reason: "the decision came before the abort", kind: ErrAlreadyCommitted}
 	}
 	return err
@@ -126,8 +128,8 @@ type Handle struct {
 func (c *Client) newHandle(xid string, submission Submission, waitFor string) (*Handle, error) {
 	handle := &Handle{XID: xid, client: c, waitFor: waitFor, timeout: c.options.Deadline}
 	handle.runs = 1 + max(0, submission.ConflictRetries)
-	if !validXID.MatchString(xid) || !validXID.MatchString(handle.xidOfRun(handle.runs)) {
-		return nil, notBegun(xid, invalidXID)
+	if !shared.ValidXID.MatchString(xid) || !shared.ValidXID.MatchString(handle.xidOfRun(handle.runs)) {
+		return nil, notBegun(xid, shared.InvalidXID)
 	}
 	if submission.Steps != nil {
 		handle.timeout += time.Duration(submission.Timeout)
@@ -162,7 +164,7 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 				return nil, statusErr
 			}
 		} else if failure.isConflict {
-			backoff(ctx, run+2)
+			shared.Backoff(ctx, run+2)
 		} else {
 			return nil, err
 		}
@@ -171,30 +173,32 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 
 func (h *Handle) submit(ctx context.Context, run int) (*Committed, error) {
 	xid := h.xidOfRun(run)
-	exchange := h.client.newExchange(http.MethodPut, xid, "", h.body)
+	exchange := h.client.nodes.NewExchange(http.MethodPut, xid, "", h.body)
 	if h.hasBegun || run > 1 { // another call with the same xid may do this run
-		exchange.failure.kind = ErrOutcomeUnknown
+		exchange.Failure.Kind = ErrOutcomeUnknown
 	}
-	isEnough := hasOutcome
+	isEnough := client.HasOutcome
 	if h.waitFor == WaitForBegun {
-		isEnough = hasState
+		isEnough = client.HasState
 	}
-	found, err := exchange.until(ctx, isEnough)
+	found, err := answerOf(ctx, exchange, isEnough)
 	if err != nil {
 		return nil, err
 	}
-	return h.awaitCompletion(ctx, exchange, found).result(xid)
+	return resultOf(h.awaitCompletion(ctx, exchange, found), xid)
 }
 
 // awaitCompletion returns the last known state of a decided transaction. No failure hides the decision.
-func (h *Handle) awaitCompletion(ctx context.Context, exchange *exchange, decided *document) *document {
-	var next *document
+func (h *Handle) awaitCompletion(
+	ctx context.Context, exchange *client.Exchange, decided *client.Document,
+) *client.Document {
+	var next *client.Document
 	switch {
-	case decided.isComplete():
+	case decided.IsComplete():
 	case h.waitFor == WaitForCompletion:
-		next, _ = exchange.until(ctx, (*document).isComplete)
-	case h.waitFor == "" && decided.Outcome == committed:
-		_, next = exchange.send(ctx, time.Second, 2*time.Second)
+		next, _ = exchange.Until(ctx, (*client.Document).IsComplete)
+	case h.waitFor == "" && decided.Outcome == shared.Committed:
+		_, next = exchange.Send(ctx, time.Second, 2*time.Second)
 	}
 	if next != nil && next.Outcome == decided.Outcome {
 		return next

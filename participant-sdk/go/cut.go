@@ -6,6 +6,9 @@ import (
 	"encoding/json"
 	"net/http"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
@@ -61,16 +64,16 @@ func (c *Client) Cut(ctx context.Context, options CutOptions, run func(ctx conte
 	if options.Attempts < 0 {
 		return &CutError{Code: "invalid-request", Reason: "Attempts must not be negative"}
 	}
-	body := mustJSON(struct {
+	body := shared.MustJSON(struct {
 		Participants []string `json:"participants,omitempty"`
 		Limit        Duration `json:"limit,omitempty"`
 	}{options.Participants, Duration(options.Limit)})
 	for attempt := 1; ; attempt++ {
-		opening := c.newRequest(http.MethodPost, "/v1/cuts", []byte(body))
-		opening.attempt = cutOpeningTimeout
+		opening := c.nodes.NewRequest(http.MethodPost, "/v1/cuts", []byte(body))
+		opening.Attempt = cutOpeningTimeout
 		cut, failure := requestCut(ctx, opening)
 		if failure == nil {
-			ending := c.newRequest(http.MethodDelete, "/v1/cuts/"+cut.ID, nil)
+			ending := c.nodes.NewRequest(http.MethodDelete, "/v1/cuts/"+cut.ID, nil)
 			if err := releasingOnFailure(ctx, ending, func() error { return run(ctx, cut) }); err != nil {
 				return err
 			}
@@ -82,12 +85,12 @@ func (c *Client) Cut(ctx context.Context, options CutOptions, run func(ctx conte
 		if failure.status != http.StatusConflict || attempt == cmp.Or(options.Attempts, defaultCutAttempts) {
 			return failure
 		}
-		backoff(ctx, attempt+1)
+		shared.Backoff(ctx, attempt+1)
 	}
 }
 
 // releasingOnFailure sends the request that ends the cut if the function fails or panics, or the context has ended.
-func releasingOnFailure(ctx context.Context, ending *exchange, run func() error) (err error) {
+func releasingOnFailure(ctx context.Context, ending *client.Exchange, run func() error) (err error) {
 	hasReturned := false
 	defer func() {
 		if !hasReturned || err != nil || ctx.Err() != nil {
@@ -102,16 +105,18 @@ func releasingOnFailure(ctx context.Context, ending *exchange, run func() error)
 }
 
 // requestCut returns the first answer that names a cut. An answer without one is the page of a proxy.
-func requestCut(ctx context.Context, request *exchange) (cut Cut, failure *CutError) {
-	found, err := request.fetch(ctx, func(found *document) bool {
+func requestCut(ctx context.Context, request *client.Exchange) (cut Cut, failure *CutError) {
+	found, err := request.Fetch(ctx, func(found *client.Document) bool {
 		cut = Cut{}
-		return json.Unmarshal(found.text, &cut) == nil && cut.ID != ""
+		return json.Unmarshal(found.Text, &cut) == nil && cut.ID != ""
 	})
 	switch {
 	case err != nil:
 		failure = &CutError{Code: "unavailable", Reason: err.Error(), cause: err}
-	case found.isRejection():
-		failure = &CutError{Code: cmp.Or(found.Code, "unavailable"), Reason: found.rejection(), status: found.httpStatus}
+	case found.IsRejection():
+		failure = &CutError{
+			Code: cmp.Or(found.Code, "unavailable"), Reason: found.Rejection(), status: found.HTTPStatus,
+		}
 	}
 	return cut, failure
 }

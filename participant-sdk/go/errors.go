@@ -4,9 +4,9 @@ import (
 	"errors"
 	"strings"
 	"time"
-)
 
-const conflictMark = "retryable: "
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
 
 // The kinds of errors of a participant's function, for [errors.Is].
 var (
@@ -26,7 +26,7 @@ func (e RefusalError) Error() string { return e.Reason }
 
 // Is reports whether the target is [ErrRefused], or [ErrConflict] for a conflict.
 func (e RefusalError) Is(target error) bool {
-	return target == ErrRefused || target == ErrConflict && strings.HasPrefix(e.Reason, conflictMark)
+	return target == ErrRefused || target == ErrConflict && strings.HasPrefix(e.Reason, shared.ConflictMark)
 }
 
 // Refuse returns the error with which a function aborts the transaction. Clients can read the reason.
@@ -34,7 +34,7 @@ func Refuse(reason string) error { return RefusalError{reason} }
 
 // Conflict returns a refusal that says that the same work can succeed again, as after a failed version check.
 // A saga repeats the step, and a client may repeat the transaction under a new xid.
-func Conflict(reason string) error { return RefusalError{conflictMark + reason} }
+func Conflict(reason string) error { return RefusalError{shared.ConflictMark + reason} }
 
 // TryLaterError is the error of [TryLater].
 type TryLaterError struct{ After time.Duration }

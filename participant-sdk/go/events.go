@@ -6,6 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/events"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Event is a message for the outbox. The relay sends it to Kafka after its transaction has committed.
@@ -20,14 +26,6 @@ type Event struct {
 	Type string
 	// Headers become headers of the Kafka record. The trace context is added unless they have a traceparent.
 	Headers map[string]string
-}
-
-// headers returns the JSON text for the outbox, or nil.
-func (e Event) headers() *string {
-	if len(e.Headers) == 0 {
-		return nil
-	}
-	return nilIfEmpty(mustJSON(e.Headers))
 }
 
 // Publish writes an event to the outbox, in an open transaction of the application. It fails if the event is invalid,
@@ -49,7 +47,7 @@ func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
 		maps.Copy(headers, event.Headers)
 		event.Headers = headers
 	}
-	return p.db.publish(ctx, queryOf(p.store, &tx), event, string(payload))
+	return p.db.Publish(ctx, queryOf(p.store, &tx), events.Event(event), string(payload))
 }
 
 // Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
@@ -60,13 +58,13 @@ func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
 func (p *Participants[Tx]) Once(
 	ctx context.Context, consumer string, record any, handle func(context.Context, Tx) error,
 ) error {
-	parsed, err := recordOf(record)
+	parsed, err := parseRecord(record)
 	if err != nil {
 		return err
 	}
 	result := "duplicate"
 	err = p.protocol.runLocally(ctx, func(ctx context.Context, tx Tx) error {
-		if seen, err := p.protocol.db.seen(ctx, queryOf(p.protocol.store, &tx), consumer, parsed); seen || err != nil {
+		if seen, err := p.protocol.db.Seen(ctx, queryOf(p.protocol.store, &tx), consumer, parsed); seen || err != nil {
 			return err
 		}
 		result = "handled"
@@ -75,6 +73,25 @@ func (p *Participants[Tx]) Once(
 	if err != nil {
 		result = "failed"
 	}
-	p.protocol.metrics.count(recordsMetric, consumer, result)
+	p.protocol.metrics.Count(participant.RecordsMetric, consumer, result)
 	return err
+}
+
+// Record identifies a Kafka record for [Participants.Once].
+type Record struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Time      time.Time
+	// Headers may have the event's id as "id" or "ce_id". Without an id the position identifies the record.
+	Headers map[string]string
+	// IsLogAppendTime is true if the broker has set Time.
+	IsLogAppendTime bool
+}
+
+func parseRecord(record any) (events.Record, error) {
+	if own, isOwn := shared.As[Record](shared.Indirect(reflect.ValueOf(record))); isOwn {
+		return events.Record(own), nil
+	}
+	return events.RecordOf(record)
 }

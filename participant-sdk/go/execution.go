@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 var (
@@ -13,9 +17,9 @@ var (
 
 // plan has the parts of one transaction in which a participant's function runs.
 type plan[Tx any] struct {
-	claim func(ctx context.Context, tx txAccess) (workEnding, error)
+	claim func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error)
 	run   func(ctx context.Context, tx Tx) error
-	leave func(ctx context.Context, tx queryFunc) error // nil if the ending prepares the transaction
+	leave func(ctx context.Context, tx adapters.QueryFunc) error // nil if the ending prepares the transaction
 }
 
 // stage says how far a transaction got. It decides what an error means.
@@ -39,32 +43,34 @@ type execution[Tx any] struct {
 	plan[Tx]
 	*localWork[Tx]
 	stage stage
-	mysql *mysqlTransaction // nil on PostgreSQL, and before the transaction has begun
+	mysql *adapters.MySQLTransaction // nil on PostgreSQL, and before the transaction has begun
 }
 
 // execute runs a plan, and returns the hooks if the transaction is prepared or committed. The error is errClaimed,
-// a workFailure, or an httpError that puts the call off. After any other error the effect is unknown.
-func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan plan[Tx]) (hooks, error) {
+// a workFailure, or an HTTPError that puts the call off. After any other error the effect is unknown.
+func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan plan[Tx]) (participant.Hooks, error) {
 	ctx, local := p.newLocalWork(ctx, branch)
 	e := &execution[Tx]{plan: plan, localWork: local}
-	err := transact(ctx, p.store, p.options.PoolTimeout, func(tx transaction[Tx]) error { return e.runIn(ctx, tx) })
+	err := transact(ctx, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
+		return e.runIn(ctx, tx)
+	})
 	if err == nil || err == errPrepared {
 		return e.hooks, nil
 	}
 	if err == errClaimed || e.isEffectUnknown(err) {
-		return hooks{}, err
+		return participant.Hooks{}, err
 	}
-	key := branchKey{branch.XID, branch.Number}
+	key := participant.BranchKey{XID: branch.XID, Branch: branch.Number}
 	if !isDeliberate(err) || errors.Is(err, errTransactionEnded) || errors.Is(err, errRowsOpen) {
-		logFailure(ctx, p.options.Log, "the work has failed", key, err)
+		participant.LogFailure(ctx, p.options.Log, "the work has failed", key, err)
 	}
-	p.tracker.start(key, e.hooks, aborted)
-	return hooks{}, e.classify(err)
+	p.tracker.Start(key, e.hooks, shared.Aborted)
+	return participant.Hooks{}, e.classify(err)
 }
 
-func (e *execution[Tx]) runIn(ctx context.Context, tx transaction[Tx]) error {
-	e.stage, e.mysql = claiming, tx.mysql
-	end, err := e.claim(ctx, tx.txAccess)
+func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) error {
+	e.stage, e.mysql = claiming, tx.MySQL
+	end, err := e.claim(ctx, tx.TxAccess)
 	if err != nil {
 		return err
 	}
@@ -81,17 +87,17 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx transaction[Tx]) error {
 	if e.leave == nil {
 		return errPrepared
 	}
-	return e.leave(ctx, tx.query)
+	return e.leave(ctx, tx.Query)
 }
 
 // work calls the participant's function. The type of its error cannot tell whether the connection is lost, so a
 // further statement finds that out. A function whose own context has expired has closed the connection itself.
 // On MySQL the rollback is that statement.
-func (e *execution[Tx]) work(ctx context.Context, tx transaction[Tx]) error {
+func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) error {
 	e.stage = working
 	err := e.call(ctx, tx, e.run)
-	if err != nil && e.mysql == nil && !isDeliberate(err) && !isContextError(err) && sqlstate(err) == "" &&
-		isConnectionLost(ping(ctx, tx.query)) {
+	if err != nil && e.mysql == nil && !isDeliberate(err) && !shared.IsContextError(err) &&
+		shared.SQLState(err) == "" && shared.IsConnectionLost(adapters.Ping(ctx, tx.Query)) {
 		e.stage = broken
 	}
 	return err
@@ -100,42 +106,42 @@ func (e *execution[Tx]) work(ctx context.Context, tx transaction[Tx]) error {
 // isEffectUnknown is true if the server may have prepared or committed the transaction in spite of the error.
 func (e *execution[Tx]) isEffectUnknown(err error) bool {
 	if e.mysql != nil {
-		return e.mysql.isEndSent
+		return e.mysql.IsEndSent
 	}
-	state := sqlstate(err)
-	return e.stage == ending && !isDeliberate(err) && (state == "" || endsSession(state))
+	state := shared.SQLState(err)
+	return e.stage == ending && !isDeliberate(err) && (state == "" || shared.EndsSession(state))
 }
 
 // classify judges the error of a transaction that is rolled back.
 func (e *execution[Tx]) classify(err error) error {
 	var tryLater TryLaterError
-	switch state := sqlstate(err); {
+	switch state := shared.SQLState(err); {
 	case errors.As(err, &tryLater):
-		return later(tryLater.After, firstLine(err.Error()))
-	case e.mysql != nil && (e.mysql.isLost && !isContextError(err) || isReadOnlyServer(err)):
+		return participant.Later(tryLater.After, shared.FirstLine(err.Error()))
+	case e.mysql != nil && (e.mysql.IsLost && !shared.IsContextError(err) || shared.IsReadOnlyServer(err)):
 		return unavailable(err)
-	case isDeliberate(err), e.mysql != nil && mysqlErrorOf(err).number != 0:
+	case isDeliberate(err), e.mysql != nil && shared.MySQLErrorOf(err).Number != 0:
 		return workFailure{err}
-	case e.stage == beginning, e.stage == broken, e.stage == claiming && state == "", isUnavailable(state):
+	case e.stage == beginning, e.stage == broken, e.stage == claiming && state == "", shared.IsUnavailable(state):
 		return unavailable(err)
 	}
 	return workFailure{err}
 }
 
-func unavailable(err error) httpError {
+func unavailable(err error) participant.HTTPError {
 	reason, _ := reasonOf(err)
-	return later(unavailableDelay, "the database is not available: "+reason)
+	return participant.Later(participant.UnavailableDelay, "the database is not available: "+reason)
 }
 
-// settleEnded starts the hooks of branches that another replica has ended. Branches without hooks can wait for minAge.
-func (p *protocol[Tx]) settleEnded(ctx context.Context, minAge time.Duration) error {
-	keys := p.tracker.due(minAge, p.db.isCurrent())
+// SettleEnded starts the hooks of branches that another replica has ended. Branches without hooks can wait for minAge.
+func (p *protocol[Tx]) SettleEnded(ctx context.Context, minAge time.Duration) error {
+	keys := p.tracker.Due(minAge, p.db.IsCurrent())
 	if len(keys) == 0 {
 		return nil
 	}
-	ended, err := p.db.outcomes(ctx, keys)
+	ended, err := p.db.Outcomes(ctx, keys)
 	for _, branch := range ended {
-		p.tracker.settle(branch.branchKey, branch.Outcome)
+		p.tracker.Settle(branch.BranchKey, branch.Outcome)
 	}
 	return err
 }

@@ -3,6 +3,10 @@ package concordat
 import (
 	"context"
 	"fmt"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const lockLostState = "LK409"
@@ -22,15 +26,15 @@ func (b *ActiveBranch) Fence(ctx context.Context, lock string, token int64) erro
 
 func (w *localWork[Tx]) fence(ctx context.Context, lock string, token int64) error {
 	db, query := w.protocol.db, queryOf(w.protocol.store, &w.handle)
-	return w.nested.run("the fence", func() error {
-		isRaised, err := db.isFenceRaised(ctx, query, lock, token)
+	return w.nested.Run("the fence", func() error {
+		isRaised, err := db.IsFenceRaised(ctx, query, lock, token)
 		if err == nil && !isRaised {
 			err = w.protocol.raiseFence(ctx, lock, token)
 		}
 		if err == nil {
-			err = db.passFence(ctx, query, lock, token)
+			err = db.PassFence(ctx, query, lock, token)
 		}
-		if sqlstate(err) == lockLostState || mysqlErrorOf(err).state == lockLostState {
+		if shared.SQLState(err) == lockLostState || shared.MySQLErrorOf(err).State == lockLostState {
 			return fmt.Errorf("%w: %w", ErrLockLost, err)
 		}
 		return err
@@ -40,11 +44,11 @@ func (w *localWork[Tx]) fence(ctx context.Context, lock string, token int64) err
 // raiseFence has a transaction of its own, because the token must outlive a rollback of the work. It may wait for a
 // prepared branch, so it must not take a connection for decisions.
 func (p *protocol[Tx]) raiseFence(ctx context.Context, lock string, token int64) error {
-	err := transact(ctx, p.store, p.options.PoolTimeout, func(tx transaction[Tx]) error {
-		return p.db.raiseFence(ctx, tx.query, lock, token)
+	err := transact(ctx, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
+		return p.db.RaiseFence(ctx, tx.Query, lock, token)
 	})
-	if isConnectionLost(err) && ctx.Err() == nil {
-		return fmt.Errorf("the fence needs a second connection: %w: %w", err, TryLater(unavailableDelay))
+	if shared.IsConnectionLost(err) && ctx.Err() == nil {
+		return fmt.Errorf("the fence needs a second connection: %w: %w", err, TryLater(participant.UnavailableDelay))
 	}
 	return err
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
@@ -42,7 +44,7 @@ func (l groupList) check() error {
 	}
 	owners := map[string]int{}
 	for index, group := range l {
-		urls := urlsOf(group.Coordinators)
+		urls := shared.URLsOf(group.Coordinators)
 		if !validGroupName.MatchString(group.Name) {
 			return fmt.Errorf("the group's name %q does not match %s", group.Name, groupNamePattern)
 		} else if len(urls) == 0 {

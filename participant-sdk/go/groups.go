@@ -8,6 +8,10 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const movedTo = "moved_to_group"
@@ -74,17 +78,17 @@ func (g *Groups) Route(ctx context.Context, xid, key string) (Route, error) {
 	previous := g.list.establishedOwner(cmp.Or(key, xid))
 	old := g.in(previous, xid)
 	// An empty transaction that aborts at once. Its rare protocol identifies it after the group has dropped its metadata.
-	claim := mustJSON(map[string]any{
+	claim := shared.MustJSON(map[string]any{
 		"protocol": "3pc", "mode": "interactive", "timeout": "1ms", "metadata": map[string]string{movedTo: owner.Name},
 	})
-	found, err := old.Client.newExchange(http.MethodPut, old.XID, "", []byte(claim)).fetch(ctx, hasState)
-	if err == nil && found.isRejection() && found.Code != "xid-reused" && found.Code != "xid-closed" {
-		err = errors.New(found.rejection())
+	found, err := old.Client.nodes.NewExchange(http.MethodPut, old.XID, "", []byte(claim)).Fetch(ctx, client.HasState)
+	if err == nil && found.IsRejection() && found.Code != "xid-reused" && found.Code != "xid-closed" {
+		err = errors.New(found.Rejection())
 	}
 	switch {
 	case err != nil:
 		return Route{}, notBegun(xid, "the group "+previous.Name+" has not released the xid: "+err.Error())
-	case isClaim(found.text): // a group that has aborted the xid after an inquiry answers any body with that abort
+	case isClaim(found.Text): // a group that has aborted the xid after an inquiry answers any body with that abort
 		return g.in(owner, xid), nil
 	}
 	return old, nil
@@ -123,15 +127,15 @@ func (g *Groups) Find(ctx context.Context, xid, key string) (Route, error) {
 func (g *Groups) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context) error,
 ) error {
-	if outer := partOf(ctx); outer != nil {
-		return outer.blocks.run("a nested transaction", func() error { return work(ctx) })
+	if outer := joining.PartOf(ctx); outer != nil {
+		return outer.Blocks.Run("a nested transaction", func() error { return work(ctx) })
 	}
-	return caller{g, runWithoutDatabase, slog.Default(), nameOfFunction(work), work}.transact(ctx, options)
+	return caller{g, joining.RunWithoutDatabase, slog.Default(), nameOfFunction(work), work}.transact(ctx, options)
 }
 
 // Join is [Client.Join] for transactions of any group.
 func (g *Groups) Join(endpoints Endpoints) func(http.Handler) http.Handler {
-	return middleware{g, runWithoutDatabase, slog.Default(), endpoints.router()}.wrap
+	return g.middleware(endpoints, joining.RunWithoutDatabase, slog.Default()).Wrap
 }
 
 func (g *Groups) in(group Group, xid string) Route {
@@ -141,8 +145,8 @@ func (g *Groups) in(group Group, xid string) Route {
 // fixed returns the route of an xid that a result or an error has given, if that names a group.
 func (g *Groups) fixed(xid string) (Route, error) {
 	name := groupNameIn(xid)
-	if !validXID.MatchString(xid) {
-		return Route{}, notBegun(xid, invalidXID)
+	if !shared.ValidXID.MatchString(xid) {
+		return Route{}, notBegun(xid, shared.InvalidXID)
 	} else if name != "" && g.clients[name] == nil {
 		return Route{}, notBegun(xid, "the xid "+xid+" names a group that is not in the list")
 	}
@@ -150,7 +154,7 @@ func (g *Groups) fixed(xid string) (Route, error) {
 }
 
 func (g *Groups) newJoinedXID() string {
-	xid := randomID()
+	xid := shared.RandomID()
 	return g.list.placed(g.list.establishedOwner(xid), xid)
 }
 
@@ -170,5 +174,5 @@ func isClaim(answer json.RawMessage) bool {
 	if json.Unmarshal(answer, &found) != nil || found.Protocol != "3pc" || found.Mode != "interactive" {
 		return false
 	}
-	return found.Outcome == aborted && len(found.Branches) == 0 || found.Metadata[movedTo] != ""
+	return found.Outcome == shared.Aborted && len(found.Branches) == 0 || found.Metadata[movedTo] != ""
 }

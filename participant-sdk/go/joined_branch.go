@@ -3,12 +3,15 @@ package concordat
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/postgres"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
@@ -19,36 +22,32 @@ const (
 
 var (
 	errNothingWritten = errors.New("the work needs no step") // makes the store roll back
-	errAlreadyJoined  = partError{http.StatusConflict, "already-joined", errors.New(
-		"this service already takes part in the transaction: do its work in one request, or list the endpoint " +
-			"as independent")}
-	errBypassed = errors.New("the handler has not taken its transaction from the context, so its writes would " +
-		"commit by themselves: use WithTx or Tx of the service")
-	errCannotPrepare = errors.New("endpoints need prepared transactions to join")
-	errHookInRead    = errors.New("on MySQL a joined GET or HEAD cannot register hooks: use POST")
+	errHookInRead     = errors.New("on MySQL a joined GET or HEAD cannot register hooks: use POST")
 )
 
 // joinedBranch turns the work of a part into a prepared branch.
 type joinedBranch[Tx any] struct {
 	*localWork[Tx]
-	part    *part
-	key     branchKey
+	part    *joining.Part
+	key     participant.BranchKey
 	receipt string
 	step    []byte // the request that adds the step
 }
 
-// runPart is the partRunner of a service with a database.
-func (p *Participants[Tx]) runPart(ctx context.Context, part *part, work func(context.Context) error) error {
-	branch := &ActiveBranch{XID: part.xid, Number: noBranchNumber, Participant: p.options.Name}
-	ctx, local := p.protocol.newLocalWork(withScope(ctx, part), branch)
-	joined := &joinedBranch[Tx]{localWork: local, part: part, key: branchKey{part.xid, noBranchNumber}}
+// runPart is the PartRunner of a service with a database.
+func (p *Participants[Tx]) runPart(ctx context.Context, part *joining.Part, work func(context.Context) error) error {
+	branch := &ActiveBranch{XID: part.XID, Number: noBranchNumber, Participant: p.options.Name}
+	ctx, local := p.protocol.newLocalWork(joining.WithScope(ctx, part), branch)
+	joined := &joinedBranch[Tx]{
+		localWork: local, part: part, key: participant.BranchKey{XID: part.XID, Branch: noBranchNumber},
+	}
 	switch err := p.withSlot(ctx, func() error { return joined.transact(ctx, work) }); err {
 	case errPrepared:
 		return joined.awaitVote(ctx)
 	case errNothingWritten:
 		return joined.checkUse()
 	default:
-		if errors.Is(err, errCannotPrepare) {
+		if errors.Is(err, joining.ErrCannotPrepare) {
 			p.cannotJoinOnce.Do(func() { p.options.Log.ErrorContext(ctx, "concordat: "+err.Error()) })
 		}
 		return err
@@ -57,19 +56,20 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *part, work func(co
 
 // withSlot runs the function as one of Options.MaxPrepares.
 func (p *Participants[Tx]) withSlot(ctx context.Context, run func() error) error {
-	if p.places.take(ctx, slotTimeout) {
-		defer p.places.release()
+	if p.places.Take(ctx, slotTimeout) {
+		defer p.places.Release()
 		if p.takesWork() {
 			return run()
 		}
 	} else if ctx.Err() != nil {
-		return partUnavailable(context.Cause(ctx))
+		return joining.PartUnavailable(context.Cause(ctx))
 	}
-	p.protocol.metrics.count(notDoneMetric, "overloaded")
+	p.protocol.metrics.Count(participant.NotDoneMetric, "overloaded")
 	if p.isStopping.Load() {
-		return partUnavailable(errors.New("the service is stopping"))
+		return joining.PartUnavailable(errors.New("the service is stopping"))
 	}
-	return partUnavailable(errors.New("the service is busy: try again, or raise MaxPrepares and the size of the pool"))
+	return joining.PartUnavailable(errors.New(
+		"the service is busy: try again, or raise MaxPrepares and the size of the pool"))
 }
 
 // transact returns errPrepared, errNothingWritten, or a failure. The end of the context interrupts none of the
@@ -77,12 +77,13 @@ func (p *Participants[Tx]) withSlot(ctx context.Context, run func() error) error
 func (b *joinedBranch[Tx]) transact(ctx context.Context, work func(context.Context) error) error {
 	p := b.protocol
 	var result error
-	info, err := schemaInfoOf(ctx, p.db)
+	info, err := participant.SchemaInfoOf(ctx, p.db)
 	if err == nil && info.Refusal != "" {
-		return partUnavailable(fmt.Errorf("%w: %s", errCannotPrepare, info.Refusal))
+		return joining.PartUnavailable(fmt.Errorf("%w: %s", joining.ErrCannotPrepare, info.Refusal))
 	}
 	if err == nil {
-		err = transact(context.WithoutCancel(ctx), p.store, p.options.PoolTimeout, func(tx transaction[Tx]) error {
+		steady := context.WithoutCancel(ctx)
+		err = transact(steady, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
 			if result == nil { // a store may try again, but a handler and its calls cannot be repeated
 				result = b.runIn(ctx, tx, work)
 			}
@@ -91,58 +92,60 @@ func (b *joinedBranch[Tx]) transact(ctx context.Context, work func(context.Conte
 	}
 	switch result {
 	case nil:
-		return partUnavailable(fmt.Errorf("the database is not available: %w", err))
+		return joining.PartUnavailable(fmt.Errorf("the database is not available: %w", err))
 	case errPrepared:
-		p.tracker.keep(b.key, b.hooks)
+		p.tracker.Keep(b.key, b.hooks)
 	default: // without a receipt, even a branch that was prepared in spite of the error cannot commit
-		p.tracker.start(b.key, b.hooks, aborted)
+		p.tracker.Start(b.key, b.hooks, shared.Aborted)
 	}
 	return result
 }
 
-func (b *joinedBranch[Tx]) runIn(ctx context.Context, tx transaction[Tx], work func(context.Context) error) error {
+func (b *joinedBranch[Tx]) runIn(
+	ctx context.Context, tx adapters.Transaction[Tx], work func(context.Context) error,
+) error {
 	db, steady := b.protocol.db, context.WithoutCancel(ctx)
-	end, err := db.join(steady, tx.txAccess, b.key.XID, b.branch.Participant, b.part.access)
+	end, err := db.Join(steady, tx.TxAccess, b.key.XID, b.branch.Participant, b.part.Access)
 	if err != nil {
-		return partUnavailable(err)
+		return joining.PartUnavailable(err)
 	}
 	if end == nil {
-		return errAlreadyJoined
+		return joining.ErrAlreadyJoined
 	}
-	if err := b.call(ctx, tx, func(ctx context.Context, _ Tx) error { return b.part.run(ctx, work) }); err != nil {
+	if err := b.call(ctx, tx, func(ctx context.Context, _ Tx) error { return b.part.Run(ctx, work) }); err != nil {
 		return err
 	}
 	if err := end(steady); err != nil {
 		return err
 	}
-	if err := b.checkStep(steady, tx.query); err != nil {
+	if err := b.checkStep(steady, tx.Query); err != nil {
 		return err
 	}
 	if err := b.addStep(ctx); err != nil {
 		return err
 	}
-	prepareWork, err := db.claimJoined(steady, tx.txAccess, b.key)
+	prepareWork, err := db.ClaimJoined(steady, tx.TxAccess, b.key)
 	if prepareWork == nil {
-		return cmp.Or(err, transactionClosed(errors.New(abortReason)))
+		return cmp.Or(err, joining.TransactionClosed(errors.New(participant.AbortReason)))
 	}
 	return cmp.Or(prepareWork(steady), errPrepared)
 }
 
 // checkStep returns nil if the work must become a step. MySQL does not tell whether a transaction has written, so there
 // the access decides.
-func (b *joinedBranch[Tx]) checkStep(ctx context.Context, tx queryFunc) error {
-	db, tellsWrites := b.protocol.db.(*postgres)
-	switch hasHooks := !b.hooks.isEmpty(); {
+func (b *joinedBranch[Tx]) checkStep(ctx context.Context, tx adapters.QueryFunc) error {
+	db, tellsWrites := b.protocol.db.(*postgres.Database)
+	switch hasHooks := !b.hooks.IsEmpty(); {
 	case tellsWrites:
-		if hasWritten, err := db.hasWritten(ctx, tx, b.key.XID); err != nil || !hasWritten && !hasHooks {
+		if hasWritten, err := db.HasWritten(ctx, tx, b.key.XID); err != nil || !hasWritten && !hasHooks {
 			return cmp.Or(err, errNothingWritten)
 		}
-	case b.part.access == readAccess && hasHooks:
+	case b.part.Access == joining.ReadAccess && hasHooks:
 		return errHookInRead
-	case b.part.access == readAccess:
+	case b.part.Access == joining.ReadAccess:
 		return errNothingWritten
-	case b.part.isRedirect:
-		return errFailureStatus
+	case b.part.IsRedirect:
+		return joining.ErrFailureStatus
 	case !hasHooks:
 		return b.checkUse()
 	}
@@ -151,26 +154,26 @@ func (b *joinedBranch[Tx]) checkStep(ctx context.Context, tx queryFunc) error {
 
 // checkUse finds a handler that is listed, but still works on the application's pool.
 func (b *joinedBranch[Tx]) checkUse() error {
-	if b.part.access == readAccess || b.isTaken.Load() || b.part.hasCalled.Load() {
+	if b.part.Access == joining.ReadAccess || b.isTaken.Load() || b.part.HasCalled.Load() {
 		return nil
 	}
-	return errBypassed
+	return joining.ErrBypassed
 }
 
 // addStep returns when the step is durable.
 func (b *joinedBranch[Tx]) addStep(ctx context.Context) error {
-	b.receipt = randomID()
-	b.step = []byte(mustJSON(map[string]any{
+	b.receipt = shared.RandomID()
+	b.step = []byte(shared.MustJSON(map[string]any{
 		"name": b.receipt, "participant": b.branch.Participant,
 		"joined": map[string]any{
-			"callers":  append([]string{}, b.part.callers...),
-			"endpoint": shortened(b.part.endpoint, maxEndpointBytes),
+			"callers":  append([]string{}, b.part.Callers...),
+			"endpoint": shared.Shortened(b.part.Endpoint, maxEndpointBytes),
 		},
 	}))
 	ctx, cancel := context.WithTimeout(ctx, addStepTimeout)
 	defer cancel()
-	found, err := b.part.client.sendStep(ctx, b.key.XID, b.step, 0)
-	if err := stepFailure(found, err); err != nil {
+	found, err := b.part.Nodes.SendStep(ctx, b.key.XID, b.step, 0)
+	if err := joining.StepFailure(found, err); err != nil {
 		return err
 	}
 	b.key.Branch = found.Branch
@@ -178,35 +181,14 @@ func (b *joinedBranch[Tx]) addStep(ctx context.Context) error {
 }
 
 func (b *joinedBranch[Tx]) awaitVote(ctx context.Context) error {
-	found, err := b.part.client.awaitStep(ctx, b.key.XID, b.step)
-	if err = stepFailure(found, err); err == nil && found.Phase != "prepared" {
-		err = transactionClosed(errors.New(cmp.Or(found.LastError, "the step is "+found.Phase)))
+	found, err := b.part.Nodes.AwaitStep(ctx, b.key.XID, b.step)
+	if err = joining.StepFailure(found, err); err == nil && found.Phase != "prepared" {
+		err = joining.TransactionClosed(errors.New(cmp.Or(found.LastError, "the step is "+found.Phase)))
 	}
 	if err != nil {
 		return fmt.Errorf("the work of %s has no vote, for which the coordinators call its /v1/branches/: %w",
 			b.branch.Participant, err)
 	}
-	b.part.collect(b.receipt)
+	b.part.Collect(b.receipt)
 	return nil
-}
-
-// stepFailure returns nil if the coordinators have the step.
-func stepFailure(found *document, err error) error {
-	switch {
-	case err != nil:
-		return partUnavailable(err)
-	case found.httpStatus == http.StatusNotFound,
-		found.httpStatus == http.StatusConflict && found.Code != "participant-paused":
-		return transactionClosed(errors.New("the transaction is not open: " + found.rejection()))
-	case found.isRejection():
-		return partUnavailable(errors.New("the coordinators reject the step: " + found.rejection()))
-	}
-	return nil
-}
-
-// randomID returns 32 hexadecimal digits.
-func randomID() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	return hex.EncodeToString(id[:])
 }

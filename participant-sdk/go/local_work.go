@@ -5,6 +5,11 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const noBranchNumber = -1
@@ -20,9 +25,9 @@ var errNotInTransaction = errors.New("concordat: this work would commit outside 
 // handler needs no second version for requests outside a transaction. The error is that of the work or the database.
 func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Context, tx Tx) error) error {
 	if local := p.protocol.localWorkOf(ctx); local != nil {
-		return local.nested.run("a nested transaction", func() error { return work(ctx, local.take()) })
+		return local.nested.Run("a nested transaction", func() error { return work(ctx, local.take()) })
 	}
-	if partOf(ctx) != nil || ordinaryOf(ctx).isSuspended() {
+	if joining.PartOf(ctx) != nil || joining.OrdinaryOf(ctx).IsSuspended() {
 		return errNotInTransaction
 	}
 	return p.protocol.runLocally(ctx, work)
@@ -42,23 +47,21 @@ type localWork[Tx any] struct {
 	protocol *protocol[Tx]
 	branch   *ActiveBranch
 	handle   Tx
-	nested   *blocks
-	isTaken  atomic.Bool // the application has taken the handle from the context
-	hooks    hooks       // set when the work has returned
+	nested   *joining.Blocks
+	isTaken  atomic.Bool       // the application has taken the handle from the context
+	hooks    participant.Hooks // set when the work has returned
 }
-
-type localWorkContextKey struct{}
 
 // newLocalWork comes before the transaction begins, because a store may bind its handle to the context.
 func (p *protocol[Tx]) newLocalWork(ctx context.Context, branch *ActiveBranch) (context.Context, *localWork[Tx]) {
 	local := &localWork[Tx]{protocol: p, branch: branch}
 	ctx = context.WithValue(ctx, branchContextKey{}, branch)
-	return context.WithValue(ctx, localWorkContextKey{}, local), local
+	return context.WithValue(ctx, joining.LocalWorkContextKey{}, local), local
 }
 
 // localWorkOf returns nil unless the context has a transaction of this service.
 func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
-	if local, exists := ctx.Value(localWorkContextKey{}).(*localWork[Tx]); exists && local.protocol == p {
+	if local, exists := ctx.Value(joining.LocalWorkContextKey{}).(*localWork[Tx]); exists && local.protocol == p {
 		return local
 	}
 	return nil
@@ -69,30 +72,33 @@ func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
 func (p *protocol[Tx]) runLocally(ctx context.Context, work func(context.Context, Tx) error) error {
 	ctx, local := p.newLocalWork(ctx, &ActiveBranch{Number: noBranchNumber, Participant: p.options.Name})
 	var workErr error
-	err := transact(context.WithoutCancel(ctx), p.store, p.options.PoolTimeout, func(tx transaction[Tx]) error {
+	steady := context.WithoutCancel(ctx)
+	err := transact(steady, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
 		if workErr = ctx.Err(); workErr == nil {
 			workErr = cmp.Or(local.call(ctx, tx, work), ctx.Err())
 		}
 		return workErr
 	})
-	switch key := (branchKey{Branch: noBranchNumber}); {
+	switch key := (participant.BranchKey{Branch: noBranchNumber}); {
 	case err == nil:
-		p.tracker.start(key, local.hooks, committed)
-	case workErr != nil || !isConnectionLost(err): // the outcome of a commit without an answer is unknown
-		p.tracker.start(key, local.hooks, aborted)
+		p.tracker.Start(key, local.hooks, shared.Committed)
+	case workErr != nil || !shared.IsConnectionLost(err): // the outcome of a commit without an answer is unknown
+		p.tracker.Start(key, local.hooks, shared.Aborted)
 	}
-	resumePanic(ctx, p.options.Log, err)
+	shared.ResumePanic(ctx, p.options.Log, err)
 	return err
 }
 
 // call runs the application's function, and then closes the handle.
-func (w *localWork[Tx]) call(ctx context.Context, tx transaction[Tx], work func(context.Context, Tx) error) error {
-	w.handle, w.nested = tx.handle, &blocks{}
+func (w *localWork[Tx]) call(
+	ctx context.Context, tx adapters.Transaction[Tx], work func(context.Context, Tx) error,
+) error {
+	w.handle, w.nested = tx.Handle, &joining.Blocks{}
 	w.branch.begin(ctx, w)
-	err := recovering(func() error { return work(ctx, tx.handle) })
-	err = cmp.Or(err, w.nested.close())
+	err := shared.Recovering(func() error { return work(ctx, tx.Handle) })
+	err = cmp.Or(err, w.nested.Close())
 	w.hooks = w.branch.end()
-	tx.closeHandle()
+	tx.CloseHandle()
 	return err
 }
 

@@ -2,13 +2,18 @@ package concordat
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/locks"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Hold is a claim whose locks are granted. It lasts until Release, or until it is lost. Any goroutine may use it.
 type Hold struct {
-	session *session
+	session *locks.Session
 	claim   string
 	first   string // the name of the first lock that was asked for
 	granted []grantedLock
@@ -29,12 +34,12 @@ func holdOf(ctx context.Context) *Hold {
 	return hold
 }
 
-func newHold(ctx context.Context, session *session, claim claimRequest, granted []grantedLock) (*Hold, error) {
+func newHold(ctx context.Context, session *locks.Session, claim claimRequest, granted []grantedLock) (*Hold, error) {
 	h := &Hold{session: session, claim: claim.Claim, first: claim.Locks[0].Name, granted: granted, outer: holdOf(ctx)}
 	h.ctx, h.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), holdContextKey{}, h))
-	if !session.lease.Grant(h.claim, func() { h.cancel(ErrLockLost) }) {
+	if !session.Lease.Grant(h.claim, func() { h.cancel(ErrLockLost) }) {
 		h.Release()
-		return nil, errSessionEnded
+		return nil, locks.ErrSessionEnded
 	}
 	return h, nil
 }
@@ -44,14 +49,14 @@ func newHold(ctx context.Context, session *session, claim claimRequest, granted 
 func (h *Hold) Context() context.Context { return h.ctx }
 
 // IsHeld is false as soon as another process may have the locks. It sends no request.
-func (h *Hold) IsHeld() bool { return h.session.lease.Holds(h.claim) }
+func (h *Hold) IsHeld() bool { return h.session.Lease.Holds(h.claim) }
 
 // TimeLeft returns how long the locks stay held without a further renewal.
 func (h *Hold) TimeLeft() time.Duration {
 	if !h.IsHeld() {
 		return 0
 	}
-	return h.session.lease.Left()
+	return h.session.Lease.Left()
 }
 
 // Token returns the fencing token of the first lock. It is higher than that of every earlier holder.
@@ -69,13 +74,13 @@ func (h *Hold) Slot() int {
 }
 
 // Claim returns the value for LocksOptions.Under in a child process. Any process that knows it can enter the locks.
-func (h *Hold) Claim() string { return h.session.id + "/" + h.claim }
+func (h *Hold) Claim() string { return h.session.ID + "/" + h.claim }
 
 // Release frees the locks, and waits up to three seconds for the coordinators. A request that fails is repeated in the
 // background. Further calls do nothing.
 func (h *Hold) Release() {
 	h.cancel(nil)
-	h.session.release(h.claim)
+	h.session.Release(h.claim)
 }
 
 func (h *Hold) find(name string) grantedLock {
@@ -89,7 +94,7 @@ func (h *Hold) find(name string) grantedLock {
 
 // keptClaim returns the innermost claim that the context keeps while it waits for the locks, or "". It names none if
 // the context has one of these locks, because goroutines that share a context must still exclude each other.
-func keptClaim(ctx context.Context, session *session, wanted []Lock) (claim string) {
+func keptClaim(ctx context.Context, session *locks.Session, wanted []Lock) (claim string) {
 	for hold := holdOf(ctx); hold != nil; hold = hold.outer {
 		switch {
 		case hold.session != session || !hold.IsHeld():
@@ -100,4 +105,50 @@ func keptClaim(ctx context.Context, session *session, wanted []Lock) (claim stri
 		}
 	}
 	return claim
+}
+
+// claimRequest is the body of a request for locks.
+type claimRequest struct {
+	Session string `json:"session"`
+	Claim   string `json:"claim"`
+	Locks   []Lock `json:"locks"`
+	Queue   bool   `json:"queue"`
+	Under   string `json:"under,omitempty"`
+}
+
+type claimAnswer struct {
+	State string
+	Locks []grantedLock
+}
+
+// send asks for locks under a new id. It leaves the queue if it fails.
+func (claim claimRequest) send(ctx context.Context, s *locks.Session) (*Hold, error) {
+	claim.Session, claim.Claim = s.ID, shared.RandomID()
+	s.Lease.Request(claim.Claim)
+	granted, err := claim.awaitGrant(ctx, s)
+	switch {
+	case err == nil:
+		return newHold(ctx, s, claim, granted)
+	case errors.Is(err, locks.ErrSessionEnded):
+		s.End()
+	case locks.IsLasting(err):
+		s.Lease.Release(claim.Claim) // the coordinators have not stored it
+	default:
+		s.Release(claim.Claim)
+	}
+	return nil, err
+}
+
+func (claim claimRequest) awaitGrant(ctx context.Context, s *locks.Session) ([]grantedLock, error) {
+	ctx, cancel := locks.EndingWith(ctx, s.Ctx)
+	defer cancel()
+	request := s.Nodes.NewRequest(http.MethodPost, "/v1/locks", []byte(shared.MustJSON(claim)))
+	request.Wait = locks.Wait
+	for {
+		answer, err := locks.FetchAnswer[claimAnswer](ctx, request, "locks")
+		if err != nil || answer.State == "held" {
+			return answer.Locks, err
+		}
+		shared.Backoff(ctx, 0)
+	}
 }

@@ -6,6 +6,9 @@ import (
 	"iter"
 	"net/http"
 	"strconv"
+
+	"example.org/concordat.git/participant-sdk/go/internal/locks"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // LockState lists the holders of a lock.
@@ -44,16 +47,16 @@ func (l *Locks) State(ctx context.Context, name string) (LockState, error) {
 // cause, [ErrLocksClosed], or a rejection of the coordinators.
 func (l *Locks) Follow(ctx context.Context, name string) iter.Seq2[LockState, error] {
 	return func(yield func(LockState, error) bool) {
-		ctx, cancel := endingWith(ctx, l.ctx)
+		ctx, cancel := locks.EndingWith(ctx, l.ctx)
 		defer cancel()
 		for seen := ""; ; {
 			state, err := l.readState(ctx, name, seen)
 			switch {
-			case ctx.Err() != nil, isLasting(err):
+			case ctx.Err() != nil, locks.IsLasting(err):
 				yield(LockState{}, cmp.Or(context.Cause(ctx), err))
 				return
 			case err != nil, state.unlessQuery() == seen:
-				backoff(ctx, 0)
+				shared.Backoff(ctx, 0)
 			case !yield(state, nil):
 				return
 			default:
@@ -72,11 +75,11 @@ func (s LockState) unlessQuery() string {
 }
 
 func (l *Locks) readState(ctx context.Context, name, unlessQuery string) (LockState, error) {
-	request := l.client.newRequest(http.MethodGet, lockPath(name)+unlessQuery, nil)
+	request := l.nodes.NewRequest(http.MethodGet, locks.Path(name)+unlessQuery, nil)
 	if unlessQuery != "" {
-		request.wait = lockWait
+		request.Wait = locks.Wait
 	}
-	state, err := fetchLockAnswer[LockState](ctx, request, "holders")
+	state, err := locks.FetchAnswer[LockState](ctx, request, "holders")
 	for i, holder := range state.Holders {
 		state.Holders[i].Token = cmp.Or(holder.Token, state.Token)
 	}

@@ -6,6 +6,9 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+
+	"example.org/concordat.git/participant-sdk/go/internal/locks"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // LockedFunc is work under a lock. Its context ends when the lock is lost, or when the caller's context ends.
@@ -27,7 +30,7 @@ func (h *Hold) run(ctx context.Context, work LockedFunc) error {
 	if !h.IsHeld() {
 		return ErrLockLost
 	}
-	ctx, cancel := endingWith(context.WithValue(ctx, holdContextKey{}, h), h.ctx)
+	ctx, cancel := locks.EndingWith(context.WithValue(ctx, holdContextKey{}, h), h.ctx)
 	defer cancel()
 	err := work(ctx, h)
 	if !h.IsHeld() && !errors.Is(err, ErrLockLost) {
@@ -42,15 +45,15 @@ func (h *Hold) run(ctx context.Context, work LockedFunc) error {
 // Lead returns the context's cause, [ErrLocksClosed], a rejection of the coordinators, or the error of work that still
 // held the lock.
 func (l *Locks) Lead(ctx context.Context, name string, work LockedFunc) error {
-	ctx, cancel := endingWith(ctx, l.ctx)
+	ctx, cancel := locks.EndingWith(ctx, l.ctx)
 	defer cancel()
-	for ; ctx.Err() == nil; backoff(ctx, 1) {
+	for ; ctx.Err() == nil; shared.Backoff(ctx, 1) {
 		hasLed := false
 		err := l.Do(ctx, Exclusive(name), func(ctx context.Context, hold *Hold) error {
 			hasLed = true
 			return work(ctx, hold)
 		})
-		if err != nil && !errors.Is(err, ErrLockLost) && (hasLed || isLasting(err)) {
+		if err != nil && !errors.Is(err, ErrLockLost) && (hasLed || locks.IsLasting(err)) {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
@@ -68,15 +71,15 @@ func (l *Locks) Once(ctx context.Context, name, key string, work LockedFunc) (ra
 	}
 	defer hold.Release()
 	type note struct{ Done bool }
-	path := lockPath(name) + "/done"
-	request := l.client.newRequest(http.MethodGet, path+"?name="+url.QueryEscape(key), nil)
-	if found, err := fetchLockAnswer[note](ctx, request, "done"); found.Done || err != nil {
+	path := locks.Path(name) + "/done"
+	request := l.nodes.NewRequest(http.MethodGet, path+"?name="+url.QueryEscape(key), nil)
+	if found, err := locks.FetchAnswer[note](ctx, request, "done"); found.Done || err != nil {
 		return false, err
 	}
 	if err := hold.run(ctx, work); err != nil {
 		return false, err
 	}
-	request = l.client.newRequest(http.MethodPost, path, []byte(mustJSON(map[string]string{"name": key})))
-	_, err = fetchLockAnswer[note](context.WithoutCancel(ctx), request, "done") // completed work must not run again
+	request = l.nodes.NewRequest(http.MethodPost, path, []byte(shared.MustJSON(map[string]string{"name": key})))
+	_, err = locks.FetchAnswer[note](context.WithoutCancel(ctx), request, "done") // completed work must not run again
 	return err == nil, err
 }

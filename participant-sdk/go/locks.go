@@ -8,9 +8,25 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/locks"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const sessionsPerClaim = 2
+
+// The errors of [Locks], for [errors.Is].
+var (
+	// ErrLockTaken means that another claim holds the lock or waits for it.
+	ErrLockTaken = locks.ErrTaken
+	// ErrLockDeadlock means that the lock's holder waits for a lock that the context holds.
+	ErrLockDeadlock = locks.ErrDeadlock
+	// ErrLockLost means that another process may hold the lock now.
+	ErrLockLost = errors.New("the lock is lost")
+	// ErrLocksClosed means that [Locks.Close] has been called.
+	ErrLocksClosed = errors.New("the locks are closed")
+)
 
 // Exclusive names a lock for one holder. A name matches [A-Za-z0-9._:/-]{1,128}.
 func Exclusive(name string) Lock { return Lock{Name: name} }
@@ -39,13 +55,13 @@ type LocksOptions struct {
 // Locks holds distributed locks in one session, which it renews in the background. After a loss it opens a new
 // session. Any goroutine may use it.
 type Locks struct {
-	client *Client
+	nodes  *client.Nodes
 	ctx    context.Context // ends with Close
 	cancel context.CancelCauseFunc
 
 	turn    chan struct{} // guards session and options.Metadata; a context can end the wait for it
 	options LocksOptions
-	session *session
+	session *locks.Session
 }
 
 // Locks creates the locks of a process. It does not connect yet. Call [Locks.Close] before the process ends.
@@ -53,7 +69,7 @@ func (c *Client) Locks(options LocksOptions) *Locks {
 	host, _ := os.Hostname()
 	options.Owner, options.TTL = cmp.Or(options.Owner, host), cmp.Or(options.TTL, 15*time.Second)
 	options.Metadata = maps.Collect(maps.All(options.Metadata))
-	l := &Locks{client: c, options: options, turn: make(chan struct{}, 1)}
+	l := &Locks{nodes: c.nodes, options: options, turn: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
@@ -74,7 +90,7 @@ func (l *Locks) TryAcquire(ctx context.Context, lock Lock, more ...Lock) (*Hold,
 
 func (l *Locks) acquire(ctx context.Context, claim claimRequest) (hold *Hold, err error) {
 	for range sessionsPerClaim {
-		if hold, err = l.claimInSession(ctx, claim); !errors.Is(err, errSessionEnded) {
+		if hold, err = l.claimInSession(ctx, claim); !errors.Is(err, locks.ErrSessionEnded) {
 			return hold, err
 		}
 	}
@@ -82,10 +98,13 @@ func (l *Locks) acquire(ctx context.Context, claim claimRequest) (hold *Hold, er
 }
 
 func (l *Locks) claimInSession(ctx context.Context, claim claimRequest) (*Hold, error) {
-	var current *session
+	var current *locks.Session
 	err := l.exclusively(ctx, func(ctx context.Context) (err error) {
-		if !l.session.isAlive() {
-			l.session, err = openSession(ctx, l.client, l.options)
+		if !l.session.IsAlive() {
+			l.session, err = locks.OpenSession(ctx, l.nodes, l.options.TTL, map[string]any{
+				"owner": l.options.Owner, "key": shared.RandomID(), "metadata": l.options.Metadata,
+				"ttl": Duration(l.options.TTL), "delay": Duration(l.options.Delay),
+			})
 		}
 		current = l.session
 		return err
@@ -96,17 +115,17 @@ func (l *Locks) claimInSession(ctx context.Context, claim claimRequest) (*Hold, 
 	if claim.Queue {
 		claim.Under = cmp.Or(keptClaim(ctx, current, claim.Locks), l.options.Under)
 	}
-	hold, err := current.claim(ctx, claim)
-	if claim.Under != "" && hasCode(err, "claim-ended") { // the outer claim was released in the meantime
+	hold, err := claim.send(ctx, current)
+	if claim.Under != "" && locks.HasCode(err, "claim-ended") { // the outer claim was released in the meantime
 		claim.Under = ""
-		return current.claim(ctx, claim)
+		return claim.send(ctx, current)
 	}
 	return hold, err
 }
 
 // exclusively runs a function that opens or changes the session. Close ends the function's context.
 func (l *Locks) exclusively(ctx context.Context, change func(context.Context) error) error {
-	ctx, cancel := endingWith(ctx, l.ctx)
+	ctx, cancel := locks.EndingWith(ctx, l.ctx)
 	defer cancel()
 	select {
 	case l.turn <- struct{}{}:
@@ -125,11 +144,12 @@ func (l *Locks) exclusively(ctx context.Context, change func(context.Context) er
 func (l *Locks) SetMetadata(ctx context.Context, metadata map[string]string) error {
 	metadata = maps.Collect(maps.All(metadata))
 	return l.exclusively(ctx, func(ctx context.Context) error {
-		if l.session.isAlive() {
-			body := []byte(mustJSON(map[string]any{"metadata": metadata}))
-			request := l.client.newRequest(http.MethodPost, l.session.path()+"/metadata", body)
-			if _, err := fetchLockAnswer[sessionAnswer](ctx, request, "owner"); errors.Is(err, errSessionEnded) {
-				l.session.end()
+		if l.session.IsAlive() {
+			body := []byte(shared.MustJSON(map[string]any{"metadata": metadata}))
+			request := l.nodes.NewRequest(http.MethodPost, l.session.Path()+"/metadata", body)
+			_, err := locks.FetchAnswer[locks.SessionAnswer](ctx, request, "owner")
+			if errors.Is(err, locks.ErrSessionEnded) {
+				l.session.End()
 			} else if err != nil {
 				return err
 			}
@@ -146,6 +166,6 @@ func (l *Locks) Close() {
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
 	if l.session != nil {
-		l.session.close()
+		l.session.Close()
 	}
 }

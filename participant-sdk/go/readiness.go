@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 )
 
 const smallestUsefulPool = 4 // for two functions at a time
@@ -25,11 +29,11 @@ func (p *Participants[Tx]) Problem(ctx context.Context) error {
 	if err := p.problemOfInstallation(ctx); err != nil || !p.isStarted.Load() {
 		return err
 	}
-	if p.protocol.metrics.hasBranchesInDoubt() { // their outcomes must reach the service
+	if p.protocol.metrics.HasBranchesInDoubt() { // their outcomes must reach the service
 		return nil
 	}
 	for _, one := range p.registrations {
-		if problem, _ := one.problem.Load().(string); problem != "" {
+		if problem, _ := one.Problem.Load().(string); problem != "" {
 			return errors.New(problem)
 		}
 	}
@@ -42,17 +46,18 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 	} else if p.options.SecretFile != "" && len(secrets) == 0 {
 		return fmt.Errorf("the secret file is empty: concordat participant secret NAME > %s", p.options.SecretFile)
 	}
-	if store, isBuiltin := p.protocol.store.(*builtinStore[Tx]); isBuiltin && store.isClosed != nil && store.isClosed() {
+	store, isBuiltin := p.protocol.store.(*adapters.Store[Tx])
+	if isBuiltin && store.IsClosed != nil && store.IsClosed() {
 		return errors.New("the application's pool is closed: give the migration tool a pool of its own")
 	}
-	if err := p.protocol.db.checkDatabase(ctx); err != nil {
+	if err := p.protocol.db.CheckDatabase(ctx); err != nil {
 		return err
 	}
-	if !p.protocol.db.isCurrent() && len(p.protocol.reservationNames()) > 0 {
-		return errors.New("reservations need the SQL functions of version 0.5.0: " + installAdvice)
+	if !p.protocol.db.IsCurrent() && len(p.protocol.ReservationNames()) > 0 {
+		return errors.New("reservations need the SQL functions of version 0.5.0: " + participant.InstallAdvice)
 	}
-	if !p.protocol.db.isCurrent() && p.options.Name != "" {
-		return errCannotJoin
+	if !p.protocol.db.IsCurrent() && p.options.Name != "" {
+		return postgres.ErrCannotJoin
 	}
 	return p.problemOfStore(ctx)
 }
@@ -60,12 +65,12 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 // problemOfStore tries a transaction of a store that the application has written, until one has worked.
 // A pool that is busy is no problem.
 func (p *Participants[Tx]) problemOfStore(ctx context.Context) error {
-	if _, isBuiltin := p.protocol.store.(*builtinStore[Tx]); isBuiltin || p.isStoreChecked.Load() {
+	if _, isBuiltin := p.protocol.store.(*adapters.Store[Tx]); isBuiltin || p.isStoreChecked.Load() {
 		return nil
 	}
 	var problem string
-	err := transact(ctx, p.protocol.store, p.options.PoolTimeout, func(tx transaction[Tx]) (err error) {
-		problem, err = probeTransaction(ctx, tx.query)
+	err := transact(ctx, p.protocol.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) (err error) {
+		problem, err = postgres.ProbeTransaction(ctx, tx.Query)
 		return err
 	})
 	if problem != "" {
@@ -88,7 +93,7 @@ func (p *Participants[Tx]) logWarnings() {
 		log.Warn("concordat: any client that reaches this service can commit and abort: set Options.SecretFile")
 	}
 	connections := connectionsOf(p.protocol.store)
-	cannotPin := p.lender == nil || p.lender.spare() == 0 && isTooSmallToPin(connections)
+	cannotPin := p.lender == nil || p.lender.Spare() == 0 && adapters.IsTooSmallToPin(connections)
 	if cannotPin && !p.hasSecondPool && p.mysqlDecisions == nil {
 		log.Warn("concordat: commits share the application's pool, and wait while it is full: call WithDecisionPool")
 	}

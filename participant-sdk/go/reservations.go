@@ -6,36 +6,40 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // reservationCall is a call for a participant that is a reservation.
 type reservationCall[Tx any] struct {
 	*protocol[Tx]
-	*call
+	*participant.Call
 	name      string
 	functions *Reservation[Tx, json.RawMessage]
 }
 
 func (p *protocol[Tx]) serveReservation(
-	ctx context.Context, c *call, name string, functions *Reservation[Tx, json.RawMessage],
+	ctx context.Context, c *participant.Call, name string, functions *Reservation[Tx, json.RawMessage],
 ) (string, error) {
 	r := reservationCall[Tx]{p, c, name, functions}
 	switch {
-	case c.undo() != nil:
-		return p.db.refuse(ctx, c.operation, c, Refuse("this service has no undo "+name))
-	case c.operation == prepare:
+	case c.Undo() != nil:
+		return p.db.Refuse(ctx, c.Operation, c, causeOf(Refuse("this service has no undo "+name)))
+	case c.Operation == shared.Prepare:
 		return r.reserve(ctx)
-	case c.operation == commitOnePhase:
+	case c.Operation == shared.CommitOnePhase:
 		return r.reserveAndConfirm(ctx)
 	}
-	if err := r.finish(ctx, c.operation); err != nil {
+	if err := r.finish(ctx, c.Operation); err != nil {
 		return "", err
 	}
-	return p.db.answer(ctx, c.operation, c)
+	return p.db.Answer(ctx, c.Operation, c)
 }
 
-// reservationNames lists the participants that are reservations.
-func (p *protocol[Tx]) reservationNames() (names []string) {
+// ReservationNames lists the participants that are reservations.
+func (p *protocol[Tx]) ReservationNames() (names []string) {
 	for _, name := range p.names {
 		if p.funcs[name].reservation != nil {
 			names = append(names, name)
@@ -46,42 +50,42 @@ func (p *protocol[Tx]) reservationNames() (names []string) {
 
 // reserve returns the answer to a prepare.
 func (r reservationCall[Tx]) reserve(ctx context.Context) (string, error) {
-	answer, err := r.db.enterReservation(ctx, r.pool, r.call, r.functions.ReleaseWhenBegun)
+	answer, err := r.db.EnterReservation(ctx, r.pool, r.Call, r.functions.ReleaseWhenBegun)
 	if err != nil {
-		return "", r.beforeWork(r.call, err)
+		return "", r.beforeWork(r.Call, err)
 	}
 	if answer == "" {
-		if err = r.run(ctx, prepare, r.functions.Reserve); err == nil {
-			answer, err = r.db.answer(ctx, prepare, r.call)
+		if err = r.run(ctx, shared.Prepare, r.functions.Reserve); err == nil {
+			answer, err = r.db.Answer(ctx, shared.Prepare, r.Call)
 		} else {
-			answer, err = r.answerFailure(ctx, prepare, r.call, err)
+			answer, err = r.answerFailure(ctx, shared.Prepare, r.Call, err)
 		}
 	}
-	if r.functions.ReleaseWhenBegun && summarize(answer).Vote == "no" {
-		_ = r.finish(ctx, abort) // recovery repeats a release that fails
+	if r.functions.ReleaseWhenBegun && participant.Summarize(answer).Vote == "no" {
+		_ = r.finish(ctx, shared.Abort) // recovery repeats a release that fails
 	}
 	return answer, err
 }
 
 func (r reservationCall[Tx]) reserveAndConfirm(ctx context.Context) (string, error) {
 	answer, err := r.reserve(ctx)
-	switch vote := summarize(answer).Vote; {
+	switch vote := participant.Summarize(answer).Vote; {
 	case err != nil:
 		return "", err
 	case vote == "yes":
-		if err := r.finish(ctx, commit); err != nil { // a 503 would say that nothing was done
-			return "", httpError{Status: http.StatusInternalServerError, Reason: err.Error()}
+		if err := r.finish(ctx, shared.Commit); err != nil { // a 503 would say that nothing was done
+			return "", participant.HTTPError{Status: http.StatusInternalServerError, Reason: err.Error()}
 		}
-	case vote == "" && summarize(answer).Status == http.StatusConflict:
+	case vote == "" && participant.Summarize(answer).Status == http.StatusConflict:
 		return answer, nil
 	}
-	return r.db.answer(ctx, commitOnePhase, r.call)
+	return r.db.Answer(ctx, shared.CommitOnePhase, r.Call)
 }
 
 // finish confirms or releases the reservation, unless that is done. These functions cannot refuse.
 func (r reservationCall[Tx]) finish(ctx context.Context, operation string) error {
 	function := r.functions.Confirm
-	if operation == abort {
+	if operation == shared.Abort {
 		function = r.functions.Release
 	}
 	err := r.run(ctx, operation, function)
@@ -91,7 +95,7 @@ func (r reservationCall[Tx]) finish(ctx context.Context, operation string) error
 		return nil
 	case errors.As(err, &failed):
 		reason, _ := reasonOf(failed.cause)
-		return later(time.Second, reason)
+		return participant.Later(time.Second, reason)
 	}
 	return err
 }
@@ -100,26 +104,26 @@ func (r reservationCall[Tx]) finish(ctx context.Context, operation string) error
 func (r reservationCall[Tx]) run(
 	ctx context.Context, operation string, function func(context.Context, Tx, json.RawMessage) error,
 ) error {
-	payload := r.payload()
+	payload := r.Payload()
 	var stored *string
-	if operation == prepare {
-		stored = nilIfEmpty(string(payload))
+	if operation == shared.Prepare {
+		stored = shared.NilIfEmpty(string(payload))
 	}
-	hooks, err := r.execute(ctx, r.describe(r.name), plan[Tx]{
-		claim: func(ctx context.Context, tx txAccess) (workEnding, error) {
-			end, reserved, err := r.db.claimReservation(ctx, tx, operation, r.call)
-			if operation != prepare {
+	hooks, err := r.execute(ctx, describe(r.Call, r.name), plan[Tx]{
+		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
+			end, reserved, err := r.db.ClaimReservation(ctx, tx, operation, r.Call)
+			if operation != shared.Prepare {
 				payload = json.RawMessage(reserved)
 			}
 			return end, err
 		},
 		run: func(ctx context.Context, tx Tx) error { return function(ctx, tx, payload) },
-		leave: func(ctx context.Context, tx queryFunc) error {
-			return r.db.leaveReservation(ctx, tx, operation, r.branchKey, stored)
+		leave: func(ctx context.Context, tx adapters.QueryFunc) error {
+			return r.db.LeaveReservation(ctx, tx, operation, r.BranchKey, stored)
 		},
 	})
 	if err == nil {
-		r.tracker.start(r.branchKey, hooks, committed)
+		r.tracker.Start(r.BranchKey, hooks, shared.Committed)
 	}
 	return err
 }

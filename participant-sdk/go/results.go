@@ -1,12 +1,13 @@
 package concordat
 
 import (
-	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
-	"strconv"
 	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // The kinds of a [TransactionError], for [errors.Is].
@@ -15,13 +16,13 @@ var (
 	ErrAborted = errors.New("aborted")
 	// ErrOutcomeUnknown means that the transaction may have committed, or may commit later. Repeat the call with the
 	// same xid.
-	ErrOutcomeUnknown = errors.New("unknown")
+	ErrOutcomeUnknown = client.ErrOutcomeUnknown
 	// ErrNotBegun means that the call had no effect: it was invalid, or no coordinator could be reached.
-	ErrNotBegun = errors.New("not begun")
+	ErrNotBegun = client.ErrNotBegun
 	// ErrNotFound means that the coordinators do not know the xid.
-	ErrNotFound = errors.New("not found")
+	ErrNotFound = client.ErrNotFound
 	// ErrAlreadyCommitted means that an abort came too late.
-	ErrAlreadyCommitted = errors.New("already committed")
+	ErrAlreadyCommitted = client.ErrAlreadyCommitted
 	// ErrSagaStopped means that a run of [Client.Saga] could not go on, and has decided nothing. Another run with the
 	// same xid can continue the saga until its timeout.
 	ErrSagaStopped = errors.New("stopped")
@@ -40,9 +41,20 @@ func notBegun(xid, reason string) error {
 	return &TransactionError{XID: xid, Reason: reason, kind: ErrNotBegun}
 }
 
+// answerOf sends the request until an answer is enough. Its error is a *TransactionError.
+func answerOf(
+	ctx context.Context, request *client.Exchange, isEnough func(*client.Document) bool,
+) (*client.Document, error) {
+	found, failed := request.Until(ctx, isEnough)
+	if failed != nil {
+		return nil, &TransactionError{XID: failed.XID, Reason: failed.Reason, kind: failed.Kind}
+	}
+	return found, nil
+}
+
 func causedBy(kind error, xid string, cause error) error {
 	reason, _ := reasonOf(cause)
-	isConflict := kind == ErrAborted && strings.HasPrefix(reason, conflictMark)
+	isConflict := kind == ErrAborted && strings.HasPrefix(reason, shared.ConflictMark)
 	return &TransactionError{XID: xid, Reason: cause.Error(), kind: kind, cause: cause, isConflict: isConflict}
 }
 
@@ -97,75 +109,14 @@ type Status struct {
 	Answer json.RawMessage
 }
 
-// document has the members of a coordinator's transaction, step or problem on which the client acts.
-type document struct {
-	State, Outcome, Reason, Detail string
-	CreatedAt                      string `json:"created_at"`
-	Conflict                       *bool
-	Branches                       []struct {
-		Step   string
-		Result json.RawMessage
+func resultOf(d *client.Document, xid string) (*Committed, error) {
+	if d.Outcome != shared.Aborted {
+		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
-
-	// The members of a step.
-	Branch    int
-	Phase     string
-	LastError string `json:"last_error"`
-	Result    json.RawMessage
-
-	Code, Effect string
-	Retryable    bool
-
-	text       json.RawMessage
-	httpStatus int
+	isForgotten := d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.IsConflict()
+	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), isForgotten}
 }
 
-// isRejection is true if the coordinators will not carry the request out, however often it is repeated.
-func (d *document) isRejection() bool {
-	return d.httpStatus >= 400 && isRefusal(d.httpStatus) && d.httpStatus != http.StatusTooEarly
-}
-
-// rejection describes a problem document.
-func (d *document) rejection() string {
-	return cmp.Or(d.Detail, d.Code, "the status is "+strconv.Itoa(d.httpStatus))
-}
-
-func (d *document) isComplete() bool { return d.State == committed || d.State == aborted }
-
-func (d *document) isConflict() bool {
-	if d.Conflict != nil {
-		return *d.Conflict
-	}
-	// Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
-	_, refusal, _ := strings.Cut(d.Detail, ": ")
-	return d.Reason == "participant_refused" && strings.HasPrefix(refusal, conflictMark)
-}
-
-func (d *document) abortReason() string {
-	if d.Detail != "" || d.Outcome != aborted {
-		return d.Detail
-	}
-	return d.Reason
-}
-
-func (d *document) results() map[string]json.RawMessage {
-	results := map[string]json.RawMessage{}
-	for _, branch := range d.Branches {
-		if branch.Step != "" && branch.Result != nil {
-			results[branch.Step] = branch.Result
-		}
-	}
-	return results
-}
-
-func (d *document) result(xid string) (*Committed, error) {
-	if d.Outcome != aborted {
-		return &Committed{xid, d.results(), d.text, d.isComplete(), d.Outcome != committed}, nil
-	}
-	isForgotten := d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.isConflict()
-	return nil, &TransactionError{xid, d.abortReason(), ErrAborted, nil, d.isConflict(), isForgotten}
-}
-
-func (d *document) status(xid string) *Status {
-	return &Status{xid, d.State, d.Outcome, d.abortReason(), d.isConflict(), d.isComplete(), d.results(), d.text}
+func statusOf(d *client.Document, xid string) *Status {
+	return &Status{xid, d.State, d.Outcome, d.AbortReason(), d.IsConflict(), d.IsComplete(), d.Results(), d.Text}
 }

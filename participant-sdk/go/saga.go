@@ -11,9 +11,12 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
-var donePhases = []string{"done", "prepared", "committing", committed}
+var donePhases = []string{"done", "prepared", "committing", shared.Committed}
 
 // Saga is one run of the function of [Client.Saga]. Its steps are named "1", "2" and so on, in the order of the calls.
 // Any goroutine may use it, but that order must be the same in each run.
@@ -43,7 +46,7 @@ func (c *Client) Saga(
 ) error {
 	opened, err := c.openSaga(ctx, xid, options, false)
 	if err == nil {
-		_, err = opened.result(xid)
+		_, err = resultOf(opened, xid)
 	}
 	if err != nil {
 		return err
@@ -118,12 +121,12 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	if err != nil {
 		return s.stopped(fmt.Errorf("%s cannot be encoded: %w", subject, err))
 	}
-	found, err := s.client.awaitStep(ctx, s.XID, body)
+	found, err := s.client.nodes.AwaitStep(ctx, s.XID, body)
 	switch {
 	case err != nil:
 		return s.stopped(fmt.Errorf("%s has not ended: %w", subject, err))
-	case found.isRejection():
-		return s.abortedOrStopped(ctx, subject+" is rejected: "+found.rejection())
+	case found.IsRejection():
+		return s.abortedOrStopped(ctx, subject+" is rejected: "+found.Rejection())
 	case found.Phase == "refused":
 		return Refuse(cmp.Or(found.LastError, subject+" is refused"))
 	case !slices.Contains(donePhases, found.Phase):
@@ -149,39 +152,63 @@ func (s *Saga) close() (done []string, ending error) {
 }
 
 func (s *Saga) commit(ctx context.Context, done []string) error {
-	found, err := s.client.commitSaga(ctx, s.XID, done)
+	found, err := s.client.nodes.CommitSaga(ctx, s.XID, done)
 	switch {
 	case err != nil:
 		return causedBy(ErrOutcomeUnknown, s.XID, err)
-	case hasOutcome(found):
-		_, err = found.result(s.XID)
+	case client.HasOutcome(found):
+		_, err = resultOf(found, s.XID)
 		return err
-	case found.httpStatus == http.StatusConflict:
-		return s.abortedOrStopped(ctx, "the commit is rejected: "+found.rejection())
+	case found.HTTPStatus == http.StatusConflict:
+		return s.abortedOrStopped(ctx, "the commit is rejected: "+found.Rejection())
 	}
-	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.rejection()))
+	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.Rejection()))
 }
 
 func (s *Saga) abort(ctx context.Context, refusal error) error {
 	reason, _ := reasonOf(refusal)
-	found, err := s.client.abortSaga(ctx, s.XID, reason)
+	found, err := s.client.nodes.AbortSaga(ctx, s.XID, reason)
 	switch {
 	case err != nil: // another run may commit
 		return causedBy(ErrOutcomeUnknown, s.XID, err)
-	case found.Outcome == aborted:
+	case found.Outcome == shared.Aborted:
 		return causedBy(ErrAborted, s.XID, refusal)
-	case found.Outcome == committed, found.Code == "already-decided":
+	case found.Outcome == shared.Committed, found.Code == "already-decided":
 		return s.stopped(errors.New("this run refuses a saga that another run has committed"))
 	}
-	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.rejection()))
+	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.Rejection()))
 }
 
 func (s *Saga) stopped(cause error) error { return causedBy(ErrSagaStopped, s.XID, cause) }
 
 // abortedOrStopped reads the saga, because an abort explains an unexpected answer.
 func (s *Saga) abortedOrStopped(ctx context.Context, answer string) error {
-	if status, err := s.client.Status(ctx, s.XID); err == nil && status.Outcome == aborted {
+	if status, err := s.client.Status(ctx, s.XID); err == nil && status.Outcome == shared.Aborted {
 		return &TransactionError{XID: s.XID, Reason: status.Reason, kind: ErrAborted, isConflict: status.Conflict}
 	}
 	return s.stopped(errors.New(answer))
+}
+
+// TransactionOptions configures a transaction that runs as a function. Both fields are optional.
+type TransactionOptions struct {
+	// Timeout is the time after which the coordinators abort. The default is their setting.
+	Timeout time.Duration
+	// Metadata is stored with the transaction.
+	Metadata map[string]string
+}
+
+func (c *Client) openSaga(
+	ctx context.Context, xid string, options TransactionOptions, joined bool,
+) (*client.Document, error) {
+	body := shared.MustJSON(struct {
+		Submission
+		Mode   string `json:"mode"`
+		Joined bool   `json:"joined,omitempty"`
+	}{
+		Submission{Protocol: "saga", Timeout: Duration(options.Timeout), Metadata: options.Metadata},
+		"interactive", joined,
+	})
+	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
+	defer cancel()
+	return answerOf(ctx, c.nodes.NewExchange(http.MethodPut, xid, "", []byte(body)), client.HasState)
 }

@@ -24,9 +24,9 @@ func MySQLSchemaStatements() []string { return strings.Split(mysqlSchema, "-- st
 // Install runs [Schema] or [MySQLSchemaStatements] on the store's pool. Several replicas may call it at the same time.
 // It returns the error of the database, for example if the role may not create tables.
 func (p *Participants[Tx]) Install(ctx context.Context) error {
-	if err := p.protocol.db.install(ctx, queryOf(p.protocol.store, nil)); err != nil {
+	if err := p.protocol.db.Install(ctx, queryOf(p.protocol.store, nil)); err != nil {
 		return fmt.Errorf("concordat: the tables cannot be installed: %w", err)
 	}
-	_ = p.protocol.db.checkDatabase(ctx) // readiness reports the problems
+	_ = p.protocol.db.CheckDatabase(ctx) // readiness reports the problems
 	return nil
 }

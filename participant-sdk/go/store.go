@@ -2,7 +2,11 @@ package concordat
 
 import (
 	"context"
+	"database/sql"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Store connects the package to a database library. [SQL], [Pgx] and [GORM] return one.
@@ -23,92 +27,79 @@ type Sized interface {
 	Connections() int
 }
 
-// queryFunc is Store.Query for one pool, connection or transaction.
-type queryFunc func(ctx context.Context, to any, statement string, values ...any) error
-
-// txAccess is the library's access to an open transaction, before and after the participant's function.
-type txAccess struct {
-	query queryFunc
-	mysql *mysqlTransaction // nil on PostgreSQL
-}
-
-// transaction is an open transaction of a store.
-type transaction[Tx any] struct {
-	handle Tx // for the participant's function
-	txAccess
-	closeHandle func() // waits for statements under way, and lets no further one through the handle
-}
-
-// builtinStore is what SQL, Pgx and GORM have in common.
-type builtinStore[Tx any] struct {
-	transact    func(ctx context.Context, work func(transaction[Tx]) error) error
-	queryPool   queryFunc
-	queryIn     func(tx Tx) queryFunc
-	connections func() int
-	lender      *lender     // nil if the pool gives no connections for decisions
-	isClosed    func() bool // nil if the pool does not tell without a connection
-	mysql       *mysqlPool  // nil on PostgreSQL
-}
-
-func (s *builtinStore[Tx]) Transaction(ctx context.Context, work func(Tx) error) error {
-	return s.transact(ctx, func(tx transaction[Tx]) error { return work(tx.handle) })
-}
-
-func (s *builtinStore[Tx]) Query(ctx context.Context, tx *Tx, to any, statement string, values ...any) error {
-	if tx == nil {
-		return s.queryPool(ctx, to, statement, values...)
-	}
-	return s.queryIn(*tx)(ctx, to, statement, values...)
-}
-
-func (s *builtinStore[Tx]) Connections() int { return s.connections() }
-
 // queryOf binds Store.Query to a transaction, or to the pool if tx is nil.
-func queryOf[Tx any](store Store[Tx], tx *Tx) queryFunc {
+func queryOf[Tx any](store Store[Tx], tx *Tx) adapters.QueryFunc {
 	return func(ctx context.Context, to any, statement string, values ...any) error {
 		return store.Query(ctx, tx, to, statement, values...)
-	}
-}
-
-// withTimeout limits the time of each statement, including its wait for a connection.
-func withTimeout(query queryFunc, timeout time.Duration) queryFunc {
-	return func(ctx context.Context, to any, statement string, values ...any) error {
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		err := query(limited, to, statement, values...)
-		if err != nil && limited.Err() != nil && ctx.Err() == nil {
-			return errPoolTimeout
-		}
-		return err
 	}
 }
 
 // transact runs the work in a transaction of any store. The time-out limits only the wait until the work begins.
 // An error of the work is the result, even if the store reports success.
 func transact[Tx any](
-	ctx context.Context, store Store[Tx], poolTimeout time.Duration, work func(transaction[Tx]) error,
+	ctx context.Context, store Store[Tx], poolTimeout time.Duration, work func(adapters.Transaction[Tx]) error,
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timer := time.AfterFunc(poolTimeout, func() { cancel(errPoolTimeout) })
+	timer := time.AfterFunc(poolTimeout, func() { cancel(shared.ErrPoolTimeout) })
 	defer timer.Stop()
-	hasBegun, workErr := false, errPoolTimeout
-	run := func(tx transaction[Tx]) error {
+	hasBegun, workErr := false, shared.ErrPoolTimeout
+	run := func(tx adapters.Transaction[Tx]) error {
 		if hasBegun = hasBegun || timer.Stop(); hasBegun { // a store may repeat the work
 			workErr = work(tx)
 		}
 		return workErr
 	}
 	var err error
-	if builtin, isBuiltin := store.(*builtinStore[Tx]); isBuiltin {
-		err = builtin.transact(ctx, run)
+	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
+		err = builtin.Transact(ctx, run)
 	} else {
 		err = store.Transaction(ctx, func(tx Tx) error {
-			return run(transaction[Tx]{tx, txAccess{query: queryOf(store, &tx)}, func() {}})
+			return run(adapters.Transaction[Tx]{
+				Handle: tx, TxAccess: adapters.TxAccess{Query: queryOf(store, &tx)}, CloseHandle: func() {},
+			})
 		})
 	}
-	if workErr != nil && (hasBegun || err == nil || context.Cause(ctx) == errPoolTimeout) {
+	if workErr != nil && (hasBegun || err == nil || context.Cause(ctx) == shared.ErrPoolTimeout) {
 		return workErr
 	}
 	return err
+}
+
+// GORM returns the store for a *gorm.DB. Functions get a *gorm.DB that is bound to the transaction and to the context
+// of the branch. Its Transaction method uses a savepoint. GORM panics if db has no *sql.DB beneath it.
+func GORM[DB adapters.GORMDB[DB]](db DB) Store[DB] {
+	return adapters.NewGORMStore(db, Refuse, markSavepoint)
+}
+
+// MySQL is [SQL] for MySQL or MariaDB. Use it if a wrapper, such as a tracer, hides go-sql-driver/mysql from SQL.
+func MySQL(db *sql.DB) Store[*sql.Tx] {
+	return adapters.NewMySQLStore(&adapters.MySQLPool{DB: db}, adapters.SQLHandle, adapters.QueryInSQL, Refuse)
+}
+
+// mysqlPoolOf returns nil unless the store is one of the package's own on MySQL.
+func mysqlPoolOf[Tx any](store Store[Tx]) *adapters.MySQLPool {
+	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
+		return builtin.MySQL
+	}
+	return nil
+}
+
+// Pgx returns the store for a *pgxpool.Pool. Functions get a pgx.Tx. Call it as Pgx(pool), without type arguments.
+func Pgx[
+	Pool adapters.PgxPool[Tx, Row, Tag, Stat],
+	Tx adapters.PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn],
+	Row adapters.PgxRow, Tag any, Stat adapters.PgxStat,
+	Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any,
+](pool Pool) Store[Tx] {
+	return adapters.NewPgxStore(pool, Refuse, markSavepoint)
+}
+
+// SQL returns the store for database/sql, with any driver for PostgreSQL, or with go-sql-driver/mysql.
+// Functions get a *sql.Tx.
+func SQL(db *sql.DB) Store[*sql.Tx] {
+	if adapters.HasMySQLDriver(db) {
+		return MySQL(db)
+	}
+	return adapters.NewSQLStore(db, adapters.SQLHandle, adapters.QueryInSQL, Refuse)
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"example.org/concordat.git/participant-sdk/go/internal/lease"
+	"example.org/concordat.git/participant-sdk/go/internal/locks/lease"
 )
 
 func TestTheLeaseKeepsToItsVectors(t *testing.T) {

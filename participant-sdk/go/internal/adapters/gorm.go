@@ -1,0 +1,141 @@
+package adapters
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+var errOtherConnection = errors.New("the work must stay on its connection: do not call DB or Connection on tx")
+
+// endingStatement matches the start of SQL that makes MySQL and MariaDB end a local transaction.
+var endingStatement = regexp.MustCompile(`(?i)^\s*(COMMIT\b|START\s+TRANSACTION\b|(BEGIN|ROLLBACK)(\s+WORK)?[\s;]*$|` +
+	`(ALTER|RENAME|TRUNCATE|LOCK|GRANT|REVOKE|FLUSH|OPTIMIZE|REPAIR|CHECK)\b|ANALYZE\s+(\w+\s+)?TABLES?\b|` +
+	`(CREATE|DROP)\s+(OR\s+REPLACE\s+)?(UNIQUE\s+)?(TABLE|INDEX|VIEW)\b)`)
+
+// GORMDB describes *gorm.DB without an import.
+type GORMDB[DB any] interface {
+	DB() (*sql.DB, error)
+	WithContext(ctx context.Context) DB
+}
+
+func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker) *Store[DB] {
+	pool, err := db.DB()
+	if err != nil || !connPoolOf(db).CanSet() {
+		panic(errors.Join(errors.New("concordat: GORM needs the *gorm.DB that gorm.Open has returned"), err))
+	}
+	handleOf := func(ctx context.Context, tx *sqlTransaction) DB {
+		handle := db.WithContext(context.WithoutCancel(ctx)) // has its own copy of the statement
+		markHooks := func() func() { return mark(ctx) }
+		connPool := &gormTransaction{tx.tx, &tx.Guard, tx.isMySQL, markHooks, map[string]func(){}}
+		connPoolOf(handle).Set(reflect.ValueOf(connPool))
+		return handle
+	}
+	queryIn := func(handle DB) QueryFunc { return querySQL(connPoolOf(handle).Interface().(sqlQuerier)) }
+	if dialect, isNamed := any(db).(interface{ Name() string }); isNamed && dialect.Name() == "mysql" {
+		return NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse)
+	}
+	return NewSQLStore(pool, handleOf, queryIn, refuse)
+}
+
+// mysqlPoolOfGORM reads the settings with which GORM has opened the pool. GORM ignores them if it was given a Conn.
+func mysqlPoolOfGORM(db any, pool *sql.DB) *MySQLPool {
+	config := shared.Field(reflect.ValueOf(db), "Dialector", "Config")
+	if conn := shared.Field(config, "Conn"); !conn.IsValid() || !conn.IsZero() {
+		return &MySQLPool{DB: pool}
+	}
+	return &MySQLPool{
+		pool, shared.TextOf(shared.Field(config, "DriverName")), shared.TextOf(shared.Field(config, "DSN")),
+	}
+}
+
+// connPoolOf returns the field through which a *gorm.DB sends its statements.
+func connPoolOf(db any) reflect.Value {
+	return shared.Field(reflect.ValueOf(db), "Statement", "ConnPool")
+}
+
+// gormTransaction implements gorm.Tx. It takes the place of GORM's cache of prepared statements.
+type gormTransaction struct {
+	tx        *sql.Tx
+	guard     *guard
+	isMySQL   bool
+	markHooks func() (drop func())
+	dropHooks map[string]func() // by the name of the savepoint
+}
+
+func (t *gormTransaction) GetDBConn() (*sql.DB, error) { return nil, errOtherConnection }
+
+func (t *gormTransaction) Commit() error { return t.guard.abandon() }
+
+func (t *gormTransaction) Rollback() error { return t.guard.abandon() }
+
+func (t *gormTransaction) ExecContext(ctx context.Context, statement string, values ...any) (sql.Result, error) {
+	t.lockFor(statement)
+	defer t.guard.unlock()
+	result, err := t.tx.ExecContext(ctx, statement, values...)
+	if err == nil {
+		t.followSavepoints(statement)
+	}
+	return result, t.watch(err)
+}
+
+// lockFor takes the guard. It keeps a statement that ends the transaction from MySQL, which only XA would reject.
+func (t *gormTransaction) lockFor(statement string) {
+	t.guard.lock()
+	if t.isMySQL && endingStatement.MatchString(statement) {
+		t.guard.end()
+	}
+}
+
+// watch makes all statements after a deadlock fail with it, because MySQL has rolled the transaction back.
+func (t *gormTransaction) watch(err error) error {
+	if shared.MySQLErrorOf(err).Number == shared.MySQLDeadlock {
+		t.guard.fail(err)
+	}
+	if t.isMySQL && t.guard.hasEnded {
+		return t.guard.check()
+	}
+	return err
+}
+
+// followSavepoints reads the statements that GORM sends for Transaction, SavePoint and RollbackTo.
+func (t *gormTransaction) followSavepoints(statement string) {
+	if name, isSet := strings.CutPrefix(statement, "SAVEPOINT "); isSet {
+		t.dropHooks[name] = t.markHooks()
+	}
+	if name, isUndone := strings.CutPrefix(statement, "ROLLBACK TO SAVEPOINT "); isUndone && t.dropHooks[name] != nil {
+		t.dropHooks[name]()
+	}
+}
+
+func (t *gormTransaction) QueryContext(ctx context.Context, statement string, values ...any) (*sql.Rows, error) {
+	t.lockFor(statement)
+	defer t.guard.unlock()
+	rows, err := t.tx.QueryContext(ctx, statement, values...)
+	return rows, t.watch(err)
+}
+
+func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row {
+	t.lockFor(statement)
+	defer t.guard.unlock()
+	row := t.tx.QueryRowContext(ctx, statement, values...)
+	_ = t.watch(row.Err()) // the row keeps its error
+	return row
+}
+
+func (t *gormTransaction) PrepareContext(ctx context.Context, statement string) (*sql.Stmt, error) {
+	t.lockFor(statement)
+	defer t.guard.unlock()
+	return t.tx.PrepareContext(ctx, statement)
+}
+
+func (t *gormTransaction) StmtContext(ctx context.Context, statement *sql.Stmt) *sql.Stmt {
+	t.guard.lock()
+	defer t.guard.unlock()
+	return t.tx.StmtContext(ctx, statement)
+}

@@ -1,0 +1,144 @@
+package adapters
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+// MySQLTransaction is a *sql.Tx on MySQL, which a branch may turn into an XA transaction. It holds the connection,
+// so that the pool never gets one that is still inside XA. Only the library's goroutine uses it.
+type MySQLTransaction struct {
+	*sqlTransaction
+	querier sqlQuerier // the *sql.Tx, and the connection after that has ended
+	xaID    string     // set when XA START has succeeded
+	Part    string     // the random half of a joined branch's id
+
+	isAutocommitOff bool
+	IsEndSent       bool // the server may have prepared or committed the work
+	isEndDone       bool
+	IsLost          bool // set by release
+}
+
+// query runs a statement of the library.
+func (t *MySQLTransaction) query(ctx context.Context, to any, statement string, values ...any) error {
+	if err := t.Check(ctx); err != nil {
+		return err
+	}
+	return t.judge(querySQL(t.querier)(ctx, to, statement, values...))
+}
+
+// judge marks an error of the *sql.Tx, which the work may have ended.
+func (t *MySQLTransaction) judge(err error) error {
+	if errors.Is(err, sql.ErrTxDone) {
+		return t.Guard.Refuse(EndedReason)
+	}
+	return shared.JudgeMySQL(err)
+}
+
+// Check is the WorkEnding of work that is not prepared.
+func (t *MySQLTransaction) Check(context.Context) error { return t.Guard.check() }
+
+// Begin sends statements, and notes which XA transaction they start.
+func (t *MySQLTransaction) Begin(ctx context.Context, statements ...string) error {
+	for _, statement := range statements {
+		if err := t.query(ctx, nil, statement); err != nil {
+			return err
+		}
+		if id, isStart := strings.CutPrefix(statement, "XA START "); isStart {
+			t.xaID = id
+		}
+	}
+	return nil
+}
+
+// SuspendAutocommit guards work without XA. Statements after an ignored deadlock would commit by themselves.
+func (t *MySQLTransaction) SuspendAutocommit(ctx context.Context) error {
+	t.isAutocommitOff = true
+	return t.query(ctx, nil, "SET @concordat_autocommit = @@autocommit, autocommit = 0")
+}
+
+// closeHandle follows the application's function. With XA it ends the *sql.Tx, which waits for the statements of other
+// goroutines and closes open rows. The server rejects that ROLLBACK, so the work stays.
+func (t *MySQLTransaction) closeHandle() {
+	if t.Guard.isClosed {
+		return
+	}
+	t.Guard.closeHandle()
+	if t.xaID != "" {
+		t.querier = t.conn
+		if errors.Is(t.tx.Rollback(), sql.ErrTxDone) {
+			t.Guard.end()
+		}
+	} else if !t.isUsable() { // the connection is lost, unless it only has unread rows
+		if err := t.tx.Rollback(); err != nil {
+			t.Guard.fail(t.judge(err))
+		} else {
+			t.Guard.fail(t.Guard.Refuse(RowsOpenReason))
+		}
+	}
+}
+
+func (t *MySQLTransaction) isUsable() (isUsable bool) {
+	t.withDriver(func(driverConn any) {
+		validator, canTell := driverConn.(driver.Validator)
+		isUsable = !canTell || validator.IsValid()
+	})
+	return isUsable
+}
+
+func (t *MySQLTransaction) Prepare(ctx context.Context) error {
+	return t.endXA(ctx, "XA PREPARE "+t.xaID)
+}
+
+func (t *MySQLTransaction) commit(ctx context.Context) error {
+	if t.closeHandle(); t.xaID != "" {
+		return t.endXA(ctx, "XA COMMIT "+t.xaID+" ONE PHASE")
+	}
+	return t.Guard.commit(func() error { return t.noteEnd(t.judge(t.tx.Commit())) })
+}
+
+func (t *MySQLTransaction) endXA(ctx context.Context, statement string) error {
+	if err := t.query(ctx, nil, "XA END "+t.xaID); err != nil {
+		return err
+	}
+	return t.noteEnd(t.query(ctx, nil, statement))
+}
+
+func (t *MySQLTransaction) noteEnd(err error) error {
+	t.IsEndSent, t.isEndDone = true, err == nil
+	return err
+}
+
+// release rolls back what is neither prepared nor committed. It closes a connection whose state is not certain.
+func (t *MySQLTransaction) release(ctx context.Context) {
+	t.Guard.release()
+	if t.IsEndSent && !t.isEndDone {
+		Discard(t.conn)
+	} else if err := t.reset(ctx); err != nil {
+		t.IsLost = shared.IsConnectionLost(err) || Ping(ctx, QueryMySQL(t.conn)) != nil
+		Discard(t.conn)
+	}
+}
+
+// reset returns the session to the state in which the pool has given it.
+func (t *MySQLTransaction) reset(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, DecisionTimeout)
+	defer cancel()
+	send := QueryMySQL(t.conn)
+	switch {
+	case t.xaID != "" && !t.IsEndSent:
+		_ = send(ctx, nil, "XA END "+t.xaID) // fails after a deadlock
+		err = send(ctx, nil, "XA ROLLBACK "+t.xaID)
+	case t.xaID != "" || !t.IsEndSent: // fails if the session has kept its prepared branch
+		err = send(ctx, nil, "ROLLBACK")
+	}
+	if err == nil && t.isAutocommitOff {
+		err = send(ctx, nil, "SET autocommit = @concordat_autocommit")
+	}
+	return err
+}

@@ -1,0 +1,199 @@
+package adapters
+
+import (
+	"context"
+	"reflect"
+	"sync"
+)
+
+// These constraints describe pgx without an import. The compiler infers all their type arguments from the pool.
+type (
+	PgxRow                   interface{ Scan(to ...any) error }
+	PgxStat                  interface{ MaxConns() int32 }
+	pgxQuerier[Row, Tag any] interface {
+		Exec(ctx context.Context, statement string, values ...any) (Tag, error)
+		QueryRow(ctx context.Context, statement string, values ...any) Row
+	}
+	PgxPool[Tx, Row, Tag, Stat any] interface {
+		pgxQuerier[Row, Tag]
+		Begin(ctx context.Context) (Tx, error)
+		Stat() Stat
+	}
+	PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any] interface {
+		pgxQuerier[Row, Tag]
+		Begin(ctx context.Context) (Tx, error)
+		Commit(ctx context.Context) error
+		Rollback(ctx context.Context) error
+		Query(ctx context.Context, statement string, values ...any) (Rows, error)
+		SendBatch(ctx context.Context, batch Batch) Results
+		CopyFrom(ctx context.Context, table Table, columns []string, source Source) (int64, error)
+		Prepare(ctx context.Context, name, statement string) (Prepared, error)
+		LargeObjects() Objects
+		Conn() Conn
+	}
+)
+
+func NewPgxStore[
+	Pool PgxPool[Tx, Row, Tag, Stat],
+	Tx PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn],
+	Row PgxRow, Tag any, Stat PgxStat, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any,
+](pool Pool, refuse refuseFunc, mark savepointMarker) *Store[Tx] {
+	queryIn := func(tx Tx) QueryFunc { return queryPgx[Row, Tag](tx) }
+	transact := func(ctx context.Context, work func(Transaction[Tx]) error) error {
+		tx, err := pool.Begin(ctx)
+		if err != nil {
+			return err
+		}
+		guard := guardPgx(tx.Conn(), refuse, func() { _ = tx.Rollback(ctx) })
+		defer guard.release()
+		query := func(ctx context.Context, to any, statement string, values ...any) error {
+			if err := guard.check(); err != nil {
+				return err
+			}
+			return queryIn(tx)(ctx, to, statement, values...)
+		}
+		handle := pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
+			tx: tx, guard: guard, markHooks: func() func() { return mark(ctx) },
+		}
+		if err := work(Transaction[Tx]{handle.or(tx), TxAccess{Query: query}, guard.closeHandle}); err != nil {
+			return err
+		}
+		return guard.commit(func() error { return tx.Commit(ctx) })
+	}
+	connections := func() int { return int(pool.Stat().MaxConns()) }
+	lender := lenderOfPgx(reflect.ValueOf(pool))
+	return &Store[Tx]{transact, queryPgx[Row, Tag](pool), queryIn, connections, lender, nil, nil}
+}
+
+func queryPgx[Row PgxRow, Tag any](querier pgxQuerier[Row, Tag]) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		if to == nil {
+			_, err := querier.Exec(ctx, statement)
+			return err
+		}
+		return querier.QueryRow(ctx, statement, values...).Scan(to)
+	}
+}
+
+func guardPgx(conn any, refuse refuseFunc, rollback func()) *guard {
+	state := stateOfPgx(reflect.ValueOf(conn))
+	inspect := func() (isIdle, isBusy bool) {
+		return state != nil && state.TxStatus() == 'I', state != nil && state.IsBusy()
+	}
+	return &guard{inspect: inspect, rollback: rollback, Refuse: refuse}
+}
+
+// pgxHandle implements pgx.Tx, and passes each call through the guard.
+type pgxHandle[Tx any, Row PgxRow, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any] struct {
+	tx        PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]
+	guard     *guard
+	markHooks func() (drop func())
+	dropHooks func() // nil unless the handle is a savepoint
+}
+
+// or returns the handle as a Tx. If Tx is another type than pgx.Tx of version 5, it returns the fallback.
+func (h pgxHandle[Tx, _, _, _, _, _, _, _, _, _, _]) or(fallback Tx) Tx {
+	if tx, isTx := any(&h).(Tx); isTx {
+		return tx
+	}
+	return fallback
+}
+
+func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]) Begin(
+	ctx context.Context,
+) (Tx, error) {
+	h.guard.lock()
+	defer h.guard.unlock()
+	tx, err := h.tx.Begin(ctx)
+	if err != nil {
+		return tx, err
+	}
+	savepoint := *h
+	savepoint.tx = any(tx).(PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn])
+	savepoint.dropHooks = h.markHooks()
+	return savepoint.or(tx), nil
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Commit(ctx context.Context) error {
+	return h.end(ctx, h.tx.Commit)
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Rollback(ctx context.Context) error {
+	err := h.end(ctx, h.tx.Rollback)
+	if err == nil {
+		h.dropHooks()
+	}
+	return err
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) end(ctx context.Context, end func(context.Context) error) error {
+	if h.dropHooks == nil {
+		return h.guard.abandon()
+	}
+	h.guard.lock()
+	defer h.guard.unlock()
+	return end(ctx)
+}
+
+func (h *pgxHandle[_, _, Tag, _, _, _, _, _, _, _, _]) Exec(
+	ctx context.Context, statement string, values ...any,
+) (Tag, error) {
+	h.guard.lock()
+	defer h.guard.unlock()
+	return h.tx.Exec(ctx, statement, values...)
+}
+
+func (h *pgxHandle[_, _, _, Rows, _, _, _, _, _, _, _]) Query(
+	ctx context.Context, statement string, values ...any,
+) (Rows, error) {
+	h.guard.lock()
+	defer h.guard.unlock()
+	return h.tx.Query(ctx, statement, values...)
+}
+
+// scanFunc implements pgx.Row.
+type scanFunc func(to ...any) error
+
+func (f scanFunc) Scan(to ...any) error { return f(to...) }
+
+// QueryRow puts the query off until Scan, so that the guard covers both. Until then its row counts as open.
+func (h *pgxHandle[_, Row, _, _, _, _, _, _, _, _, _]) QueryRow(
+	ctx context.Context, statement string, values ...any,
+) Row {
+	h.guard.unscanned.Add(1)
+	scanned := sync.OnceFunc(func() { h.guard.unscanned.Add(-1) })
+	return any(scanFunc(func(to ...any) error {
+		h.guard.lock()
+		defer h.guard.unlock()
+		scanned()
+		return h.tx.QueryRow(ctx, statement, values...).Scan(to...)
+	})).(Row)
+}
+
+func (h *pgxHandle[_, _, _, _, Batch, Results, _, _, _, _, _]) SendBatch(ctx context.Context, batch Batch) Results {
+	h.guard.lock()
+	defer h.guard.unlock()
+	return h.tx.SendBatch(ctx, batch)
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, Table, Source, _, _, _]) CopyFrom(
+	ctx context.Context, table Table, columns []string, source Source,
+) (int64, error) {
+	h.guard.lock()
+	defer h.guard.unlock()
+	return h.tx.CopyFrom(ctx, table, columns, source)
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, Prepared, _, _]) Prepare(
+	ctx context.Context, name, statement string,
+) (Prepared, error) {
+	h.guard.lock()
+	defer h.guard.unlock()
+	return h.tx.Prepare(ctx, name, statement)
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, Objects, _]) LargeObjects() Objects {
+	return h.tx.LargeObjects()
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, Conn]) Conn() Conn { return h.tx.Conn() }

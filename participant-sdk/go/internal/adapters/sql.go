@@ -1,0 +1,132 @@
+package adapters
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"reflect"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+func SQLHandle(_ context.Context, tx *sqlTransaction) *sql.Tx { return tx.tx }
+
+func QueryInSQL(tx *sql.Tx) QueryFunc { return querySQL(tx) }
+
+func NewSQLStore[Tx any](
+	db *sql.DB, handleOf func(context.Context, *sqlTransaction) Tx, queryIn func(Tx) QueryFunc, refuse refuseFunc,
+) *Store[Tx] {
+	transact := func(ctx context.Context, work func(Transaction[Tx]) error) error {
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		tx, err := beginSQL(ctx, conn, refuse)
+		if err != nil {
+			return err
+		}
+		defer tx.Guard.release()
+		open := Transaction[Tx]{handleOf(ctx, tx), TxAccess{Query: tx.query}, tx.Guard.closeHandle}
+		if err := work(open); err != nil {
+			return err
+		}
+		return tx.Guard.commit(tx.tx.Commit)
+	}
+	connections := func() int { return db.Stats().MaxOpenConnections }
+	isClosed := func() bool { return isPoolClosed(db) }
+	return &Store[Tx]{transact, querySQL(db), queryIn, connections, lenderOfSQL(db), isClosed, nil}
+}
+
+// isPoolClosed takes no connection: the pool checks first whether it is closed, and then the context.
+func isPoolClosed(db *sql.DB) bool {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	err := db.PingContext(ended)
+	return err != nil && !errors.Is(err, context.Canceled)
+}
+
+// Discard makes the pool close a connection, which must have no open *sql.Tx.
+func Discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
+
+// sqlQuerier is a pool, a connection or a transaction of database/sql.
+type sqlQuerier interface {
+	ExecContext(ctx context.Context, statement string, values ...any) (sql.Result, error)
+	QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row
+}
+
+func querySQL(querier sqlQuerier) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		if to == nil {
+			_, err := querier.ExecContext(ctx, statement, values...)
+			return err
+		}
+		return querier.QueryRowContext(ctx, statement, values...).Scan(to)
+	}
+}
+
+// sqlTransaction is a transaction of database/sql with its connection.
+type sqlTransaction struct {
+	conn    *sql.Conn
+	tx      *sql.Tx
+	state   connectionState // nil unless the driver is pgx
+	Guard   guard
+	isMySQL bool
+}
+
+func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTransaction, error) {
+	t := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}}
+	t.withDriver(func(driverConn any) {
+		if _, canExecute := driverConn.(driver.ExecerContext); canExecute {
+			t.state = stateOfPgx(shared.CallGetter(reflect.ValueOf(driverConn).MethodByName("Conn")))
+		}
+	})
+	var err error
+	t.tx, err = conn.BeginTx(ctx, nil)
+	t.Guard.inspect, t.Guard.rollback = t.inspect, func() { _ = t.tx.Rollback() }
+	return t, err
+}
+
+// withDriver calls the function while no other goroutine can use the connection. It does nothing if that is closed.
+func (t *sqlTransaction) withDriver(use func(driverConn any)) {
+	_ = t.conn.Raw(func(driverConn any) error {
+		use(driverConn)
+		return nil
+	})
+}
+
+func (t *sqlTransaction) inspect() (isIdle, isBusy bool) {
+	if t.state != nil {
+		t.withDriver(func(any) { isIdle, isBusy = t.state.TxStatus() == 'I', t.state.IsBusy() })
+	}
+	return isIdle, isBusy
+}
+
+// query runs a statement of the library.
+func (t *sqlTransaction) query(ctx context.Context, to any, statement string, values ...any) error {
+	if err := t.Guard.check(); err != nil {
+		return err
+	}
+	if to == nil && t.state != nil {
+		return t.execute(ctx, statement)
+	}
+	err := querySQL(t.tx)(ctx, to, statement, values...)
+	if errors.Is(err, sql.ErrTxDone) {
+		return t.Guard.Refuse(EndedReason)
+	}
+	return err
+}
+
+// execute keeps a transaction open if the statement fails. A failed PREPARE TRANSACTION ends the transaction, and a
+// goroutine that still has the *sql.Tx would then write with autocommit.
+func (t *sqlTransaction) execute(ctx context.Context, statement string) error {
+	err := sql.ErrConnDone
+	t.withDriver(func(driverConn any) {
+		executor := driverConn.(driver.ExecerContext)
+		if _, err = executor.ExecContext(ctx, statement, nil); err != nil && t.state.TxStatus() == 'I' {
+			_, _ = executor.ExecContext(ctx, "BEGIN", nil)
+		}
+	})
+	return err
+}

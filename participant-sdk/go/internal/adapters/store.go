@@ -1,0 +1,68 @@
+// Package adapters opens and guards the transactions of database/sql, pgx and GORM.
+package adapters
+
+import (
+	"context"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+func Ping(ctx context.Context, query QueryFunc) error { return query(ctx, new(int), "SELECT 1") }
+
+// QueryFunc is Store.Query for one pool, connection or transaction.
+type QueryFunc func(ctx context.Context, to any, statement string, values ...any) error
+
+// savepointMarker follows a savepoint in the transaction that has begun with the context. The result drops the commit
+// hooks that are registered from now on.
+type savepointMarker func(ctx context.Context) (drop func())
+
+// TxAccess is the library's access to an open transaction, before and after the participant's function.
+type TxAccess struct {
+	Query QueryFunc
+	MySQL *MySQLTransaction // nil on PostgreSQL
+}
+
+// Transaction is an open transaction of a store.
+type Transaction[Tx any] struct {
+	Handle Tx // for the participant's function
+	TxAccess
+	CloseHandle func() // waits for statements under way, and lets no further one through the handle
+}
+
+// Store is what SQL, Pgx and GORM have in common.
+type Store[Tx any] struct {
+	Transact    func(ctx context.Context, work func(Transaction[Tx]) error) error
+	queryPool   QueryFunc
+	queryIn     func(tx Tx) QueryFunc
+	connections func() int
+	Lender      *Lender     // nil if the pool gives no connections for decisions
+	IsClosed    func() bool // nil if the pool does not tell without a connection
+	MySQL       *MySQLPool  // nil on PostgreSQL
+}
+
+func (s *Store[Tx]) Transaction(ctx context.Context, work func(Tx) error) error {
+	return s.Transact(ctx, func(tx Transaction[Tx]) error { return work(tx.Handle) })
+}
+
+func (s *Store[Tx]) Query(ctx context.Context, tx *Tx, to any, statement string, values ...any) error {
+	if tx == nil {
+		return s.queryPool(ctx, to, statement, values...)
+	}
+	return s.queryIn(*tx)(ctx, to, statement, values...)
+}
+
+func (s *Store[Tx]) Connections() int { return s.connections() }
+
+// WithTimeout limits the time of each statement, including its wait for a connection.
+func WithTimeout(query QueryFunc, timeout time.Duration) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		err := query(limited, to, statement, values...)
+		if err != nil && limited.Err() != nil && ctx.Err() == nil {
+			return shared.ErrPoolTimeout
+		}
+		return err
+	}
+}

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+func HasState(d *Document) bool { return d.State != "" || HasOutcome(d) }
+
+func HasOutcome(d *Document) bool {
+	return d.Outcome == shared.Committed || d.Outcome == shared.Aborted
+}
+
+// Document has the members of a coordinator's transaction, step or problem on which the client acts.
+type Document struct {
+	State, Outcome, Reason, Detail string
+	CreatedAt                      string `json:"created_at"`
+	Conflict                       *bool
+	Branches                       []struct {
+		Step   string
+		Result json.RawMessage
+	}
+
+	// The members of a step.
+	Branch    int
+	Phase     string
+	LastError string `json:"last_error"`
+	Result    json.RawMessage
+
+	Code, Effect string
+	Retryable    bool
+
+	Text       json.RawMessage `json:"-"`
+	HTTPStatus int             `json:"-"`
+}
+
+// IsRejection is true if the coordinators will not carry the request out, however often it is repeated.
+func (d *Document) IsRejection() bool {
+	return d.HTTPStatus >= 400 && shared.IsRefusal(d.HTTPStatus) && d.HTTPStatus != http.StatusTooEarly
+}
+
+// Rejection describes a problem document.
+func (d *Document) Rejection() string {
+	return cmp.Or(d.Detail, d.Code, "the status is "+strconv.Itoa(d.HTTPStatus))
+}
+
+func (d *Document) IsComplete() bool { return d.State == shared.Committed || d.State == shared.Aborted }
+
+func (d *Document) IsConflict() bool {
+	if d.Conflict != nil {
+		return *d.Conflict
+	}
+	// Nodes before 0.5.0 say it only in the detail, directly after the participant's name.
+	_, refusal, _ := strings.Cut(d.Detail, ": ")
+	return d.Reason == "participant_refused" && strings.HasPrefix(refusal, shared.ConflictMark)
+}
+
+func (d *Document) AbortReason() string {
+	if d.Detail != "" || d.Outcome != shared.Aborted {
+		return d.Detail
+	}
+	return d.Reason
+}
+
+func (d *Document) Results() map[string]json.RawMessage {
+	results := map[string]json.RawMessage{}
+	for _, branch := range d.Branches {
+		if branch.Step != "" && branch.Result != nil {
+			results[branch.Step] = branch.Result
+		}
+	}
+	return results
+}

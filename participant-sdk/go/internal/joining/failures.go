@@ -1,0 +1,50 @@
+package joining
+
+import (
+	"errors"
+	"net/http"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+)
+
+var (
+	ErrAlreadyJoined = partError{http.StatusConflict, "already-joined", errors.New(
+		"this service already takes part in the transaction: do its work in one request, or list the endpoint " +
+			"as independent")}
+	ErrBypassed = errors.New("the handler has not taken its transaction from the context, so its writes would " +
+		"commit by themselves: use WithTx or Tx of the service")
+	ErrCannotPrepare = errors.New("endpoints need prepared transactions to join")
+)
+
+// StepFailure returns nil if the coordinators have the step.
+func StepFailure(found *client.Document, err error) error {
+	switch {
+	case err != nil:
+		return PartUnavailable(err)
+	case found.HTTPStatus == http.StatusNotFound,
+		found.HTTPStatus == http.StatusConflict && found.Code != "participant-paused":
+		return TransactionClosed(errors.New("the transaction is not open: " + found.Rejection()))
+	case found.IsRejection():
+		return PartUnavailable(errors.New("the coordinators reject the step: " + found.Rejection()))
+	}
+	return nil
+}
+
+// partError is a failure of a part, with the answer that a callee gives for it.
+type partError struct {
+	status int
+	code   string
+	cause  error
+}
+
+func (e partError) Error() string { return e.cause.Error() }
+
+func (e partError) Unwrap() error { return e.cause }
+
+func PartUnavailable(cause error) error {
+	return partError{http.StatusServiceUnavailable, "unavailable", cause}
+}
+
+func TransactionClosed(cause error) error {
+	return partError{http.StatusConflict, "transaction-closed", cause}
+}

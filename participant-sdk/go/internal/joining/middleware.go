@@ -1,0 +1,123 @@
+package joining
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const maxCallers = 16
+
+var (
+	errInvalidHeader = partError{http.StatusBadRequest, "invalid-xid", errors.New(transactionHeader + " is no xid")}
+	errNotListed     = partError{http.StatusBadRequest, "endpoint-does-not-join", errors.New(
+		"this endpoint does not join transactions: list it in concordat.Endpoints, or call it outside the transaction")}
+)
+
+// listing is the entry of an endpoint in a router that only matches requests, and serves none.
+type listing struct {
+	http.Handler
+	route, access string
+}
+
+func NewRouter(joining, independent []string) *http.ServeMux {
+	router := http.NewServeMux()
+	for access, patterns := range map[string][]string{WriteAccess: joining, independentAccess: independent} {
+		for _, pattern := range patterns {
+			if strings.Contains(pattern, "/:") || strings.Contains(pattern, "/*") {
+				panic("concordat: " + pattern + " is no pattern of net/http: write {id} for :id, and {rest...} for *")
+			}
+			_, route, _ := strings.Cut(pattern, "/")
+			router.Handle(pattern, listing{route: "/" + route, access: access})
+		}
+	}
+	return router
+}
+
+type Middleware struct {
+	OwnerOf func(xid string) *client.Nodes
+	Extract func(context.Context, http.Header) context.Context
+	RunPart PartRunner
+	Log     *slog.Logger
+	Listed  *http.ServeMux
+}
+
+func (m Middleware) Wrap(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		matched, _ := m.Listed.Handler(request)
+		endpoint, isListed := matched.(listing)
+		switch xids := request.Header.Values(transactionHeader); {
+		case len(xids) == 0 && isListed:
+			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{})
+			next.ServeHTTP(response, request.WithContext(ctx))
+		case len(xids) == 0:
+			next.ServeHTTP(response, request)
+		case len(xids) > 1 || !shared.ValidXID.MatchString(xids[0]) || xids[0] == "." || xids[0] == "..":
+			writeProblem(response, errInvalidHeader)
+		case !isListed:
+			writeProblem(response, errNotListed)
+		default:
+			m.serve(response, request, m.newPart(request, endpoint), next)
+		}
+	})
+}
+
+func (m Middleware) traced(request *http.Request) context.Context {
+	return m.Extract(request.Context(), request.Header)
+}
+
+func (m Middleware) newPart(request *http.Request, endpoint listing) *Part {
+	if IsRead(request.Method) && endpoint.access == WriteAccess {
+		endpoint.access = ReadAccess
+	}
+	isInvalid := func(name string) bool { return !validName.MatchString(name) }
+	callers := slices.DeleteFunc(listOf(request.Header, callersHeader), isInvalid)
+	xid := request.Header.Get(transactionHeader)
+	return &Part{
+		Nodes: m.OwnerOf(xid), XID: xid, Callers: callers[:min(len(callers), maxCallers)],
+		Endpoint: request.Method + " " + endpoint.route, Access: endpoint.access,
+	}
+}
+
+func (m Middleware) serve(response http.ResponseWriter, request *http.Request, part *Part, next http.Handler) {
+	ctx, held := m.traced(request), holdResponse(response)
+	err := m.RunPart(ctx, part, func(ctx context.Context) error {
+		next.ServeHTTP(held, request.WithContext(ctx))
+		part.IsRedirect = held.status >= http.StatusMultipleChoices
+		return held.failure()
+	})
+	shared.ResumePanic(ctx, m.Log, err)
+	receipts := part.Collected()
+	// A redirect without any step may lead to a login page, so it must not count as a success.
+	onlyRedirects := part.IsRedirect && len(receipts) == 0
+	switch {
+	case err == ErrFailureStatus, onlyRedirects && (err == nil || err == ErrBypassed):
+		held.releaseFailure()
+	case err == nil:
+		held.releaseWith(receipts)
+	case errors.Is(err, ErrCannotPrepare): // logged once
+		writeProblem(response, err)
+	default:
+		m.Log.WarnContext(ctx, "concordat: the request cannot take part in its transaction",
+			"xid", part.XID, "endpoint", part.Endpoint, "error", err)
+		writeProblem(response, err)
+	}
+}
+
+func writeProblem(response http.ResponseWriter, err error) {
+	problem := partError{http.StatusConflict, "part-failed", err}
+	errors.As(err, &problem)
+	response.Header().Set("Content-Type", "application/problem+json")
+	response.WriteHeader(problem.status)
+	_, _ = io.WriteString(response, shared.MustJSON(map[string]any{
+		"type": "urn:concordat:problem:" + problem.code, "title": http.StatusText(problem.status),
+		"status": problem.status, "code": problem.code, "detail": shared.FirstLine(err.Error()),
+	}))
+}

@@ -1,0 +1,144 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"runtime"
+	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	maxProcedureCalls = 8
+	secondPoolAdvice  = "XA needs a second pool for decisions: open another pool with the same DSN and pass it to " +
+		"WithDecisionPool, or set NoPreparedTransactions if the service has only sagas and reservations"
+)
+
+// Decisions calls procedures outside the work's transaction. MySQL can crash if a connection both starts and ends
+// XA branches. So only a service without XA may use the application's pool for this.
+type Decisions struct {
+	application *adapters.MySQLPool
+	second      *adapters.MySQLPool // may be nil
+	isOwn       bool                // the package has opened the second pool
+}
+
+// NewDecisions opens a second pool if the settings of the first are known.
+func NewDecisions(application *adapters.MySQLPool) *Decisions {
+	d := &Decisions{application: application}
+	if application.DSN == "" {
+		return d
+	}
+	if db, err := sql.Open(application.DriverName, application.DSN); err == nil { // else readiness asks for a pool
+		db.SetMaxOpenConns(adapters.DecisionConnections)
+		db.SetConnMaxLifetime(adapters.ConnectionLifetime)
+		d.second, d.isOwn = &adapters.MySQLPool{DB: db}, true
+		d.KeepIdle(0)
+		runtime.AddCleanup(d.second, func(db *sql.DB) { _ = db.Close() }, db) // decisions may arrive after Stop
+	}
+	return d
+}
+
+// SetPool serves WithDecisionPool.
+func (d *Decisions) SetPool(second *adapters.MySQLPool) {
+	if second == nil || second.DB == d.application.DB {
+		panic("concordat: on MySQL, WithDecisionPool needs another pool than New: open a second one with the same DSN")
+	}
+	d.second, d.isOwn = second, false
+}
+
+// KeepIdle sets how many connections the package's own pool keeps. d may be nil.
+func (d *Decisions) KeepIdle(connections int) {
+	if d != nil && d.isOwn {
+		d.second.SetMaxIdleConns(connections)
+	}
+}
+
+// withConn repeats the function if its connection is lost, because the server may have closed all idle ones.
+func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, adapters.DecisionTimeout)
+	defer cancel()
+	patient, stop := adapters.WithCancelDelay(ctx)
+	defer stop()
+	for attempt := 0; ; attempt++ {
+		isLost := false
+		err := cmp.Or(d.second, d.application).WithConn(ctx, func(conn *sql.Conn) error {
+			err := use(patient, conn)
+			if isLost = shared.IsConnectionLost(err); err != nil {
+				// an interrupted procedure may have left a transaction open
+				adapters.Discard(conn)
+			}
+			return err
+		})
+		if !isLost || attempt == adapters.DecisionConnections || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// call runs a procedure. If that has the parameter `heard`, the last value is nil.
+func (d *Decisions) call(ctx context.Context, procedure string, values ...any) (result string, err error) {
+	err = d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
+		result, err = converse(ctx, conn, procedure, values...)
+		return err
+	})
+	return result, err
+}
+
+// converse calls a procedure, and sends the XA statements that it asks for.
+func converse(ctx context.Context, conn *sql.Conn, procedure string, values ...any) (string, error) {
+	last := len(values) - 1
+	for range maxProcedureCalls {
+		result, err := callProcedure(ctx, adapters.QueryMySQL(conn), procedure, values...)
+		if !strings.HasPrefix(result, `{"send"`) {
+			return result, err
+		}
+		reply, err := sendRequested(ctx, conn, result)
+		if err != nil {
+			return "", err
+		}
+		values = append(values[:last:last], reply) // a copy, because another attempt starts with nil again
+	}
+	return "", errors.New("the branch keeps changing")
+}
+
+// sendRequested sends the statement of a procedure's result, and adds the server's reply to that result.
+func sendRequested(ctx context.Context, conn *sql.Conn, result string) (string, error) {
+	var reply map[string]any
+	if err := json.Unmarshal([]byte(result), &reply); err != nil {
+		return "", err
+	}
+	statement, _ := reply["send"].(string)
+	lines, err := adapters.QueryLines(ctx, conn, statement)
+	switch err = shared.JudgeMySQL(err); {
+	case err == nil:
+		reply["rows"] = lines
+	case shared.IsConnectionLost(err):
+		return "", err
+	default:
+		reply["error"] = shared.MySQLErrorOf(err).Number
+	}
+	return shared.MustJSON(reply), nil
+}
+
+// callProcedure returns the text that a procedure selects. NULL becomes "".
+func callProcedure(ctx context.Context, query adapters.QueryFunc, procedure string, values ...any) (string, error) {
+	var result sql.NullString
+	marks := "?" + strings.Repeat(", ?", len(values)-1)
+	if err := query(ctx, &result, "CALL concordat_"+procedure+"("+marks+")", values...); err != nil {
+		return "", err
+	}
+	return result.String, nil
+}
+
+// decoded parses the result of a procedure. NULL gives the zero value.
+func decoded[Value any](result string, err error) (value Value, _ error) {
+	if result != "" {
+		err = json.Unmarshal([]byte(result), &value)
+	}
+	return value, err
+}

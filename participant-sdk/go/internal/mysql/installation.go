@@ -1,0 +1,88 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const listMySQLTables = "SELECT 'TABLE', table_name FROM information_schema.tables WHERE table_schema = DATABASE()"
+
+const listMySQLRoutines = "SELECT routine_type, routine_name FROM information_schema.routines " +
+	"WHERE routine_schema = DATABASE()"
+
+var createdObject = regexp.MustCompile(`(?m)^CREATE (TABLE|PROCEDURE) IF NOT EXISTS (\w+)`)
+
+// Install skips what exists. Even with IF NOT EXISTS a statement needs the right, and may wait for prepared branches.
+func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error {
+	var existing []string
+	err := db.Decisions.application.WithConn(ctx, func(conn *sql.Conn) error {
+		tables, tablesErr := adapters.QueryLines(ctx, conn, listMySQLTables)
+		routines, routinesErr := adapters.QueryLines(ctx, conn, listMySQLRoutines)
+		existing = append(tables, routines...)
+		return cmp.Or(tablesErr, routinesErr)
+	})
+	missing := slices.DeleteFunc(db.Statements(), func(statement string) bool {
+		object := createdObject.FindStringSubmatch(statement)
+		return object != nil && slices.Contains(existing, object[1]+" "+object[2])
+	})
+	if err != nil || !slices.ContainsFunc(missing, createdObject.MatchString) {
+		return err
+	}
+	for _, statement := range missing {
+		if err := pool(ctx, nil, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (db *Database) IsCurrent() bool { return db.Known() != nil }
+
+func (db *Database) CheckDatabase(ctx context.Context) error {
+	var info participant.SchemaInfo
+	prepares, ignored := min(1, db.MaxPrepares), shared.MustJSON(append([]string{}, db.IgnoredTables...))
+	err := db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
+		info, err = decoded[participant.SchemaInfo](converse(ctx, conn, "ready_1", prepares, ignored, nil))
+		if info.Problem != "" { // only a new session sees the remedy
+			adapters.Discard(conn)
+		}
+		return err
+	})
+	if err != nil {
+		return explainMySQL(err)
+	}
+	if info.XA && db.Decisions.second == nil {
+		info.XA, info.Refusal, info.Problem = false, secondPoolAdvice, secondPoolAdvice
+	}
+	db.Info.Store(&info)
+	if info.Warning != "" {
+		db.warnOnce.Do(func() { db.Log.Warn("concordat: " + info.Warning) })
+	}
+	if info.Problem != "" {
+		return errors.New(info.Problem)
+	}
+	return nil
+}
+
+// explainMySQL says why concordat_ready_1() has failed.
+func explainMySQL(err error) error {
+	switch shared.MySQLErrorOf(err).Number {
+	case shared.MySQLNoProcedure:
+		return errors.New("the database lacks Concordat's procedures (mysqldump needs --routines): " +
+			participant.InstallAdvice)
+	case shared.MySQLNoRightToExecute:
+		return errors.New("the user cannot call Concordat's procedures: GRANT EXECUTE on the database")
+	case shared.MySQLNoDatabase:
+		return errors.New("the DSN names no database: write it as user:password@tcp(host)/database")
+	}
+	return fmt.Errorf("the database does not answer: %w", err)
+}

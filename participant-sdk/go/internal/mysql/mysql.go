@@ -1,0 +1,289 @@
+// Package mysql calls the protocol's procedures in MySQL and MariaDB.
+package mysql
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"regexp"
+	"sync"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/events"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	keepDays          = 30
+	maxEventKeyBytes  = 4096
+	maxEventTypeBytes = 255
+)
+
+var validTopic = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+
+// Database is the database on MySQL and MariaDB. docs/reference/contract.md describes the procedures that it calls.
+type Database struct {
+	participant.LastCheck
+	Decisions     *Decisions
+	Statements    func() []string // of the schema
+	MaxPrepares   int             // 0 if prepared transactions are switched off
+	IgnoredTables []string
+	Log           *slog.Logger
+	warnOnce      sync.Once
+}
+
+// Enter records nothing. A full pool may be waiting for the rows of this very branch, whose first vote was lost.
+func (db *Database) Enter(ctx context.Context, _ adapters.QueryFunc, c *participant.Call) (string, error) {
+	if !db.Known().XA || !db.Decisions.application.IsFull() {
+		return "", nil
+	}
+	answer, err := db.Vote(ctx, c)
+	if participant.Summarize(answer).Status == http.StatusServiceUnavailable {
+		return "", nil
+	}
+	return answer, err
+}
+
+// EnterAll has nothing to record, because the claim does that.
+func (db *Database) EnterAll(context.Context, adapters.QueryFunc, []*participant.Call) ([]int, error) {
+	return nil, nil
+}
+
+// begin readies the store's transaction for a branch. It returns false if another delivery of the call has the branch.
+func (db *Database) begin(
+	ctx context.Context, tx *adapters.MySQLTransaction, key participant.BranchKey, mustPrepare bool,
+) (bool, error) {
+	var err error
+	switch info := db.Known(); {
+	case info.XA:
+		err = tx.Begin(ctx, "ROLLBACK", fmt.Sprintf("XA START '%s','%s:%d',1", key.XID, info.Tag, key.Branch))
+	case mustPrepare:
+		err = tx.Guard.Refuse(info.Refusal)
+	default:
+		err = tx.SuspendAutocommit(ctx)
+	}
+	if shared.MySQLErrorOf(err).Number == shared.MySQLDuplicateXID {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (db *Database) Claim(
+	ctx context.Context, tx adapters.TxAccess, c *participant.Call,
+) (participant.WorkEnding, error) {
+	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, c.Operation == shared.Prepare); !hasBegun {
+		return nil, err
+	}
+	claim, err := callProcedure(ctx, tx.Query, "claim_1",
+		c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest())
+	switch {
+	case claim == "":
+		return nil, err
+	case c.Operation == shared.Prepare:
+		return tx.MySQL.Prepare, nil
+	}
+	return tx.MySQL.Check, nil
+}
+
+func (db *Database) Leave(
+	ctx context.Context, tx adapters.QueryFunc, c *participant.Call, undoes *int, result *string,
+) error {
+	_, err := callProcedure(ctx, tx, "leave_1", c.XID, c.Branch, undoes, result)
+	return err
+}
+
+func (db *Database) EnterReservation(
+	ctx context.Context, pool adapters.QueryFunc, c *participant.Call, markBegun bool,
+) (string, error) {
+	if !markBegun {
+		return "", nil
+	}
+	entry, err := callProcedure(ctx, pool, "enter_reservation_1",
+		c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload()))
+	if entry != "" || err != nil {
+		return "", err
+	}
+	return db.Vote(ctx, c)
+}
+
+func (db *Database) ClaimReservation(
+	ctx context.Context, tx adapters.TxAccess, operation string, c *participant.Call,
+) (participant.WorkEnding, string, error) {
+	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, false); !hasBegun {
+		return nil, "", err
+	}
+	claim, err := decoded[*struct{ Payload string }](callProcedure(ctx, tx.Query, "claim_reservation_1",
+		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload())))
+	if claim == nil {
+		return nil, "", err
+	}
+	return tx.MySQL.Check, claim.Payload, err
+}
+
+func (db *Database) LeaveReservation(
+	ctx context.Context, tx adapters.QueryFunc, operation string, key participant.BranchKey, _ *string,
+) error {
+	_, err := callProcedure(ctx, tx, "leave_reservation_1", operation, key.XID, key.Branch)
+	return err
+}
+
+func (db *Database) Join(
+	ctx context.Context, tx adapters.TxAccess, xid, name, access string,
+) (participant.WorkEnding, error) {
+	type joinedPart struct {
+		Part  string
+		Begin []string
+	}
+	if err := tx.Query(ctx, nil, "ROLLBACK"); err != nil {
+		return nil, err
+	}
+	part, err := decoded[*joinedPart](callProcedure(ctx, tx.Query, "join_1", xid, name, access))
+	if part == nil || err != nil {
+		return nil, err
+	}
+	tx.MySQL.Part = part.Part
+	if err = tx.MySQL.Begin(ctx, part.Begin...); shared.MySQLErrorOf(err).Number == shared.MySQLDuplicateKey {
+		return nil, nil
+	}
+	return tx.MySQL.Check, err
+}
+
+func (db *Database) ClaimJoined(
+	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
+) (participant.WorkEnding, error) {
+	if claim, err := callProcedure(ctx, tx.Query, "claim_joined_1", key.XID, key.Branch, tx.MySQL.Part); claim == "" {
+		return nil, err
+	}
+	return tx.MySQL.Prepare, nil
+}
+
+func (db *Database) answerWith(
+	ctx context.Context, operation string, c *participant.Call, reason, number any,
+) (string, error) {
+	return db.Decisions.call(ctx, "answer_1",
+		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), reason, number, nil)
+}
+
+func (db *Database) Answer(ctx context.Context, operation string, c *participant.Call) (string, error) {
+	return db.answerWith(ctx, operation, c, nil, nil)
+}
+
+func (db *Database) Refuse(
+	ctx context.Context, operation string, c *participant.Call, cause participant.Cause,
+) (string, error) {
+	if server := shared.MySQLErrorOf(cause.Unexpected); server.Number != 0 {
+		return db.answerWith(ctx, operation, c, shared.FirstLine(server.Message), int(server.Number))
+	}
+	return db.answerWith(ctx, operation, c, cause.Reason, nil)
+}
+
+func (db *Database) Vote(ctx context.Context, c *participant.Call) (string, error) {
+	return db.Answer(ctx, shared.Prepare, c)
+}
+
+func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
+	return db.Answer(ctx, c.Operation, c)
+}
+
+func (db *Database) Serve(ctx context.Context, c *participant.Call) (string, error) {
+	if c.HasInvalidBallot() {
+		return "", participant.HTTPError{
+			Status: http.StatusBadRequest, Reason: "the ballot or its value is missing or invalid",
+		}
+	}
+	return db.Decisions.call(ctx, "serve_1", c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.Capability(), nil)
+}
+
+// InDoubt leaves the limit to the procedure.
+func (db *Database) InDoubt(ctx context.Context, olderThan time.Duration, _ int) ([]participant.Doubt, error) {
+	if info := db.Known(); info != nil && !info.XA && info.Problem == info.Refusal {
+		_ = db.CheckDatabase(ctx) // an operator may have made XA possible
+	}
+	if info, err := participant.SchemaInfoOf(ctx, db); err != nil || !info.XA {
+		return nil, err
+	}
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "in_doubt_1", participant.Milliseconds(olderThan), nil))
+}
+
+func (db *Database) ReservationsInDoubt(
+	ctx context.Context, names []string, olderThan time.Duration,
+) ([]participant.Doubt, error) {
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "reservations_in_doubt_1",
+		shared.MustJSON(names), participant.Milliseconds(olderThan)))
+}
+
+func (db *Database) Outcomes(ctx context.Context, keys []participant.BranchKey) ([]participant.Doubt, error) {
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "outcomes_1", shared.MustJSON(keys)))
+}
+
+func (db *Database) Forget(ctx context.Context) (hasMore bool, err error) {
+	deleted, err := decoded[int](db.Decisions.call(ctx, "forget_1", keepDays))
+	return deleted >= participant.ForgetBatch, err
+}
+
+func (db *Database) Propose(
+	ctx context.Context, key participant.BranchKey, overdue time.Duration,
+) (participant.BallotStep, error) {
+	return decoded[participant.BallotStep](db.Decisions.call(ctx, "propose_1",
+		key.XID, key.Branch, participant.Milliseconds(overdue), nil))
+}
+
+func (db *Database) Tally(
+	ctx context.Context, key participant.BranchKey, ballot string, votes []participant.Vote,
+) (participant.BallotStep, error) {
+	return decoded[participant.BallotStep](db.Decisions.call(ctx, "tally_1",
+		key.XID, key.Branch, ballot, shared.MustJSON(votes), nil))
+}
+
+// Publish checks the lengths, because a session without a strict sql_mode would shorten the values.
+func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event, payload string) error {
+	if !validTopic.MatchString(event.Topic) {
+		return errors.New("concordat: the topic is invalid: use up to 249 letters, digits, '.', '_' and '-'")
+	}
+	if len(event.Key) > maxEventKeyBytes || len(event.Type) > maxEventTypeBytes {
+		return fmt.Errorf("concordat: the key of an event may have %d bytes, and its type %d",
+			maxEventKeyBytes, maxEventTypeBytes)
+	}
+	const insert = "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) " +
+		"VALUES (?, ?, ?, ?, ?, ?)"
+	return tx(ctx, nil, insert,
+		randomUUID(), event.Topic, shared.NilIfEmpty(event.Key), event.Type, event.HeadersJSON(), payload)
+}
+
+// randomUUID returns a UUID of version 4.
+func randomUUID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
+
+func (db *Database) Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error) {
+	seen, err := callProcedure(ctx, tx, "seen_1", consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(),
+		shared.NilIfEmpty(r.ID()), shared.NilIfEmpty(r.Headers["ce_source"]), r.CreatedMS(), nil)
+	return seen == "1", err
+}
+
+// IsFenceRaised does not read: that would fix the work's snapshot before the former holder has committed.
+func (db *Database) IsFenceRaised(context.Context, adapters.QueryFunc, string, int64) (bool, error) {
+	return false, nil
+}
+
+// RaiseFence ends the store's transaction first, because the procedure has its own.
+func (db *Database) RaiseFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error {
+	err := tx(ctx, nil, "ROLLBACK")
+	if err == nil {
+		_, err = callProcedure(ctx, tx, "fence_1", lock, token)
+	}
+	return err
+}
+
+func (db *Database) PassFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error {
+	_, err := callProcedure(ctx, tx, "fenced_1", lock, token)
+	return err
+}

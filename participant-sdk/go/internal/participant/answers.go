@@ -1,0 +1,52 @@
+package participant
+
+import (
+	"encoding/json"
+	"net/http"
+	"time"
+)
+
+const (
+	busyDelay        = 50 * time.Millisecond
+	UnavailableDelay = 250 * time.Millisecond
+)
+
+// AnswerSummary has the members of an answer on which the library acts.
+type AnswerSummary struct {
+	Status                int
+	Vote, Outcome, Reason string
+}
+
+func Summarize(answer string) AnswerSummary {
+	summary := AnswerSummary{Status: http.StatusOK} // the answer with a state has no status
+	_ = json.Unmarshal([]byte(answer), &summary)
+	return summary
+}
+
+func CommittedAnswer(result *string) string {
+	if result == nil {
+		return `{"status": 200, "outcome": "committed"}`
+	}
+	return `{"status": 200, "outcome": "committed", "result": ` + *result + `}`
+}
+
+// HTTPError is an answer that does not come from the database.
+type HTTPError struct {
+	Status       int    `json:"status"`
+	RetryAfterMS int64  `json:"retry_after_ms,omitempty"`
+	Reason       string `json:"reason"`
+	IsOverload   bool   `json:"-"`
+}
+
+func (e HTTPError) Error() string { return e.Reason }
+
+// Later returns the answer that makes the coordinator repeat a call that had no effect.
+func Later(after time.Duration, reason string) HTTPError {
+	return HTTPError{Status: http.StatusServiceUnavailable, RetryAfterMS: max(1, after.Milliseconds()), Reason: reason}
+}
+
+func Busy() HTTPError {
+	failure := Later(busyDelay, "the service is busy")
+	failure.IsOverload = true
+	return failure
+}

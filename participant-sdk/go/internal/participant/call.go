@@ -1,0 +1,90 @@
+// Package participant reads and admits the calls of coordinators, and defines what they need of a database.
+package participant
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const firstUndoBranch = 32768
+
+// Call is a request of a coordinator or of another participant.
+type Call struct {
+	BranchKey
+	Operation string
+	Body      map[string]json.RawMessage
+	Header    http.Header
+
+	group  *entryGroup // guarded by the mutex of entries
+	Ending string      // on PostgreSQL, the SQL that leave sends first
+}
+
+func (c *Call) IsWork() bool {
+	return c.Operation == shared.Prepare || c.Operation == shared.CommitOnePhase
+}
+
+// IsJoined is true for the prepare of a joined transaction, whose work a request of the application does.
+func (c *Call) IsJoined() bool {
+	return c.Operation == shared.Prepare && string(c.Body["joined"]) == "true"
+}
+
+// Member returns a string of the body, or "".
+func (c *Call) Member(name string) (text string) {
+	_ = json.Unmarshal(c.Body[name], &text)
+	return text
+}
+
+func (c *Call) Payload() json.RawMessage {
+	if payload := c.Body["payload"]; payload != nil {
+		return payload
+	}
+	return json.RawMessage("null")
+}
+
+func (c *Call) WithoutPayload() string {
+	body := maps.Clone(c.Body)
+	delete(body, "payload")
+	return shared.MustJSON(body)
+}
+
+func (c *Call) WorkDigest() *string { return shared.NilIfEmpty(c.Header.Get("Concordat-Work")) }
+
+func (c *Call) Capability() *string {
+	if c.Body["capability"] != nil {
+		return shared.NilIfEmpty(c.Member("capability"))
+	}
+	return shared.NilIfEmpty(c.Header.Get("Concordat-Capability"))
+}
+
+// HasInvalidBallot is true for a promise or an accept that lacks a member, or has one out of range.
+func (c *Call) HasInvalidBallot() bool {
+	if c.Operation != "promise" && c.Operation != "accept" {
+		return false
+	}
+	var ballot struct {
+		Round    *uint32
+		Proposer *uint16
+	}
+	return json.Unmarshal(c.Body["ballot"], &ballot) != nil || ballot.Round == nil || ballot.Proposer == nil ||
+		c.Operation == "accept" && shared.OperationFor[c.Member("value")] == ""
+}
+
+// undoOrder is the payload of a call that undoes a step.
+type undoOrder struct {
+	Compensates     *string
+	Branch          int
+	Payload, Result json.RawMessage
+}
+
+// Undo returns nil unless the call undoes a step.
+func (c *Call) Undo() *undoOrder {
+	var order undoOrder
+	if c.Operation != shared.CommitOnePhase || c.Branch < firstUndoBranch ||
+		json.Unmarshal(c.Payload(), &order) != nil || order.Compensates == nil {
+		return nil
+	}
+	return &order
+}

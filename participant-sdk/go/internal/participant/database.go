@@ -1,0 +1,136 @@
+package participant
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/events"
+)
+
+const (
+	InstallAdvice = "call Install, or run: concordat schema apply --database URL"
+	AbortReason   = "the transaction was aborted"
+	ForgetBatch   = 1000
+)
+
+// Database is the protocol as it runs in PostgreSQL or in MySQL. Methods without a TxAccess or a QueryFunc use the
+// connections for decisions. An answer is the JSON text for the coordinator.
+type Database interface {
+	installation
+	branchCalls
+	answerCalls
+	recoveryCalls
+	applicationCalls
+}
+
+// installation creates and checks Concordat's schema.
+type installation interface {
+	Install(ctx context.Context, pool adapters.QueryFunc) error
+	// CheckDatabase reads the SchemaInfo again. The error says what keeps the service from taking part, and the remedy.
+	CheckDatabase(ctx context.Context) error
+	// Known returns the last SchemaInfo that CheckDatabase has read, or nil.
+	Known() *SchemaInfo
+	// IsCurrent is false until the database is known to have the functions of this version.
+	IsCurrent() bool
+}
+
+// branchCalls surround the work of a branch. A nil WorkEnding means that the work must not run or be prepared.
+type branchCalls interface {
+	// Enter and EnterReservation return "" if the work must run, and otherwise the answer.
+	Enter(ctx context.Context, pool adapters.QueryFunc, c *Call) (string, error)
+	EnterReservation(ctx context.Context, pool adapters.QueryFunc, c *Call, markBegun bool) (string, error)
+	// EnterAll returns the positions of the calls whose work must run. The other calls still need enter.
+	EnterAll(ctx context.Context, pool adapters.QueryFunc, calls []*Call) ([]int, error)
+	Claim(ctx context.Context, tx adapters.TxAccess, c *Call) (WorkEnding, error)
+	Leave(ctx context.Context, tx adapters.QueryFunc, c *Call, undoes *int, result *string) error
+	// ClaimReservation also returns the stored payload, unless the operation is a prepare.
+	ClaimReservation(ctx context.Context, tx adapters.TxAccess, operation string, c *Call) (WorkEnding, string, error)
+	LeaveReservation(ctx context.Context, tx adapters.QueryFunc, operation string, key BranchKey, payload *string) error
+	Join(ctx context.Context, tx adapters.TxAccess, xid, participant, access string) (WorkEnding, error)
+	ClaimJoined(ctx context.Context, tx adapters.TxAccess, key BranchKey) (WorkEnding, error)
+}
+
+// answerCalls run no function of the application.
+type answerCalls interface {
+	// Answer returns what the database knows of the branch. An abort refuses a branch that is not known.
+	Answer(ctx context.Context, operation string, c *Call) (string, error)
+	// Refuse records why the work has failed, unless the branch is known.
+	Refuse(ctx context.Context, operation string, c *Call, cause Cause) (string, error)
+	// Vote answers the prepare of a joined branch.
+	Vote(ctx context.Context, c *Call) (string, error)
+	// Finish commits or aborts a branch in any state.
+	Finish(ctx context.Context, c *Call) (string, error)
+	Serve(ctx context.Context, c *Call) (string, error)
+}
+
+// recoveryCalls run in the background.
+type recoveryCalls interface {
+	InDoubt(ctx context.Context, olderThan time.Duration, limit int) ([]Doubt, error)
+	ReservationsInDoubt(ctx context.Context, names []string, olderThan time.Duration) ([]Doubt, error)
+	// Outcomes returns those of the prepared branches that have ended.
+	Outcomes(ctx context.Context, keys []BranchKey) ([]Doubt, error)
+	// Forget deletes a batch of old records.
+	Forget(ctx context.Context) (hasMore bool, err error)
+	Propose(ctx context.Context, key BranchKey, overdue time.Duration) (BallotStep, error)
+	Tally(ctx context.Context, key BranchKey, ballot string, votes []Vote) (BallotStep, error)
+}
+
+// applicationCalls serve the outbox, the inbox and fences.
+type applicationCalls interface {
+	Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event, payload string) error
+	Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error)
+	IsFenceRaised(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) (bool, error)
+	RaiseFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error
+	PassFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error
+}
+
+// WorkEnding follows the application's function. It checks that the transaction is intact, and may prepare it.
+type WorkEnding func(ctx context.Context) error
+
+// Cause says why the work of a branch has failed.
+type Cause struct {
+	Reason, State string
+	Unexpected    error // nil if the function has refused or put off its work
+}
+
+// BranchKey identifies a branch.
+type BranchKey struct {
+	XID    string `json:"xid"`
+	Branch int    `json:"branch"`
+}
+
+// SchemaInfo is the result of the database's check for readiness.
+type SchemaInfo struct {
+	Version          int
+	Problem, Warning string
+	Refusal          string // why the service prepares no transactions, or ""
+
+	Schema, Prefix string // PostgreSQL
+	Confirm        bool   // PostgreSQL has a synchronous standby
+
+	Tag string // names a MySQL database in XA ids
+	XA  bool
+}
+
+// LastCheck keeps the result of CheckDatabase.
+type LastCheck struct{ Info atomic.Pointer[SchemaInfo] }
+
+func (c *LastCheck) Known() *SchemaInfo { return c.Info.Load() }
+
+// SchemaInfoOf returns the last result of CheckDatabase, and calls it if there is none.
+func SchemaInfoOf(ctx context.Context, db installation) (*SchemaInfo, error) {
+	var err error
+	if db.Known() == nil {
+		err = db.CheckDatabase(ctx)
+	}
+	if info := db.Known(); info != nil {
+		return info, nil
+	}
+	return nil, err
+}
+
+// Milliseconds returns a value that fits PostgreSQL's integer.
+func Milliseconds(duration time.Duration) int64 { return min(duration.Milliseconds(), math.MaxInt32) }

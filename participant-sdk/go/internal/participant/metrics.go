@@ -1,0 +1,130 @@
+package participant
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+// counter describes a family of time series.
+type counter struct {
+	name, help string
+	labels     []string
+	values     []string // of the only label; these series exist from the start
+}
+
+var (
+	VotesMetric = &counter{"concordat_branch_votes_total", "Votes on branches.",
+		[]string{"vote"}, []string{"yes", "no"}}
+	OutcomesMetric = &counter{"concordat_branch_outcomes_total", "Branches that have been committed or aborted.",
+		[]string{"outcome"}, []string{shared.Committed, shared.Aborted}}
+	NotDoneMetric = &counter{"concordat_branch_calls_not_done_total", "Calls that were not carried out.",
+		[]string{"why"}, []string{"refused", "later", "unknown", "overloaded"}}
+	RecoveredMetric = &counter{"concordat_branch_recovered_total", "Branches in doubt that recovery has ended.",
+		[]string{"by"}, []string{"coordinator", "peers", "ballot"}}
+	InquiriesMetric = &counter{name: "concordat_branch_inquiries_total", help: "Requests for the outcome of a branch."}
+	BallotsMetric   = &counter{name: "concordat_branch_ballots_total", help: "Ballots that this service has started."}
+	AlarmsMetric    = &counter{name: "concordat_branch_alarms_total", help: "Alarms that need an operator."}
+	RecordsMetric   = &counter{"concordat_inbox_records_total", "Kafka records.", []string{"consumer", "result"}, nil}
+
+	counters = []*counter{VotesMetric, OutcomesMetric, NotDoneMetric, RecoveredMetric, InquiriesMetric, BallotsMetric,
+		AlarmsMetric, RecordsMetric}
+)
+
+// The kinds of branches in doubt.
+const (
+	PreparedKind = iota
+	ReservedKind
+)
+
+type labelValues [2]string
+
+type Metrics struct {
+	mutex   sync.Mutex
+	counts  map[*counter]map[labelValues]float64
+	inDoubt [2]int // by kind, in the last round of recovery
+	oldest  [2]time.Duration
+}
+
+func NewMetrics() *Metrics {
+	m := &Metrics{counts: map[*counter]map[labelValues]float64{}}
+	for _, family := range counters {
+		m.counts[family] = map[labelValues]float64{}
+		for _, value := range family.values {
+			m.counts[family][labelValues{value}] = 0
+		}
+		if family.labels == nil {
+			m.counts[family][labelValues{}] = 0
+		}
+	}
+	return m
+}
+
+func (m *Metrics) Count(family *counter, values ...string) {
+	var key labelValues
+	copy(key[:], values)
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.counts[family][key]++
+}
+
+func (m *Metrics) CountStatus(status int, isOverload bool) {
+	switch {
+	case isOverload:
+		m.Count(NotDoneMetric, "overloaded")
+	case status == http.StatusConflict:
+		m.Count(NotDoneMetric, "refused")
+	case status == http.StatusServiceUnavailable:
+		m.Count(NotDoneMetric, "later")
+	case status == http.StatusInternalServerError:
+		m.Count(NotDoneMetric, "unknown")
+	}
+}
+
+// SetInDoubt takes the branches with the oldest first.
+func (m *Metrics) SetInDoubt(kind int, branches []Doubt) {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	m.inDoubt[kind], m.oldest[kind] = len(branches), 0
+	if len(branches) > 0 {
+		m.oldest[kind] = branches[0].Age()
+	}
+}
+
+func (m *Metrics) HasBranchesInDoubt() bool {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	return m.inDoubt[PreparedKind]+m.inDoubt[ReservedKind] > 0
+}
+
+// sample has the fields of the public Metric, to which it converts.
+type sample struct {
+	Name, Help string
+	IsCounter  bool
+	Labels     map[string]string
+	Value      float64
+}
+
+func (m *Metrics) Samples() (all []sample) {
+	m.mutex.Lock()
+	defer m.mutex.Unlock()
+	byValues := func(a, b labelValues) int { return slices.Compare(a[:], b[:]) }
+	for _, family := range counters {
+		for _, values := range slices.SortedFunc(maps.Keys(m.counts[family]), byValues) {
+			labels := map[string]string{}
+			for i, label := range family.labels {
+				labels[label] = values[i]
+			}
+			all = append(all, sample{family.name, family.help, true, labels, m.counts[family][values]})
+		}
+	}
+	return append(all,
+		sample{Name: "concordat_branches_in_doubt", Help: "Prepared branches that wait for their outcome.",
+			Value: float64(m.inDoubt[PreparedKind] + m.inDoubt[ReservedKind])},
+		sample{Name: "concordat_branch_oldest_in_doubt_seconds", Help: "Age of the oldest branch in doubt.",
+			Value: slices.Max(m.oldest[:]).Seconds()})
+}

@@ -1,0 +1,269 @@
+// Package recovery ends branches that have voted yes and get no decision.
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	Interval       = time.Second
+	requestTimeout = 3 * time.Second
+	reportAfter    = time.Minute
+	forgetInterval = time.Hour
+	untrackAfter   = 10 * time.Second // for a branch without hooks that another replica may have ended
+	DoubtsPerRound = 100
+)
+
+// Results of an inquiry that are no outcome.
+const (
+	notKnown   = "unknown" // the group was restored, or may have forgotten the transaction
+	unanswered = "unanswered"
+)
+
+// service is the service whose branches are recovered.
+type service interface {
+	Answer(ctx context.Context, c *participant.Call) (string, error)
+	SettleEnded(ctx context.Context, minAge time.Duration) error
+	ParticipantNames() []string
+	ReservationNames() []string
+}
+
+// Options has those of the service's options that apply here.
+type Options struct {
+	Name, Coordinators, Token string
+	TLS                       *tls.Config
+	Grace                     time.Duration
+	Log                       *slog.Logger
+}
+
+// Recovery ends branches that have voted yes and get no decision. One goroutine uses it, one round at a time.
+type Recovery struct {
+	service
+	db          participant.Database
+	metrics     *participant.Metrics
+	options     Options
+	client      shared.HTTPClient
+	silentHosts map[string]bool   // did not answer in this round
+	logged      map[string]string // the last error of each subject
+	forgottenAt time.Time
+}
+
+func New(service service, db participant.Database, metrics *participant.Metrics, options Options) *Recovery {
+	return &Recovery{
+		service:     service,
+		db:          db,
+		metrics:     metrics,
+		options:     options,
+		client:      shared.NewHTTPClient(options.TLS),
+		silentHosts: map[string]bool{},
+		logged:      map[string]string{},
+	}
+}
+
+func (r *Recovery) Register(ctx context.Context, registrations []*participant.Registration) {
+	for _, one := range registrations {
+		if one.IsDue() {
+			r.logOnce(ctx, one.Subject(), one.Attempt(ctx, r.request))
+		}
+	}
+}
+
+func (r *Recovery) RecoverPrepared(ctx context.Context) {
+	defer clear(r.silentHosts)
+	if !r.db.IsCurrent() {
+		if _ = r.db.CheckDatabase(ctx); r.db.Known() == nil {
+			return // the start and readiness report the problem
+		}
+	}
+	r.logOnce(ctx, "outcomes for hooks", r.SettleEnded(ctx, untrackAfter))
+	branches, err := r.db.InDoubt(ctx, r.options.Grace, DoubtsPerRound)
+	if r.logOnce(ctx, "branches in doubt", err); err == nil {
+		r.metrics.SetInDoubt(participant.PreparedKind, branches)
+		r.endAll(ctx, branches)
+		r.logOnce(ctx, "old records", r.forget(ctx))
+	}
+}
+
+func (r *Recovery) RecoverReservations(ctx context.Context) {
+	defer clear(r.silentHosts)
+	if !r.db.IsCurrent() {
+		return
+	}
+	branches, err := r.db.ReservationsInDoubt(ctx, r.ReservationNames(), r.options.Grace)
+	if r.logOnce(ctx, "reservations in doubt", err); err == nil {
+		r.metrics.SetInDoubt(participant.ReservedKind, branches)
+		r.endAll(ctx, branches)
+	}
+}
+
+// forget deletes one batch in each round until no old records are left.
+func (r *Recovery) forget(ctx context.Context) error {
+	if time.Since(r.forgottenAt) < forgetInterval {
+		return nil
+	}
+	hasMore, err := r.db.Forget(ctx)
+	if err == nil && !hasMore {
+		r.forgottenAt = time.Now()
+	}
+	return err
+}
+
+// logOnce logs an error unless the last round had the same one for this subject.
+func (r *Recovery) logOnce(ctx context.Context, subject string, err error) {
+	if err == nil {
+		delete(r.logged, subject)
+	} else if ctx.Err() == nil && r.logged[subject] != err.Error() {
+		r.logged[subject] = err.Error()
+		r.options.Log.Warn("concordat: " + subject + ": " + err.Error())
+	}
+}
+
+func (r *Recovery) endAll(ctx context.Context, branches []participant.Doubt) {
+	current := map[string]bool{}
+	for _, branch := range branches {
+		subject := fmt.Sprintf("%s/%d", branch.XID, branch.Branch)
+		current[subject] = true
+		r.logOnce(ctx, subject, r.end(ctx, branch))
+	}
+	maps.DeleteFunc(r.logged, func(subject, _ string) bool {
+		return strings.Contains(subject, "/") && !current[subject]
+	})
+}
+
+func (r *Recovery) end(ctx context.Context, branch participant.Doubt) error {
+	outcome, source, err := r.outcomeOf(ctx, branch)
+	if shared.OperationFor[outcome] == "" {
+		if err == nil && branch.Age() > reportAfter {
+			err = errors.New("prepared for more than a minute, and no coordinator or participant knows the outcome")
+		}
+		return err
+	}
+	name := r.options.Name
+	if branch.Context != nil {
+		name = branch.Context.Participant
+	}
+	body := map[string]json.RawMessage{"participant": json.RawMessage(shared.MustJSON(name))}
+	answer, err := r.Answer(ctx, &participant.Call{
+		BranchKey: branch.BranchKey, Operation: shared.OperationFor[outcome], Body: body,
+	})
+	if source != "" && participant.Summarize(answer).Outcome == outcome {
+		r.metrics.Count(participant.RecoveredMetric, source)
+	}
+	return err
+}
+
+// outcomeOf asks the coordinators, then the other participants. In three-phase commit it then starts a ballot.
+func (r *Recovery) outcomeOf(ctx context.Context, branch participant.Doubt) (outcome, source string, err error) {
+	if branch.Outcome != "" {
+		return branch.Outcome, "", nil
+	}
+	inquiry := r.inquire(ctx, branch, false)
+	if branch.Context == nil && inquiry != shared.Aborted { // without a vote the branch is no part of a commit
+		return shared.Undecided, "", nil
+	}
+	if inquiry != notKnown && inquiry != unanswered {
+		return inquiry, "coordinator", nil
+	}
+	outcome, allAnswered := r.queryPeers(ctx, branch)
+	switch {
+	case outcome != shared.Undecided:
+		return outcome, "peers", nil
+	case branch.Context.Protocol == "3pc":
+		outcome, err = r.runBallot(ctx, branch)
+		return outcome, "ballot", err
+	case inquiry == notKnown && allAnswered:
+		return r.inquire(ctx, branch, true), "coordinator", nil
+	}
+	return shared.Undecided, "", nil
+}
+
+func (r *Recovery) queryPeers(ctx context.Context, branch participant.Doubt) (outcome string, allAnswered bool) {
+	header := http.Header{"Concordat-Capability": {branch.Context.Capability}}
+	allAnswered = true
+	for _, peer := range branch.Context.Participants {
+		address := fmt.Sprintf("%s/v1/branches/%s/%d", strings.TrimRight(peer.BaseURL, "/"), branch.XID, peer.Branch)
+		var body struct{ State string }
+		r.request(ctx, http.MethodGet, address, header, nil).Decode(&body)
+		if shared.OperationFor[body.State] != "" {
+			return body.State, false
+		}
+		allAnswered = allAnswered && body.State != ""
+	}
+	return shared.Undecided, allAnswered
+}
+
+// inquire returns committed, aborted, undecided, notKnown or unanswered.
+func (r *Recovery) inquire(ctx context.Context, branch participant.Doubt, peersAreUndecided bool) string {
+	r.metrics.Count(participant.InquiriesMetric)
+	header := r.groupHeader(branch)
+	if branch.Context != nil {
+		name := branch.Context.Participant
+		if names := r.ParticipantNames(); name == "" && len(names) > 0 {
+			name = names[0]
+		}
+		header.Set("Concordat-Branch", fmt.Sprintf("%d %s", branch.Branch, name))
+	}
+	if peersAreUndecided {
+		header.Set("Concordat-Peers", shared.Undecided)
+	}
+	result := unanswered
+	for _, coordinator := range r.coordinatorsOf(branch) {
+		response := r.request(ctx, http.MethodGet, coordinator+"/v1/inquiry/"+branch.XID, header, nil)
+		switch response.Status {
+		case http.StatusOK, http.StatusAccepted:
+			var body struct{ Outcome string }
+			response.Decode(&body)
+			return cmp.Or(body.Outcome, shared.Undecided)
+		case http.StatusNotFound:
+			result = notKnown
+		}
+	}
+	return result
+}
+
+// groupHeader has the branch's age, which keeps the group from presuming the abort of a forgotten transaction.
+func (r *Recovery) groupHeader(branch participant.Doubt) http.Header {
+	header := shared.Bearer(r.options.Token)
+	header.Set("Concordat-Branch-Age", strconv.FormatInt(max(0, branch.AgeMS/1000), 10))
+	return header
+}
+
+func (r *Recovery) coordinatorsOf(branch participant.Doubt) []string {
+	if branch.Context == nil {
+		return shared.URLsOf(r.options.Coordinators)
+	}
+	return shared.URLsOf(cmp.Or(strings.Join(branch.Context.Coordinators, ","), r.options.Coordinators))
+}
+
+// request skips a host that has not answered in this round, so a silent host costs one time-out a round.
+func (r *Recovery) request(
+	ctx context.Context, method, address string, header http.Header, body []byte,
+) shared.HTTPResponse {
+	parts, err := url.Parse(address)
+	if err != nil {
+		return shared.HTTPResponse{Description: err.Error()}
+	}
+	if r.silentHosts[parts.Host] {
+		return shared.HTTPResponse{Description: parts.Host + " does not answer"}
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	response := r.client.Request(ctx, method, address, header, body)
+	r.silentHosts[parts.Host] = response.Status == 0
+	return response
+}

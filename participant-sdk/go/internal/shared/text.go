@@ -1,0 +1,42 @@
+package shared
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+)
+
+func NilIfEmpty(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}
+
+// MustJSON encodes values of the package's own types, which cannot fail.
+func MustJSON(value any) string {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return string(text)
+}
+
+// FirstLine returns text that PostgreSQL can store.
+func FirstLine(text string) string {
+	line, _, _ := strings.Cut(strings.ReplaceAll(text, "\x00", ""), "\n")
+	return strings.ToValidUTF8(line, "?")
+}
+
+// Shortened returns valid UTF-8 of at most the given size.
+func Shortened(text string, bytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
+}
+
+// RandomID returns 32 hexadecimal digits.
+func RandomID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
+}

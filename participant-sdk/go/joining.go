@@ -1,0 +1,95 @@
+package concordat
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+
+	"example.org/concordat.git/participant-sdk/go/internal/client"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+)
+
+var errNoTransaction = errors.New("concordat: the request has no transaction, so its endpoint would commit by " +
+	"itself: give it the context of the work, or concordat.Outside(ctx)")
+
+// Endpoints lists the endpoints that join transactions. Each entry is a pattern of [http.ServeMux], such as
+// "POST /accounts/{id}/debit", whichever router the application has.
+type Endpoints struct {
+	// Joining endpoints write once in a transaction. After that, the service answers its requests with 409.
+	Joining []string
+	// Independent endpoints may be called several times in a transaction. Each call must write other rows.
+	Independent []string
+}
+
+// Join returns the middleware that runs the listed endpoints in the transaction of their caller. Their handlers use
+// [Participants.WithTx] or [Participants.Tx]. The work is rolled back if the status is 400 or above. The response is
+// held back until the work is prepared, and may have up to 1 MiB.
+//
+// Requests that name no transaction pass unchanged. Those that name one get 400 at an endpoint that is not listed.
+// Join panics if a pattern is invalid, or if Options.Name or Options.Coordinators is empty.
+func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Handler {
+	if problem := p.joiningProblem(); problem != "" {
+		panic("concordat: " + problem)
+	}
+	return p.groups.middleware(endpoints, p.runPart, p.options.Log).Wrap
+}
+
+// Join is [Participants.Join] for a service without a database, whose handlers only call other services.
+func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
+	return c.asGroups().Join(endpoints)
+}
+
+func (g *Groups) middleware(endpoints Endpoints, runPart joining.PartRunner, log *slog.Logger) joining.Middleware {
+	return joining.Middleware{
+		OwnerOf: func(xid string) *client.Nodes { return g.joinedOwner(xid).nodes },
+		Extract: g.First().options.Propagator.extract,
+		RunPart: runPart,
+		Log:     log,
+		Listed:  joining.NewRouter(endpoints.Joining, endpoints.Independent),
+	}
+}
+
+// Outside returns a context for work that is no part of the transaction. With it [Transport] sends requests unchanged,
+// and [Participants.WithTx] begins a transaction of its own.
+func Outside(ctx context.Context) context.Context { return joining.WithScope(ctx, joining.Outside{}) }
+
+// CurrentXID returns the xid of the joined transaction to which the context belongs, or "".
+func CurrentXID(ctx context.Context) string {
+	if part := joining.PartOf(ctx); part != nil {
+		return part.XID
+	}
+	return ""
+}
+
+// Transport is an [http.RoundTripper] that passes the transaction of a request's context on to the endpoint.
+// The transaction aborts unless each request other than GET and HEAD succeeds at an endpoint that joins.
+//
+// Without a transaction, such requests need the context of a listed endpoint or of [Outside]. So a context that was
+// lost on the way gives an error, and no write outside the transaction.
+type Transport struct {
+	// Base sends the requests. The default is [http.DefaultTransport].
+	Base http.RoundTripper
+}
+
+func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }
+
+// RoundTrip implements [http.RoundTripper]. It returns the endpoint's response, whatever its status.
+func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	part, onlyReads := joining.PartOf(request.Context()), joining.IsRead(request.Method)
+	switch {
+	case part != nil && !onlyReads:
+		return part.Write(t.base(), request)
+	case part != nil && !part.Blocks.HasEnded() && !joining.HasLeftOrigin(request):
+		return part.Send(t.base(), request)
+	case onlyReads || joining.IsOutside(request.Context()):
+		return t.base().RoundTrip(request)
+	}
+	return nil, joining.Unsent(request, errNoTransaction)
+}
+
+// CloseIdleConnections passes [http.Client.CloseIdleConnections] on to Base.
+func (t *Transport) CloseIdleConnections() {
+	(&http.Client{Transport: t.base()}).CloseIdleConnections()
+}
