@@ -4,6 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.internal.locks.Lease;
+import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.Json;
+
 import org.junit.jupiter.api.Test;
 
 import java.io.IOException;

@@ -2,14 +2,19 @@ package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.internal.participant.Attempt;
+import concordat.internal.participant.BranchState;
+import concordat.internal.participant.Worker;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+
 import java.sql.Connection;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
  * The branch whose work this thread is doing.
@@ -23,15 +28,14 @@ public final class Branch {
     private final Call call;
     private final Worker worker;
     private final Connection connection;
-    private final List<Runnable> afterCommit = new CopyOnWriteArrayList<>();
-    private final List<Runnable> afterAbort = new CopyOnWriteArrayList<>();
+    private final BranchState state;
     private final boolean isStep;
-    private volatile boolean hasEnded;
 
-    Branch(Call call, Worker worker, Connection connection) {
+    Branch(Call call, Worker worker, Connection connection, BranchState state) {
         this.call = call;
         this.worker = worker;
         this.connection = connection;
+        this.state = state;
         this.isStep = call.branch() != Call.UNNUMBERED && call.header("Concordat-Results") != null;
     }
 
@@ -51,7 +55,7 @@ public final class Branch {
     public static Optional<Branch> find() {
         return Optional.ofNullable(Attempt.current())
                 .map(Attempt::branch)
-                .filter(branch -> !branch.hasEnded);
+                .filter(branch -> !branch.state.hasEnded());
     }
 
     /** Returns the id of the transaction. */
@@ -155,7 +159,7 @@ public final class Branch {
      */
     public void afterCommit(Runnable hook) {
         checkOpen();
-        afterCommit.add(Objects.requireNonNull(hook));
+        state.afterCommit(Objects.requireNonNull(hook));
     }
 
     /**
@@ -166,32 +170,16 @@ public final class Branch {
      */
     public void afterAbort(Runnable hook) {
         checkOpen();
-        afterAbort.add(Objects.requireNonNull(hook));
+        state.afterAbort(Objects.requireNonNull(hook));
     }
 
     private void checkOpen() {
-        if (hasEnded) {
+        if (state.hasEnded()) {
             throw new IllegalStateException("the work of " + call.key() + " has ended");
         }
     }
 
     Connection connection() {
         return connection;
-    }
-
-    void end() {
-        hasEnded = true;
-    }
-
-    List<Runnable> hooks(Transactions.Outcome outcome) {
-        return switch (outcome) {
-            case COMMITTED -> afterCommit;
-            case ABORTED -> afterAbort;
-            case UNKNOWN -> List.of();
-        };
-    }
-
-    boolean hasHooks() {
-        return !afterCommit.isEmpty() || !afterAbort.isEmpty();
     }
 }

@@ -1,5 +1,7 @@
 package concordat;
 
+import concordat.internal.shared.Urls;
+
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.HashSet;

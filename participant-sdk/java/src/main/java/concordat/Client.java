@@ -2,17 +2,26 @@ package concordat;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 
-import concordat.Exchange.Message;
-import concordat.Requests.Response;
-import concordat.Submitter.Encoded;
+import concordat.internal.client.Cuts;
+import concordat.internal.client.Decisions;
+import concordat.internal.client.Exceptions;
+import concordat.internal.client.Exchange;
+import concordat.internal.client.Exchange.Message;
+import concordat.internal.client.RemoteCoordination;
+import concordat.internal.client.States;
+import concordat.internal.client.Submitter;
+import concordat.internal.client.Submitter.Encoded;
+import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Requests;
+import concordat.internal.shared.Requests.Response;
+import concordat.internal.shared.Urls;
 
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -24,6 +33,14 @@ import javax.net.ssl.SSLContext;
  * Thread-safe.
  */
 public final class Client {
+    static final Exceptions EXCEPTIONS =
+            new Exceptions(
+                    NotBegun::new,
+                    OutcomeUnknown::new,
+                    Aborted::new,
+                    CutException::new,
+                    LockException::new);
+
     private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final Exchange.Group group;
@@ -44,7 +61,8 @@ public final class Client {
                         options.coordinators,
                         new Requests(options.token, options.tls),
                         options.deadline,
-                        new AtomicInteger());
+                        new AtomicInteger(),
+                        EXCEPTIONS);
         codec = options.codec;
     }
 
@@ -68,7 +86,7 @@ public final class Client {
      */
     public Committed submit(String xid, Submission what) {
         checkNotInterrupted(xid);
-        return await(xid, submitAsync(xid, what));
+        return group.await(xid, submitAsync(xid, what));
     }
 
     /**
@@ -93,7 +111,7 @@ public final class Client {
         checkNotInterrupted(xid);
         Encoded submission = encode(xid, what);
         Exchange exchange = new Exchange(group, Duration.ZERO);
-        await(
+        group.await(
                 xid,
                 cancelling(
                         exchange, new Submitter(exchange, submission.waitingFor("begun")).begin()));
@@ -123,7 +141,7 @@ public final class Client {
          * @throws OutcomeUnknown the deadline has passed: ask again
          */
         public Committed result() {
-            return await(xid(), resultAsync());
+            return group.await(xid(), resultAsync());
         }
 
         /** Does the same as {@link #result} without blocking a thread. */
@@ -141,15 +159,7 @@ public final class Client {
     public Optional<TransactionState> status(String xid) {
         checkXid(xid);
         Exchange exchange = new Exchange(group, Duration.ZERO);
-        return await(xid, cancelling(exchange, status(exchange, xid)));
-    }
-
-    static CompletableFuture<Optional<TransactionState>> status(Exchange exchange, String xid) {
-        return exchange.mayHaveBegun(true)
-                .repeat(
-                        new Message("GET", xid, "", null, 0),
-                        response -> Exchange.isAccepted(response) || isNotFound(response))
-                .thenApply(response -> stateOf(xid, response));
+        return group.await(xid, cancelling(exchange, States.status(exchange, xid)));
     }
 
     /**
@@ -165,7 +175,7 @@ public final class Client {
         Predicate<Response> isFinal =
                 response ->
                         isTooLate(response)
-                                || isNotFound(response)
+                                || States.isNotFound(response)
                                 || (Exchange.isAccepted(response)
                                         && response.body().hasNonNull("outcome"));
         CompletableFuture<Optional<TransactionState>> state =
@@ -173,10 +183,10 @@ public final class Client {
                         .thenCompose(
                                 response ->
                                         isTooLate(response)
-                                                ? status(exchange, xid)
+                                                ? States.status(exchange, xid)
                                                 : CompletableFuture.completedFuture(
-                                                        stateOf(xid, response)));
-        return await(xid, cancelling(exchange, state));
+                                                        States.stateOf(xid, response)));
+        return group.await(xid, cancelling(exchange, state));
     }
 
     /**
@@ -234,7 +244,7 @@ public final class Client {
      * @throws CutException no attempt was confirmed
      */
     public <T, E extends Exception> T cut(CutOptions options, Cut.Work<T, E> work) throws E {
-        return Cuts.run(group, options, work);
+        return Cuts.run(group, options.opening(), options.attempts(), work);
     }
 
     /**
@@ -251,27 +261,12 @@ public final class Client {
         return group;
     }
 
-    /** Returns 32 random hex digits. */
-    static String randomId() {
-        return UUID.randomUUID().toString().replace("-", "");
-    }
-
     static boolean isXid(String text) {
         return XID.matcher(text).matches() && !text.equals(".") && !text.equals("..");
     }
 
-    private static boolean isNotFound(Response response) {
-        return response.code().equals("transaction-not-found");
-    }
-
     private static boolean isTooLate(Response response) {
         return response.code().equals(Decisions.ALREADY_DECIDED);
-    }
-
-    private static Optional<TransactionState> stateOf(String xid, Response response) {
-        return isNotFound(response)
-                ? Optional.empty()
-                : Optional.of(new TransactionState(xid, response.body()));
     }
 
     private Encoded encode(String xid, Submission what) {
@@ -318,23 +313,6 @@ public final class Client {
                     }
                 });
         return result;
-    }
-
-    static <T> T await(String xid, CompletableFuture<T> result) {
-        try {
-            return result.get();
-        } catch (InterruptedException e) {
-            result.cancel(false);
-            Thread.currentThread().interrupt();
-            throw new OutcomeUnknown(xid, "the thread was interrupted");
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof TransactionException failure) {
-                failure.fillInStackTrace(); // the caller's stack says more than that of a pool's
-                // thread
-                throw failure;
-            }
-            throw new IllegalStateException(e.getCause());
-        }
     }
 
     /** The options of a client. None is needed. */

@@ -3,6 +3,8 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.NullNode;
 
+import concordat.internal.shared.Json;
+
 import java.util.function.Function;
 
 /** How a step of a {@link Saga} is undone. The step's own participant undoes it. */

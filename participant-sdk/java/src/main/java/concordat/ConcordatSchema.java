@@ -1,5 +1,7 @@
 package concordat;
 
+import concordat.internal.participant.Database;
+
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
@@ -60,7 +62,7 @@ public final class ConcordatSchema {
      * @throws SQLException as {@link #apply} does
      */
     public static void applyOn(Connection connection) throws SQLException {
-        for (String statement : Mysql.isBehind(connection) ? mysqlStatements() : List.of(sql())) {
+        for (String statement : Database.isMysql(connection) ? mysqlStatements() : List.of(sql())) {
             Database.execute(connection, statement);
         }
     }

@@ -2,6 +2,8 @@ package concordat;
 
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.shared.Json;
+
 import java.time.Duration;
 import java.util.List;
 

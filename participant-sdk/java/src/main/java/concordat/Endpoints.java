@@ -1,6 +1,13 @@
 package concordat;
 
-import concordat.PartFailure.Code;
+import concordat.internal.joining.Declined;
+import concordat.internal.joining.EndpointPattern;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
+import concordat.internal.shared.PartFailure.Code;
+import concordat.internal.shared.Scopes;
 
 import java.io.IOException;
 import java.lang.System.Logger.Level;
@@ -21,15 +28,6 @@ public final class Endpoints {
      * itself.
      */
     public static final Endpoints NONE = new Endpoints(null, List.of());
-
-    /** Rolls back the work of a handler that has answered with an error. */
-    static final class Declined extends RuntimeException {
-        private static final long serialVersionUID = 1;
-
-        Declined() {
-            super(null, null, false, false);
-        }
-    }
 
     private final Joining joining;
     private final List<EndpointPattern> patterns;
@@ -108,13 +106,12 @@ public final class Endpoints {
 
     private static <E extends Exception> void pass(ServerExchange<E> exchange, boolean isListed)
             throws IOException, E {
-        TransactionContext.Scope outer =
-                TransactionContext.enter(
-                        isListed ? new TransactionContext.Unjoined(new AtomicInteger()) : null);
+        Scopes.Scope outer =
+                Scopes.enter(isListed ? new Scopes.Unjoined(new AtomicInteger()) : null);
         try {
             exchange.pass();
         } finally {
-            TransactionContext.enter(outer);
+            Scopes.enter(outer);
         }
     }
 

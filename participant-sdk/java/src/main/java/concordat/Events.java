@@ -1,5 +1,13 @@
 package concordat;
 
+import concordat.internal.events.KafkaRecords;
+import concordat.internal.participant.Attempt;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Metrics;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Tracing;
+
 import java.sql.Connection;
 import java.util.HashMap;
 import java.util.Map;
@@ -88,7 +96,7 @@ public final class Events {
      *     again
      */
     public boolean once(String consumer, Object record, Effect effect) {
-        KafkaRecord identity = KafkaRecord.of(record);
+        KafkaRecord identity = KafkaRecords.of(record);
         AtomicBoolean isNew = new AtomicBoolean();
         Transactions.Body body =
                 (connection, flush) -> {

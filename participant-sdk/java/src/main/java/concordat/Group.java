@@ -1,7 +1,9 @@
 package concordat;
 
+import concordat.internal.shared.Ids;
+import concordat.internal.shared.Urls;
+
 import java.util.List;
-import java.util.regex.Pattern;
 
 /**
  * A group of coordinators.
@@ -12,7 +14,6 @@ import java.util.regex.Pattern;
  * @param adding true while requests that the group would get may have gone to another group
  */
 public record Group(String name, List<String> coordinators, boolean adding) {
-    static final Pattern NAME = Pattern.compile("[a-z0-9-]{1,16}");
 
     /**
      * Checks the name and the URLs.
@@ -20,9 +21,9 @@ public record Group(String name, List<String> coordinators, boolean adding) {
      * @throws IllegalArgumentException one is invalid, or there is no URL
      */
     public Group {
-        if (name == null || !NAME.matcher(name).matches()) {
+        if (name == null || !Ids.GROUP_NAME.matcher(name).matches()) {
             throw new IllegalArgumentException(
-                    "the group's name \"" + name + "\" does not match " + NAME);
+                    "the group's name \"" + name + "\" does not match " + Ids.GROUP_NAME);
         }
         coordinators =
                 coordinators == null ? List.of() : Urls.bases(coordinators.toArray(String[]::new));

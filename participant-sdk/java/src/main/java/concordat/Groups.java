@@ -3,8 +3,11 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
-import concordat.Exchange.Message;
-import concordat.Requests.Response;
+import concordat.internal.client.Exchange;
+import concordat.internal.client.Exchange.Message;
+import concordat.internal.client.GroupList;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Requests.Response;
 
 import java.util.HashMap;
 import java.util.List;

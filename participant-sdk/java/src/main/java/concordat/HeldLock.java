@@ -2,6 +2,9 @@ package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.internal.locks.Lease;
+import concordat.internal.shared.Requests;
+
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;

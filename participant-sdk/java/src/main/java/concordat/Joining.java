@@ -1,5 +1,12 @@
 package concordat;
 
+import concordat.internal.client.Coordination;
+import concordat.internal.joining.JoinedStore;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
+import concordat.internal.shared.Scopes;
+
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
@@ -77,11 +84,11 @@ public final class Joining {
      */
     public <T, E extends Exception> T transaction(
             String name, TransactionOptions options, Work<T, E> work) throws E {
-        TransactionContext.Scope scope = TransactionContext.current();
+        Scopes.Scope scope = Scopes.current();
         if (scope instanceof Part part) {
             return nest(part, work);
         }
-        if (!(scope instanceof TransactionContext.Outside)
+        if (!(scope instanceof Scopes.Outside)
                 && store != null
                 && store.worker().events().isInTransaction()) {
             throw new IllegalStateException(
@@ -90,7 +97,7 @@ public final class Joining {
                             + "open the joined transaction first, or call it in TransactionContext.runOutside()");
         }
         AtomicInteger open =
-                scope instanceof TransactionContext.Unjoined endpoint
+                scope instanceof Scopes.Unjoined endpoint
                         ? endpoint.transactions()
                         : new AtomicInteger();
         AtomicReference<T> value = new AtomicReference<>();
@@ -103,7 +110,7 @@ public final class Joining {
             runCaller(part, options, connection -> value.set(work.run(connection)));
             return value.get();
         } catch (PartFailure failure) {
-            throw failure.aborted(part.xid());
+            throw aborted(part.xid(), failure);
         } catch (Exception thrown) {
             throw Failure.<E>rethrow(thrown);
         } finally {
@@ -122,7 +129,7 @@ public final class Joining {
         if (store == null) {
             throw new IllegalStateException(
                     "this service has no database: use Participants.joining()");
-        } else if (TransactionContext.current() instanceof Part part) {
+        } else if (Scopes.current() instanceof Part part) {
             return nest(part, work);
         }
         AtomicReference<T> value = new AtomicReference<>();
@@ -154,7 +161,7 @@ public final class Joining {
     private void runCaller(Part part, TransactionOptions options, Events.Effect work)
             throws Exception {
         Coordination group = coordinators.get();
-        group.open(part.xid(), options);
+        group.open(part.xid(), options.opening());
         AtomicBoolean isCommitSent = new AtomicBoolean();
         try {
             run(
@@ -206,5 +213,11 @@ public final class Joining {
     /** Returns the coordinators that it replaces. */
     Coordination coordinateBy(Coordination others) {
         return coordinators.getAndSet(others);
+    }
+
+    private static Aborted aborted(String xid, PartFailure failure) {
+        Aborted aborted = new Aborted(xid, failure.getMessage(), Failure.of(failure).isConflict());
+        aborted.initCause(failure.getCause());
+        return aborted;
     }
 }

@@ -2,6 +2,11 @@ package concordat;
 
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.client.Coordination;
+import concordat.internal.shared.Ids;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
+
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -35,7 +40,7 @@ public final class JoiningRehearsal implements AutoCloseable {
      * Opens a transaction. Send the result to an endpoint in the header `Concordat-Transaction`.
      */
     public String begin() {
-        return begin("test-" + Client.randomId());
+        return begin("test-" + Ids.randomId());
     }
 
     private synchronized String begin(String xid) {
@@ -86,7 +91,7 @@ public final class JoiningRehearsal implements AutoCloseable {
 
     private final class InProcess implements Coordination {
         @Override
-        public void open(String xid, TransactionOptions options) {
+        public void open(String xid, ObjectNode opening) {
             begin(xid);
         }
 

@@ -3,6 +3,8 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.shared.Json;
+
 import java.util.Objects;
 
 /**

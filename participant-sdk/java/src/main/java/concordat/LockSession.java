@@ -3,6 +3,14 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.client.Exchange;
+import concordat.internal.locks.Lease;
+import concordat.internal.locks.LockCalls;
+import concordat.internal.shared.Ids;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Threads;
+
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Collections;
@@ -76,7 +84,7 @@ final class LockSession {
     static LockSession open(LockCalls calls, ObjectNode settings, Duration ttl, Wait wait)
             throws InterruptedException {
         ObjectNode body =
-                settings.deepCopy().put("key", Client.randomId()).put("ttl", ttl.toMillis() + "ms");
+                settings.deepCopy().put("key", Ids.randomId()).put("ttl", ttl.toMillis() + "ms");
         Lease.Stopwatch sent = Lease.Stopwatch.start();
         JsonNode answer =
                 calls.request(
@@ -188,7 +196,7 @@ final class LockSession {
     }
 
     private HeldLock claim(ObjectNode body, Wait wait) throws InterruptedException {
-        String claim = Client.randomId();
+        String claim = Ids.randomId();
         lease.request(claim);
         try {
             HeldLock hold =

@@ -3,6 +3,12 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.client.Exchange;
+import concordat.internal.locks.Lease;
+import concordat.internal.locks.LockCalls;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+
 import java.lang.System.Logger.Level;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;

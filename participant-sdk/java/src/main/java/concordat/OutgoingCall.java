@@ -1,5 +1,10 @@
 package concordat;
 
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
+import concordat.internal.shared.Tracing;
+
 import java.lang.System.Logger.Level;
 import java.net.URI;
 import java.util.Arrays;
@@ -38,12 +43,12 @@ public final class OutgoingCall {
     public static Optional<OutgoingCall> begin(String method, URI url) {
         String description = method + " " + url.getRawPath();
         boolean isRead = Part.isRead(method);
-        TransactionContext.Scope scope = TransactionContext.current();
+        Scopes.Scope scope = Scopes.current();
         if (scope instanceof Part part && (isRead ? part.isRunning() : part.begin(description))) {
             return Optional.of(new OutgoingCall(part, description, isRead));
         } else if (isRead
-                || scope instanceof TransactionContext.Outside
-                || (scope instanceof TransactionContext.Unjoined endpoint
+                || scope instanceof Scopes.Outside
+                || (scope instanceof Scopes.Unjoined endpoint
                         && endpoint.transactions().get() == 0)) {
             return Optional.empty();
         }

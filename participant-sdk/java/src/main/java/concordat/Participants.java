@@ -2,6 +2,37 @@ package concordat;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 
+import concordat.internal.client.Coordination;
+import concordat.internal.client.Exchange;
+import concordat.internal.client.GroupList;
+import concordat.internal.client.RemoteCoordination;
+import concordat.internal.joining.JoinedStore;
+import concordat.internal.mysql.Mysql;
+import concordat.internal.participant.Batches;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.DecisionConnections;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Entries;
+import concordat.internal.participant.Functions;
+import concordat.internal.participant.Hooks;
+import concordat.internal.participant.Metrics;
+import concordat.internal.participant.Places;
+import concordat.internal.participant.Protocol;
+import concordat.internal.participant.Routes;
+import concordat.internal.participant.Secrets;
+import concordat.internal.participant.Worker;
+import concordat.internal.postgres.Postgres;
+import concordat.internal.recovery.Recovery;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.JacksonCodec;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Replies;
+import concordat.internal.shared.Requests;
+import concordat.internal.shared.Urls;
+
 import java.io.InputStream;
 import java.lang.System.Logger.Level;
 import java.nio.file.Path;
@@ -97,7 +128,7 @@ public final class Participants implements AutoCloseable {
                         new Postgres(plain, decisions, options.mayPrepare ? maxPrepares : 0),
                         new Mysql(plain, decisions, options.mayPrepare, options.ignoredTables));
         events = new Events(database, store, codec, metrics);
-        Worker worker = new Worker(database, store, hooks, events, codec);
+        Worker worker = new Worker(database, store, hooks, events, codec, Branch::new);
         protocol = new Protocol(worker, functions, metrics);
         joinedStore = new JoinedStore(worker, places, () -> isStopped, metrics);
         group =
@@ -105,7 +136,8 @@ public final class Participants implements AutoCloseable {
                         options.coordinators,
                         new Requests(options.token, options.tls),
                         options.deadline,
-                        new AtomicInteger());
+                        new AtomicInteger(),
+                        Client.EXCEPTIONS);
         groups = options.groups;
         Recovery.Settings settings =
                 new Recovery.Settings(
@@ -343,10 +375,10 @@ public final class Participants implements AutoCloseable {
 
     private Reply putOff() {
         if (isStopped) {
-            return Reply.later(new TryLater(Failure.SOON, "the service is stopping"));
+            return Replies.later(new TryLater(Failure.SOON, "the service is stopping"));
         }
         metrics.countOverload();
-        return Reply.later(new TryLater(AFTER_OVERLOAD, "the service is busy"));
+        return Replies.later(new TryLater(AFTER_OVERLOAD, "the service is busy"));
     }
 
     private Reply answerAndCount(Call call, Entries.Entry entry) {
@@ -354,7 +386,7 @@ public final class Participants implements AutoCloseable {
         try {
             reply = protocol.answer(call, entry);
         } catch (TryLater e) {
-            reply = Reply.later(e);
+            reply = Replies.later(e);
         } catch (Exception e) {
             Failure failure = Failure.of(e);
             Log.LOG.log(
@@ -364,7 +396,7 @@ public final class Participants implements AutoCloseable {
             // A missing right or table stays missing, so a prepare votes no. In one phase 409 means
             // aborted, but an earlier call may have committed.
             reply =
-                    Reply.refusal(
+                    Replies.refusal(
                             call.isPrepare() && !call.isVote() && failure.state().startsWith("42")
                                     ? 409
                                     : 500,

@@ -2,6 +2,8 @@ package concordat;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 
+import concordat.internal.shared.JacksonCodec;
+
 import java.lang.reflect.Type;
 
 /**

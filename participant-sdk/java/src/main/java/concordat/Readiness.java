@@ -1,5 +1,17 @@
 package concordat;
 
+import concordat.internal.adapters.PoolWait;
+import concordat.internal.adapters.Pools;
+import concordat.internal.joining.JoinedStore;
+import concordat.internal.participant.Attempt;
+import concordat.internal.participant.DecisionConnections;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Functions;
+import concordat.internal.participant.Secrets;
+import concordat.internal.postgres.Postgres;
+import concordat.internal.shared.Log;
+
 import java.lang.System.Logger.Level;
 import java.util.Optional;
 

@@ -3,6 +3,11 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Replies;
+
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -199,8 +204,8 @@ public final class Rehearsal implements AutoCloseable {
         } catch (Exception e) {
             throw new IllegalStateException(call.operation() + ": " + Failure.of(e).reason(), e);
         }
-        if (reply.isAborted() && call.isWork()) {
-            throw new Refused(reply.member("reason"));
+        if (Replies.isAborted(reply) && call.isWork()) {
+            throw new Refused(Replies.member(reply, "reason"));
         } else if (reply.status() != 200) {
             throw new IllegalStateException(call.operation() + ": " + reply.body());
         }

@@ -3,8 +3,13 @@ package concordat;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
-import concordat.Exchange.Message;
-import concordat.Requests.Response;
+import concordat.internal.client.Decisions;
+import concordat.internal.client.Exchange;
+import concordat.internal.client.Exchange.Message;
+import concordat.internal.client.States;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Requests.Response;
 
 import java.time.Instant;
 import java.util.List;
@@ -66,7 +71,7 @@ public final class Saga {
         if (state.aborted()) {
             throw new Aborted(xid, state.reason(), state.conflict());
         } else if (response.code().equals("xid-closed")) {
-            throw Decisions.unknown(xid, response.detail());
+            throw Decisions.unknown(group, xid, response.detail());
         } else if (response.isRejection()) {
             throw new NotBegun(xid, response.detail());
         }
@@ -179,7 +184,7 @@ public final class Saga {
 
     private void unwindIfAborted() {
         Optional<TransactionState> state =
-                Client.await(xid(), Client.status(group.exchange(), xid()));
+                group.await(xid(), States.status(group.exchange(), xid()));
         if (state.isPresent() && state.get().aborted()) {
             throw unwind(new Aborted(xid(), state.get().reason(), state.get().conflict()));
         }
@@ -250,7 +255,7 @@ public final class Saga {
         if (response.code().equals("steps-differ")) {
             throw new SagaStopped(xid(), response.detail());
         }
-        Decisions.checkCommitted(xid(), response);
+        Decisions.checkCommitted(group, xid(), response);
     }
 
     private RuntimeException abort(Refused refusal) {
@@ -261,7 +266,7 @@ public final class Saga {
         } else if (response.code().equals(Decisions.ALREADY_DECIDED)) {
             result = new SagaStopped(xid(), "it was refused, but another run has committed");
         } else {
-            result = Decisions.unknown(xid(), response.detail());
+            result = Decisions.unknown(group, xid(), response.detail());
         }
         result.initCause(refusal);
         return result;

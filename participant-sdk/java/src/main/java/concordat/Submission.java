@@ -4,6 +4,9 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.internal.client.Submitter;
+import concordat.internal.shared.Json;
+
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;

@@ -1,8 +1,10 @@
 package concordat;
 
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
+
 import java.util.Optional;
 import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * The joined transaction of the current thread. Client hooks read it. Another thread has it only
@@ -23,25 +25,11 @@ public final class TransactionContext {
         void run() throws E;
     }
 
-    /** Where a thread is. A thread without a context has null. */
-    sealed interface Scope permits Part, Outside, Unjoined {}
-
-    /** An explicit block whose calls commit by themselves. */
-    record Outside() implements Scope {}
-
-    /**
-     * A listed endpoint that was called without the header. It counts the transactions that are
-     * open in it.
-     */
-    record Unjoined(AtomicInteger transactions) implements Scope {}
-
-    private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
-
     private TransactionContext() {}
 
     /** Returns the id of the joined transaction in which this thread works. */
     public static Optional<String> xid() {
-        return current() instanceof Part part && part.isRunning()
+        return Scopes.current() instanceof Part part && part.isRunning()
                 ? Optional.of(part.xid())
                 : Optional.empty();
     }
@@ -51,12 +39,12 @@ public final class TransactionContext {
      * stays in the thread's database transaction.
      */
     public static <T, E extends Exception> T callOutside(Block<T, E> block) throws E {
-        return within(new Outside(), block);
+        return within(new Scopes.Outside(), block);
     }
 
     /** Does the same as {@link #callOutside} for code without a value. */
     public static <E extends Exception> void runOutside(Action<E> action) throws E {
-        runWithin(new Outside(), action);
+        runWithin(new Scopes.Outside(), action);
     }
 
     /**
@@ -64,7 +52,7 @@ public final class TransactionContext {
      * task. Spring's database transaction does not follow it.
      */
     public static Runnable wrap(Runnable task) {
-        Scope scope = current();
+        Scopes.Scope scope = Scopes.current();
         return () -> runWithin(scope, task::run);
     }
 
@@ -73,25 +61,16 @@ public final class TransactionContext {
         return task -> executor.execute(wrap(task));
     }
 
-    static Scope current() {
-        return CURRENT.get();
-    }
-
-    /** Returns the scope that it replaces. */
-    static Scope enter(Scope scope) {
-        return Threads.swap(CURRENT, scope);
-    }
-
-    static <T, E extends Exception> T within(Scope scope, Block<T, E> block) throws E {
-        Scope outer = enter(scope);
+    static <T, E extends Exception> T within(Scopes.Scope scope, Block<T, E> block) throws E {
+        Scopes.Scope outer = Scopes.enter(scope);
         try {
             return block.run();
         } finally {
-            enter(outer);
+            Scopes.enter(outer);
         }
     }
 
-    static <E extends Exception> void runWithin(Scope scope, Action<E> action) throws E {
+    static <E extends Exception> void runWithin(Scopes.Scope scope, Action<E> action) throws E {
         within(
                 scope,
                 () -> {

@@ -1,5 +1,7 @@
 package concordat;
 
+import concordat.internal.participant.Attempt;
+
 import java.sql.Connection;
 import java.util.Optional;
 

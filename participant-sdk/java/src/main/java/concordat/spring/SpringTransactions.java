@@ -1,6 +1,7 @@
 package concordat.spring;
 
 import concordat.Transactions;
+import concordat.internal.adapters.SpringTransaction;
 
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.IllegalTransactionStateException;

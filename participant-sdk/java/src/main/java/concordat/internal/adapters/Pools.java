@@ -1,0 +1,77 @@
+package concordat.internal.adapters;
+
+import concordat.internal.shared.Reflection;
+
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+
+import javax.sql.DataSource;
+
+/** Finds out what kind of DataSource an application has. */
+public final class Pools {
+    /** The size of a pool that the library makes for decisions. */
+    static final int SIZE_OF_COPY = 4;
+
+    private static final Set<String> WITHOUT_POOL =
+            Set.of(
+                    "org.postgresql.ds.PGSimpleDataSource",
+                    "com.mysql.cj.jdbc.MysqlDataSource",
+                    "org.mariadb.jdbc.MariaDbDataSource",
+                    "org.springframework.jdbc.datasource.DriverManagerDataSource",
+                    "org.springframework.jdbc.datasource.SimpleDriverDataSource");
+
+    /** Other wrappers may change a connection, for example its role. */
+    private static final Set<String> TRANSPARENT_WRAPPERS =
+            Set.of(
+                    "org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy",
+                    "org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy");
+
+    private Pools() {}
+
+    public static DataSource unwrap(DataSource source) {
+        if (!TRANSPARENT_WRAPPERS.contains(source.getClass().getName())) {
+            return source;
+        }
+        return target(source).map(Pools::unwrap).orElse(source);
+    }
+
+    private static Optional<DataSource> target(DataSource wrapper) {
+        return Reflection.get(wrapper, "getTargetDataSource")
+                .filter(DataSource.class::isInstance)
+                .map(DataSource.class::cast);
+    }
+
+    /** Returns true if both lead to the same DataSource, as far as their wrappers tell. */
+    public static boolean areSame(DataSource one, DataSource other) {
+        return innermost(one) == innermost(other);
+    }
+
+    private static DataSource innermost(DataSource source) {
+        return target(source).map(Pools::innermost).orElse(source);
+    }
+
+    /** Returns a small pool with the same settings, for HikariCP and Druid. */
+    public static Optional<DataSource> copy(DataSource source) {
+        DataSource pool = unwrap(source);
+        return isHikari(pool) ? HikariCopy.of(pool) : DruidCopy.of(pool);
+    }
+
+    public static boolean isWithoutPool(DataSource source) {
+        return Reflection.isInstance(source, WITHOUT_POOL);
+    }
+
+    public static boolean isHikari(DataSource source) {
+        return Reflection.isInstance(source, Set.of("com.zaxxer.hikari.HikariDataSource"));
+    }
+
+    /** Returns the size of a pool of HikariCP, DBCP, Tomcat, Druid, c3p0 or UCP. */
+    public static Optional<Integer> size(DataSource source) {
+        return Stream.of("getMaximumPoolSize", "getMaxTotal", "getMaxActive", "getMaxPoolSize")
+                .flatMap(getter -> Reflection.get(source, getter).stream())
+                .filter(size -> size instanceof Integer number && number > 0)
+                .map(Integer.class::cast)
+                .findFirst()
+                .or(() -> target(source).flatMap(Pools::size));
+    }
+}

@@ -1,0 +1,351 @@
+package concordat.internal.adapters;
+
+import concordat.Transactions;
+import concordat.Transactions.Outcome;
+
+import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.jdbc.datasource.DataSourceUtils;
+import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.UnexpectedRollbackException;
+import org.springframework.transaction.support.DefaultTransactionDefinition;
+import org.springframework.transaction.support.ResourceTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionSynchronizationUtils;
+import org.springframework.util.ClassUtils;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+
+import javax.sql.DataSource;
+
+/**
+ * One transaction of a Spring transaction manager. What Spring does before a commit runs in the
+ * flush. What it does afterwards is taken out of the transaction, and runs when the outcome is
+ * known.
+ */
+public final class SpringTransaction implements Transactions.Completion {
+    private static final System.Logger LOG = System.getLogger("concordat");
+
+    /** The synchronizations of these packages only flush and close database resources. */
+    private static final List<String> CLEANUP_PACKAGES =
+            List.of("org.springframework.jdbc.", "org.springframework.orm.", "org.mybatis.spring.");
+
+    private static final boolean HAS_HIBERNATE =
+            Stream.of("org.springframework.orm.jpa.EntityManagerHolder", "org.hibernate.Session")
+                    .allMatch(
+                            name ->
+                                    ClassUtils.isPresent(
+                                            name, SpringTransaction.class.getClassLoader()));
+
+    private final PlatformTransactionManager manager;
+    private final DataSource database;
+    private final boolean isPrepared;
+    private final boolean usesViewSession;
+
+    /**
+     * Resources that the work has bound to its thread. Their synchronizations unbind them after the
+     * completion.
+     */
+    private final Map<Object, Object> resources = new HashMap<>();
+
+    private List<TransactionSynchronization> synchronizations = List.of();
+    private HibernateSession hibernate; // or null
+    private boolean isCompleting;
+    private boolean isFlushed;
+
+    public SpringTransaction(
+            PlatformTransactionManager manager,
+            DataSource database,
+            boolean isPrepared,
+            boolean usesViewSession) {
+        this.manager = manager;
+        this.database = database;
+        this.isPrepared = isPrepared;
+        this.usesViewSession = usesViewSession;
+    }
+
+    public static boolean hasViewSession() {
+        return HAS_HIBERNATE && !HibernateSession.viewSessions().isEmpty();
+    }
+
+    public void run(Transactions.Body body, UnaryOperator<Connection> guard) throws Exception {
+        Map<Object, Object> viewSessions =
+                HAS_HIBERNATE ? HibernateSession.viewSessions() : Map.of();
+        // Callbacks that run later, on another thread, need a session of their own.
+        Map<Object, Object> unbound = usesViewSession ? Map.of() : viewSessions;
+        unbound.keySet().forEach(TransactionSynchronizationManager::unbindResource);
+        try {
+            Map<Object, Object> outer =
+                    new HashMap<>(TransactionSynchronizationManager.getResourceMap());
+            outer.keySet().removeAll(viewSessions.keySet());
+            TransactionStatus status =
+                    manager.getTransaction(
+                            new DefaultTransactionDefinition(
+                                    TransactionDefinition.PROPAGATION_REQUIRES_NEW));
+            try {
+                if (isForeign(manager, database)) {
+                    runInAutoCommit(body);
+                } else {
+                    runBody(status, outer, body, guard);
+                }
+            } catch (Throwable thrown) {
+                if (Transactions.Context.current()
+                                .filter(Transactions.Context::hasCommitted)
+                                .isPresent()
+                        && isPrepared) {
+                    registerWithHibernate(new AfterXaCommit());
+                }
+                rollBack(status, thrown);
+                throw thrown;
+            }
+            registerWithHibernate(new InOpenSession());
+            manager.commit(status);
+        } finally {
+            unbound.forEach(TransactionSynchronizationManager::bindResource);
+        }
+    }
+
+    private void registerWithHibernate(TransactionSynchronization callbacks) {
+        if (hibernate != null && TransactionSynchronizationManager.isSynchronizationActive()) {
+            TransactionSynchronizationManager.registerSynchronization(callbacks);
+        }
+    }
+
+    /** Returns true if the manager's open transaction has no connection of the DataSource. */
+    public static boolean isForeign(PlatformTransactionManager manager, DataSource database)
+            throws SQLException {
+        if (!(manager instanceof ResourceTransactionManager) // JTA binds no connection
+                || TransactionSynchronizationManager.hasResource(database)) {
+            return false;
+        }
+        return !database.isWrapperFor(TransactionAwareDataSourceProxy.class)
+                || !TransactionSynchronizationManager.hasResource(
+                        database.unwrap(TransactionAwareDataSourceProxy.class)
+                                .getTargetDataSource());
+    }
+
+    /**
+     * The manager would not commit this connection. The body refuses a connection in autocommit
+     * mode and names the remedy, but a pool may have turned that mode off.
+     */
+    private void runInAutoCommit(Transactions.Body body) throws Exception {
+        try (Connection connection = database.getConnection()) {
+            boolean wasAutoCommit = connection.getAutoCommit();
+            connection.setAutoCommit(true);
+            try {
+                body.run(connection, () -> {});
+            } finally {
+                connection.setAutoCommit(wasAutoCommit);
+            }
+        }
+    }
+
+    private void runBody(
+            TransactionStatus status,
+            Map<Object, Object> outer,
+            Transactions.Body body,
+            UnaryOperator<Connection> guard)
+            throws Exception {
+        Set<Object> managersKeys =
+                new HashSet<>(TransactionSynchronizationManager.getResourceMap().keySet());
+        Connection connection = DataSourceUtils.getConnection(database);
+        try {
+            hibernate = HAS_HIBERNATE ? HibernateSession.begun(outer, connection) : null;
+            ConnectionHolder guarded = new ConnectionHolder(guard.apply(connection), true);
+            ConnectionHolder original = bind(guarded);
+            try {
+                body.run(connection, () -> flush(status, guarded));
+            } finally {
+                TransactionSynchronizationManager.unbindResourceIfPossible(database);
+                TransactionSynchronizationManager.bindResource(database, original);
+            }
+        } finally {
+            DataSourceUtils.releaseConnection(connection, database);
+            takeCallbacks(managersKeys);
+        }
+    }
+
+    /**
+     * Gives JdbcTemplate and its like the guarded connection. Returns the holder that it replaces.
+     */
+    private ConnectionHolder bind(ConnectionHolder guarded) {
+        ConnectionHolder original =
+                (ConnectionHolder)
+                        TransactionSynchronizationManager.unbindResourceIfPossible(database);
+        if (original == null) {
+            throw new IllegalStateException(
+                    "the transaction manager is not that of the DataSource");
+        }
+        guarded.setSynchronizedWithTransaction(true);
+        if (original.hasTimeout()) {
+            guarded.setTimeoutInMillis(
+                    original.getDeadline().getTime() - System.currentTimeMillis());
+        }
+        TransactionSynchronizationManager.bindResource(database, guarded);
+        return original;
+    }
+
+    private void flush(TransactionStatus status, ConnectionHolder guarded) {
+        checkNotMarked(status, guarded);
+        if (TransactionSynchronizationManager.isSynchronizationActive()) {
+            TransactionSynchronizationUtils.triggerBeforeCommit(false);
+        }
+        if (hibernate == null) {
+            status.flush();
+        }
+        beforeCompletion();
+        if (hibernate != null) {
+            hibernate.beforeCommit(isPrepared);
+        }
+        checkNotMarked(status, guarded);
+        isFlushed = true;
+    }
+
+    /** commit() would notice the mark, but PREPARE TRANSACTION does not. */
+    private void checkNotMarked(TransactionStatus status, ConnectionHolder guarded) {
+        if (hibernate != null) {
+            hibernate.checkNotEnded();
+        }
+        if (status.isRollbackOnly() || guarded.isRollbackOnly()) {
+            throw new UnexpectedRollbackException(
+                    "a method marked the transaction for rollback, and the work caught its exception");
+        }
+    }
+
+    private void beforeCompletion() {
+        if (!isCompleting && TransactionSynchronizationManager.isSynchronizationActive()) {
+            isCompleting = true;
+            TransactionSynchronizationUtils.triggerBeforeCompletion();
+        }
+    }
+
+    private void takeCallbacks(Set<Object> managersKeys) {
+        if (hibernate != null) {
+            hibernate.endWork();
+        }
+        if (!TransactionSynchronizationManager.isSynchronizationActive()) {
+            return;
+        }
+        beforeCompletion();
+        synchronizations = TransactionSynchronizationManager.getSynchronizations();
+        TransactionSynchronizationManager.clearSynchronization();
+        TransactionSynchronizationManager.initSynchronization();
+        resources.putAll(TransactionSynchronizationManager.getResourceMap());
+        resources.keySet().removeAll(managersKeys);
+        resources.keySet().forEach(TransactionSynchronizationManager::unbindResourceIfPossible);
+    }
+
+    private void rollBack(TransactionStatus status, Throwable thrown) {
+        try {
+            try {
+                if (hibernate != null) {
+                    hibernate.beforeRollback(isPrepared && isFlushed);
+                }
+            } finally {
+                manager.rollback(status);
+            }
+        } catch (RuntimeException | SQLException broken) {
+            thrown.addSuppressed(broken);
+        }
+    }
+
+    public boolean isFlushed() {
+        return isFlushed;
+    }
+
+    @Override
+    public boolean hasHooks() {
+        return (hibernate != null && hibernate.hasSynchronizations())
+                || (TransactionSynchronizationManager.isSynchronizationActive()
+                        && !TransactionSynchronizationManager.getSynchronizations().stream()
+                                .allMatch(SpringTransaction::isCleanup));
+    }
+
+    private static boolean isCleanup(TransactionSynchronization one) {
+        return CLEANUP_PACKAGES.stream().anyMatch(one.getClass().getName()::startsWith);
+    }
+
+    @Override
+    public void updateCaches(Outcome outcome) {
+        if (hibernate != null) {
+            hibernate.updateCaches(outcome);
+        }
+    }
+
+    @Override
+    public void complete(Outcome outcome) {
+        if (hibernate != null) {
+            logErrors(() -> hibernate.complete(outcome));
+        }
+        beginCallbacks(outcome);
+        endCallbacks(outcome);
+    }
+
+    private void beginCallbacks(Outcome outcome) {
+        resources.keySet().removeIf(TransactionSynchronizationManager::hasResource);
+        resources.forEach(TransactionSynchronizationManager::bindResource);
+        if (outcome == Outcome.COMMITTED) {
+            synchronizations.forEach(one -> logErrors(one::afterCommit));
+        }
+    }
+
+    private void endCallbacks(Outcome outcome) {
+        TransactionSynchronizationUtils.invokeAfterCompletion(
+                synchronizations,
+                switch (outcome) {
+                    case COMMITTED -> TransactionSynchronization.STATUS_COMMITTED;
+                    case ABORTED -> TransactionSynchronization.STATUS_ROLLED_BACK;
+                    case UNKNOWN -> TransactionSynchronization.STATUS_UNKNOWN;
+                });
+        resources.keySet().forEach(TransactionSynchronizationManager::unbindResourceIfPossible);
+        resources.clear();
+        synchronizations = List.of();
+    }
+
+    /**
+     * After a commit in one phase the callbacks run before the session closes, as in Spring's own
+     * transactions. So they can load lazy associations.
+     */
+    private final class InOpenSession implements TransactionSynchronization {
+        @Override
+        public void afterCommit() {
+            beginCallbacks(Outcome.COMMITTED);
+        }
+
+        @Override
+        public void afterCompletion(int status) {
+            if (status == STATUS_COMMITTED) {
+                endCallbacks(Outcome.COMMITTED);
+            }
+        }
+    }
+
+    /** Does the same as {@link InOpenSession} when Spring rolls back after a commit with XA. */
+    private final class AfterXaCommit implements TransactionSynchronization {
+        @Override
+        public void afterCompletion(int status) {
+            logErrors(() -> updateCaches(Outcome.COMMITTED));
+            complete(Outcome.COMMITTED);
+        }
+    }
+
+    private static void logErrors(Runnable callback) {
+        try {
+            callback.run();
+        } catch (RuntimeException | Error e) {
+            LOG.log(Level.ERROR, "a callback has failed after the transaction", e);
+        }
+    }
+}

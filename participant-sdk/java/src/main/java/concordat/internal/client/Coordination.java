@@ -1,0 +1,35 @@
+package concordat.internal.client;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+import concordat.Aborted;
+import concordat.NotBegun;
+import concordat.OutcomeUnknown;
+import concordat.internal.shared.Ids;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
+
+import java.util.List;
+
+/** What a joined transaction asks of the coordinators. A rehearsal answers in their place. */
+public interface Coordination {
+    /** Returns the xid for a new transaction. */
+    default String newXid() {
+        return Ids.randomId();
+    }
+
+    /** Opens the transaction, or throws {@link NotBegun}. */
+    void open(String xid, ObjectNode opening);
+
+    /** Returns the branch of the step once the step is durable, or throws {@link PartFailure}. */
+    int addStep(Part part, ObjectNode step);
+
+    /** Returns when the step is prepared, or throws {@link PartFailure}. */
+    void awaitVote(Part part, ObjectNode step);
+
+    /** Commits, or throws {@link Aborted} or {@link OutcomeUnknown}. */
+    void commit(String xid, List<String> receipts);
+
+    /** Aborts a transaction for which no commit was sent. It throws nothing. */
+    void abort(String xid);
+}

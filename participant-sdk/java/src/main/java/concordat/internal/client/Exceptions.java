@@ -1,0 +1,21 @@
+package concordat.internal.client;
+
+import concordat.Aborted;
+import concordat.CutException;
+import concordat.LockException;
+import concordat.NotBegun;
+import concordat.OutcomeUnknown;
+
+import java.util.function.BiFunction;
+
+/** The constructors of the public exceptions, which only their own package can name. */
+public record Exceptions(
+        BiFunction<String, String, NotBegun> notBegun,
+        BiFunction<String, String, OutcomeUnknown> outcomeUnknown,
+        NewAborted aborted,
+        BiFunction<String, String, CutException> cut,
+        BiFunction<String, String, LockException> lock) {
+    public interface NewAborted {
+        Aborted apply(String xid, String reason, boolean isConflict);
+    }
+}

@@ -1,0 +1,339 @@
+package concordat.internal.mysql;
+
+import static concordat.internal.mysql.MysqlProcedures.call;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
+
+import concordat.Event;
+import concordat.Events;
+import concordat.KafkaRecord;
+import concordat.TryLater;
+import concordat.internal.events.KafkaRecords;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.DecisionConnections;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.WorkTransaction;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Replies;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.regex.Pattern;
+
+/**
+ * The SQL for MySQL and MariaDB. Stored procedures decide what a call means;
+ * docs/reference/contract.md describes them. Thread-safe.
+ */
+public final class Mysql implements Dialect {
+    private static final int KEEP_DAYS = 30;
+    private static final int DOES_NOT_EXIST = 1305;
+    private static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
+    private static final String PUBLISH =
+            "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
+                    + "VALUES (?, ?, ?, ?, ?, ?)";
+    private static final String NEEDS_SECOND_POOL =
+            "on MySQL, commits need connections that the application never uses: pass a second pool to "
+                    + "decisions(), or in Spring Boot define it as the bean concordatDecisions";
+    private static final Map<Integer, String> REMEDIES =
+            Map.of(
+                    DOES_NOT_EXIST,
+                    "the database lacks Concordat's procedures (mysqldump needs --routines): "
+                            + "run concordat schema apply --database URL, or on a new database the migrations",
+                    1370,
+                    "the user cannot call Concordat's procedures: GRANT EXECUTE on the database",
+                    1046,
+                    "the JDBC URL names no database: add its name after the host");
+
+    /** The result of concordat_ready_1(). `refusal` and `problem` may be null. */
+    record Installation(String tag, boolean hasXa, String refusal, String problem) {}
+
+    private final Database application;
+    private final DecisionConnections decisions;
+    private final boolean mayPrepare;
+    private final List<String> ignoredTables;
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+    private volatile Installation installation;
+
+    public Mysql(
+            Database application,
+            DecisionConnections decisions,
+            boolean mayPrepare,
+            List<String> ignoredTables) {
+        this.application = application;
+        this.decisions = decisions;
+        this.mayPrepare = mayPrepare;
+        this.ignoredTables = ignoredTables;
+    }
+
+    @Override
+    public Optional<String> refresh() throws Exception {
+        JsonNode ready = ready();
+        if (ready.hasNonNull("warning") && !hasWarned.getAndSet(true)) {
+            Log.LOG.log(Level.WARNING, ready.path("warning").asText());
+        }
+        Installation found =
+                new Installation(
+                        ready.path("tag").asText(),
+                        ready.path("xa").asBoolean(),
+                        ready.path("refusal").asText(null),
+                        ready.path("problem").asText(null));
+        if (found.problem != null) {
+            decisions.closeIdle();
+        }
+        if (found.hasXa && !decisions.keepApart()) {
+            found = new Installation(found.tag, false, NEEDS_SECOND_POOL, NEEDS_SECOND_POOL);
+        }
+        installation = found;
+        return Optional.ofNullable(found.problem);
+    }
+
+    private JsonNode ready() throws Exception {
+        String ignored = Json.MAPPER.writeValueAsString(ignoredTables);
+        try {
+            return Json.parse(converse("ready", mayPrepare ? 1 : 0, ignored));
+        } catch (SQLException e) {
+            if (!REMEDIES.containsKey(e.getErrorCode())) {
+                throw e;
+            }
+            decisions.closeIdle();
+            throw new Failure.Explained(REMEDIES.get(e.getErrorCode()));
+        }
+    }
+
+    @Override
+    public boolean isInstalled() {
+        return installation != null;
+    }
+
+    @Override
+    public boolean isCurrent() {
+        return true;
+    }
+
+    @Override
+    public boolean awaitsRepair() {
+        Installation known = installation;
+        return known.problem != null && known.problem.equals(known.refusal);
+    }
+
+    @Override
+    public boolean needsConfirmation() {
+        return false;
+    }
+
+    @Override
+    public Optional<String> joiningProblem() {
+        return Optional.empty();
+    }
+
+    @Override
+    public WorkTransaction newTransaction() {
+        return new MysqlTransaction(installation);
+    }
+
+    private JsonNode query(String procedure, Object... values) throws Exception {
+        return Json.parse(decisions.use(connection -> call(connection, procedure, values)));
+    }
+
+    private String converse(String procedure, Object... values) throws Exception {
+        return converse(() -> {}, procedure, values);
+    }
+
+    private String converse(Runnable onEnded, String procedure, Object... values) throws Exception {
+        return decisions.use(
+                connection -> MysqlProcedures.converse(connection, onEnded, procedure, values));
+    }
+
+    /** The claim records the prepare. */
+    @Override
+    public String enter(Call call) throws Exception {
+        return call.body().path("attempt").asInt() > 1 ? earlierVote(call).orElse(null) : null;
+    }
+
+    @Override
+    public String enterReservation(Call call, boolean releaseWhenBegun) throws Exception {
+        if (!releaseWhenBegun) {
+            return null;
+        }
+        Object[] values = {
+            call.xid(),
+            call.branch(),
+            call.body().toString(),
+            call.work(),
+            call.payload().toString()
+        };
+        String entered =
+                application.useBeforeWork(
+                        connection -> call(connection, "enter_reservation", values));
+        return entered == null ? vote(call) : null;
+    }
+
+    @Override
+    public Optional<String> earlierVote(Call call) throws Exception {
+        try {
+            return Optional.of(vote(call)).filter(answer -> Replies.of(answer).status() != 503);
+        } catch (SQLException | TryLater unavailable) {
+            return Optional.empty();
+        }
+    }
+
+    @Override
+    public String vote(Call call) throws Exception {
+        return answer("prepare", call);
+    }
+
+    @Override
+    public String answer(String operation, Call call) throws Exception {
+        return answer(call.as(operation), null, null, () -> {});
+    }
+
+    private String answer(Call call, String why, Integer error, Runnable onEnded) throws Exception {
+        return converse(
+                onEnded,
+                "answer",
+                call.operation(),
+                call.xid(),
+                call.branch(),
+                call.body().toString(),
+                call.work(),
+                why,
+                error);
+    }
+
+    @Override
+    public String refuse(String operation, Call call, Failure failure) throws Exception {
+        Integer error = failure.isDeliberate() || failure.number() == 0 ? null : failure.number();
+        String kind = error == null && failure.isConflict() ? "retryable: " : "";
+        return answer(call.as(operation), kind + failure.reason(), error, () -> {});
+    }
+
+    @Override
+    public String finish(Call call, Runnable onEnded) throws Exception {
+        AtomicBoolean hasEnded = new AtomicBoolean();
+        try {
+            return answer(call, null, null, () -> hasEnded.set(true));
+        } finally {
+            if (hasEnded.get()) { // the connection is free again
+                onEnded.run();
+            }
+        }
+    }
+
+    @Override
+    public String serve(Call call) throws Exception {
+        return converse(
+                "serve",
+                call.operation(),
+                call.xid(),
+                call.branch(),
+                call.body().toString(),
+                call.capability());
+    }
+
+    @Override
+    public JsonNode inDoubt(Duration age) throws Exception {
+        return installation.hasXa ? Json.parse(converse("in_doubt", age.toMillis())) : Json.array();
+    }
+
+    @Override
+    public JsonNode reservationsInDoubt(Set<String> participants, Duration age) throws Exception {
+        return query(
+                "reservations_in_doubt",
+                Json.MAPPER.writeValueAsString(participants),
+                age.toMillis());
+    }
+
+    @Override
+    public JsonNode outcomes(ArrayNode branches) throws Exception {
+        return query("outcomes", branches.toString());
+    }
+
+    @Override
+    public JsonNode propose(Call call, int overdueMs) throws Exception {
+        return Json.parse(converse("propose", call.xid(), call.branch(), overdueMs));
+    }
+
+    @Override
+    public JsonNode tally(Call call, String ballot, ArrayNode answers) throws Exception {
+        return Json.parse(converse("tally", call.xid(), call.branch(), ballot, answers.toString()));
+    }
+
+    @Override
+    public boolean forget() throws Exception {
+        return query("forget", KEEP_DAYS).asInt() >= 1000;
+    }
+
+    @Override
+    public void fence(Connection connection, String lock, long token) throws Exception {
+        application.unwrapped().use(apart -> call(apart, "fence", lock, token));
+        call(connection, "fenced", lock, token);
+    }
+
+    @Override
+    public UUID publish(Connection connection, Event event, String payload, String headers)
+            throws SQLException {
+        if (!TOPIC.matcher(event.topic()).matches()) {
+            throw new IllegalStateException("the topic of an event must match " + TOPIC);
+        }
+        UUID id = UUID.randomUUID();
+        String type = Objects.toString(event.type(), "");
+        try (PreparedStatement insert = connection.prepareStatement(PUBLISH)) {
+            Database.bind(
+                    insert, id.toString(), event.topic(), event.key(), type, headers, payload);
+            insert.executeUpdate();
+        }
+        return id;
+    }
+
+    @Override
+    public boolean seen(Connection connection, String consumer, KafkaRecord record)
+            throws SQLException {
+        return "1"
+                .equals(
+                        call(
+                                connection,
+                                "seen",
+                                consumer,
+                                record.topic(),
+                                record.partition(),
+                                record.offset(),
+                                record.timestamp(),
+                                KafkaRecords.id(record),
+                                record.headers().get("ce_source"),
+                                KafkaRecords.createdAt(record),
+                                null));
+    }
+
+    /**
+     * A deadlock takes the savepoint with it. Connector/J's own releaseSavepoint() may send
+     * nothing.
+     */
+    @Override
+    public void runIntact(Connection connection, Events.Effect effect) throws Exception {
+        String savepoint = "SAVEPOINT `" + UUID.randomUUID() + "`";
+        Database.execute(connection, savepoint);
+        effect.run(connection);
+        try {
+            Database.execute(connection, "RELEASE " + savepoint);
+        } catch (SQLException e) {
+            throw e.getErrorCode() == DOES_NOT_EXIST
+                    ? new SQLException(
+                            "the work has ended its transaction, or has caught a deadlock", "40000")
+                    : e;
+        }
+    }
+}

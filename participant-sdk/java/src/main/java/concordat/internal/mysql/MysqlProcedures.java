@@ -1,0 +1,88 @@
+package concordat.internal.mysql;
+
+import com.fasterxml.jackson.databind.node.ArrayNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+import concordat.internal.participant.Database;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.Objects;
+import java.util.StringJoiner;
+
+/** Calls Concordat's stored procedures on MySQL and MariaDB. */
+final class MysqlProcedures {
+    private static final int MOST_CALLS = 8;
+
+    private MysqlProcedures() {}
+
+    /** Returns the procedure's text, or null. */
+    static String call(Connection connection, String name, Object... values) throws SQLException {
+        String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
+        String sql = "CALL concordat_" + name + "_1(" + parameters + ")";
+        return text(Database.query(connection, sql, values));
+    }
+
+    /**
+     * Calls a procedure whose last parameter is `heard`, and sends the XA statements that it asks
+     * for. `onEnded` runs when one of them has ended a prepared branch.
+     */
+    static String converse(Connection connection, Runnable onEnded, String name, Object... values)
+            throws SQLException {
+        Object[] withHeard = Arrays.copyOf(values, values.length + 1);
+        for (int calls = 0; calls < MOST_CALLS; calls++) {
+            String answer = call(connection, name, withHeard);
+            if (answer == null || !answer.startsWith("{\"send\"")) {
+                return answer;
+            }
+            withHeard[values.length] = send(connection, (ObjectNode) Json.parse(answer), onEnded);
+        }
+        throw new Failure.Explained("other calls keep changing the branch");
+    }
+
+    /** Returns the request with the server's response. */
+    private static String send(Connection connection, ObjectNode request, Runnable onEnded)
+            throws SQLException {
+        String sql = request.path("send").asText();
+        try (Statement statement = connection.createStatement()) {
+            request.set(
+                    "rows", statement.execute(sql) ? rows(statement.getResultSet()) : Json.array());
+            if (sql.startsWith("XA COMMIT") || sql.startsWith("XA ROLLBACK")) {
+                onEnded.run();
+            }
+        } catch (SQLException e) {
+            Failure failure = Failure.of(e);
+            if (failure.number() == 0 || failure.isConnectionLost()) {
+                throw e;
+            }
+            request.put("error", failure.number());
+        }
+        return request.toString();
+    }
+
+    private static ArrayNode rows(ResultSet result) throws SQLException {
+        ArrayNode rows = Json.array();
+        int columns = result.getMetaData().getColumnCount();
+        while (result.next()) {
+            StringJoiner row = new StringJoiner(" ");
+            for (int column = 1; column <= columns; column++) {
+                row.add(text(result.getObject(column)));
+            }
+            rows.add(row.toString());
+        }
+        return rows;
+    }
+
+    private static String text(Object cell) {
+        return cell instanceof byte[] bytes
+                ? new String(bytes, StandardCharsets.UTF_8)
+                : Objects.toString(cell, null);
+    }
+}

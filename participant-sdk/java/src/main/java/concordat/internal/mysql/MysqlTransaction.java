@@ -1,0 +1,248 @@
+package concordat.internal.mysql;
+
+import static concordat.internal.mysql.MysqlProcedures.call;
+
+import com.fasterxml.jackson.databind.JsonNode;
+
+import concordat.internal.joining.Declined;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.WorkTransaction;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/**
+ * A transaction on MySQL or MariaDB. With XA all work runs in an XA transaction, where the server
+ * rejects commits and DDL. Otherwise it runs in the store's local transaction.
+ */
+final class MysqlTransaction implements WorkTransaction {
+    private static final int DUPLICATE_KEY = 1062;
+    private static final int DUPLICATE_XID = 1440;
+
+    /** The start of a statement that commits or rolls back, also implicitly. */
+    private static final Pattern ENDING =
+            Pattern.compile(
+                    """
+            (?: \\s++ | /\\*.*?\\*/ | (?:--|\\#)[^\\n]*+ )*+
+            (?: COMMIT | ROLLBACK(?!\\s+(?:WORK\\s+)?TO\\b) | BEGIN(?!\\s+NOT\\b) | START | XA
+              | (?:CREATE|DROP)(?!\\s+(?:OR\\s+REPLACE\\s+)?TEMPORARY\\b) | ALTER | RENAME | TRUNCATE
+              | (?:ANALYZE|CHECK|OPTIMIZE|REPAIR)\\s+(?:(?:LOCAL|NO_WRITE_TO_BINLOG)\\s+)?TABLES?
+              | FLUSH | GRANT | REVOKE | LOCK | SET\\s+(?:@@)?(?:SESSION[\\s.]+)?autocommit )\\b
+            """,
+                    Pattern.CASE_INSENSITIVE | Pattern.DOTALL | Pattern.COMMENTS);
+
+    private enum State {
+        OUTSIDE_XA,
+        ACTIVE,
+        /** XA PREPARE or XA COMMIT was sent, and has not succeeded. */
+        UNCERTAIN,
+        PREPARED,
+        COMMITTED
+    }
+
+    private final Mysql.Installation installation;
+    private State state = State.OUTSIDE_XA;
+    private String id;
+    private String partName;
+
+    MysqlTransaction(Mysql.Installation installation) {
+        this.installation = installation;
+    }
+
+    @Override
+    public Optional<String> refusal() {
+        return Optional.ofNullable(installation.refusal());
+    }
+
+    @Override
+    public boolean commitsItself() {
+        return installation.hasXa();
+    }
+
+    @Override
+    public boolean hasCommitted() {
+        return state == State.COMMITTED;
+    }
+
+    @Override
+    public boolean isEndedBy(String sql) {
+        return ENDING.matcher(sql).lookingAt();
+    }
+
+    @Override
+    public boolean claim(Connection connection, Call call) throws SQLException {
+        return begin(connection, call)
+                && call(
+                                connection,
+                                "claim",
+                                call.operation(),
+                                call.xid(),
+                                call.branch(),
+                                call.body().toString(),
+                                call.work())
+                        != null;
+    }
+
+    /** Returns false if another session has the XA id. */
+    private boolean begin(Connection connection, Call call) throws SQLException {
+        if (!installation.hasXa()) {
+            return true;
+        }
+        id = "'" + call.xid() + "','" + installation.tag() + ":" + call.branch() + "',1";
+        rollBackLocally(connection); // a query of the pool or the store may have begun one
+        return sendOpening(connection, "XA START " + id);
+    }
+
+    private boolean sendOpening(Connection connection, String sql) throws SQLException {
+        try {
+            Database.execute(connection, sql);
+        } catch (SQLException e) {
+            if (e.getErrorCode() == DUPLICATE_XID || e.getErrorCode() == DUPLICATE_KEY) {
+                return false;
+            }
+            throw e;
+        }
+        if (sql.startsWith("XA START")) {
+            state = State.ACTIVE;
+        }
+        return true;
+    }
+
+    @Override
+    public void prepare(Connection connection) throws SQLException {
+        end(connection, "XA PREPARE " + id, State.PREPARED);
+    }
+
+    private void commit(Connection connection) throws SQLException {
+        if (installation.hasXa()) {
+            end(connection, "XA COMMIT " + id + " ONE PHASE", State.COMMITTED);
+        }
+    }
+
+    private void end(Connection connection, String sql, State result) throws SQLException {
+        Database.execute(connection, "XA END " + id);
+        state = State.UNCERTAIN;
+        Database.execute(connection, sql);
+        state = result;
+    }
+
+    @Override
+    public void leave(Connection connection, Call call, Integer undoes, String result)
+            throws SQLException {
+        call(connection, "leave", call.xid(), call.branch(), undoes, result);
+        commit(connection);
+    }
+
+    @Override
+    public JsonNode claimReservation(Connection connection, Call call) throws SQLException {
+        if (!begin(connection, call)) {
+            return null;
+        }
+        String claim =
+                call(
+                        connection,
+                        "claim_reservation",
+                        call.operation(),
+                        call.xid(),
+                        call.branch(),
+                        call.body().toString(),
+                        call.work(),
+                        call.payload().toString());
+        return claim == null ? null : Json.parse(claim);
+    }
+
+    @Override
+    public void leaveReservation(Connection connection, Call call) throws SQLException {
+        call(connection, "leave_reservation", call.operation(), call.xid(), call.branch());
+        commit(connection);
+    }
+
+    @Override
+    public boolean join(Connection connection, Call call, Part.Access access) throws SQLException {
+        rollBackLocally(connection);
+        String answer = call(connection, "join", call.xid(), call.participant(), access.word());
+        if (answer == null) {
+            return false;
+        }
+        JsonNode joined = Json.parse(answer);
+        id = joined.path("id").asText();
+        partName = joined.path("part").asText();
+        for (JsonNode statement : joined.path("begin")) {
+            if (!sendOpening(connection, statement.asText())) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /** MySQL does not tell whether a transaction has written, so the request's method decides. */
+    @Override
+    public boolean leaveJoined(Connection connection, Part part, boolean hasHooks) {
+        boolean writes = part.access() != Part.Access.READ;
+        if (writes && part.isRedirected()) {
+            throw new Declined();
+        } else if (!writes && hasHooks) {
+            throw new PartFailure(
+                    PartFailure.Code.PART_FAILED,
+                    "on MySQL a joined GET or HEAD cannot register hooks: use POST");
+        }
+        return writes;
+    }
+
+    @Override
+    public boolean prepareJoined(Connection connection, Call call) throws SQLException {
+        if (call(connection, "claim_joined", call.xid(), call.branch(), partName) == null) {
+            return false;
+        }
+        prepare(connection);
+        return true;
+    }
+
+    /** A connection that returned to its pool inside XA would swallow other requests' writes. */
+    @Override
+    public Remains abandon(Connection connection) {
+        if (state == State.PREPARED || state == State.COMMITTED) {
+            return Remains.LEFT_TO_STORE;
+        } else if (state == State.UNCERTAIN) {
+            Database.destroy(connection);
+            return Remains.UNKNOWN;
+        }
+        try {
+            if (state == State.ACTIVE) {
+                rollBackXa(connection);
+            } else {
+                rollBackLocally(connection);
+            }
+            return Remains.ROLLED_BACK;
+        } catch (SQLException | RuntimeException e) {
+            Database.destroy(connection);
+            return Remains.DISCONNECTED;
+        }
+    }
+
+    private void rollBackXa(Connection connection) throws SQLException {
+        state = State.OUTSIDE_XA;
+        try {
+            Database.execute(connection, "XA END " + id);
+        } catch (SQLException e) {
+            Log.LOG.log(Level.DEBUG, "XA END has failed, as it does after a deadlock", e);
+        }
+        Database.execute(connection, "XA ROLLBACK " + id);
+    }
+
+    /**
+     * Drivers may skip rollback(), which would then neither clear READ ONLY nor find a dead
+     * session.
+     */
+    private static void rollBackLocally(Connection connection) throws SQLException {
+        Database.execute(connection, "ROLLBACK");
+    }
+}

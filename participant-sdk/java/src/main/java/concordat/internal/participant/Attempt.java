@@ -1,0 +1,252 @@
+package concordat.internal.participant;
+
+import concordat.Branch;
+import concordat.Transactions;
+import concordat.TryLater;
+import concordat.internal.adapters.PoolWait;
+import concordat.internal.participant.WorkTransaction.Remains;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Threads;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.BiFunction;
+
+/**
+ * One run of a function in a transaction of the store. It records how far the run came, so nothing
+ * depends on what the store reports.
+ */
+public final class Attempt implements Transactions.Context {
+    public static final String AUTOCOMMIT =
+            "the connection of the work is in autocommit mode: the store must begin a transaction, and a "
+                    + "transaction manager must be that of the DataSource";
+    private static final ThreadLocal<Attempt> CURRENT = new ThreadLocal<>();
+
+    enum Stage {
+        CONNECTING,
+        /** Another call has done the work, or is doing it. */
+        NOT_CLAIMED,
+        WORKING,
+        ENDING,
+        /** The transaction is prepared, or lacks only its commit. */
+        ENDED
+    }
+
+    /** The statements of the transaction, in their order. */
+    public interface Steps {
+        /** Returns false if the function must not run. */
+        boolean claim(Connection connection) throws Exception;
+
+        void work(Connection guarded) throws Exception;
+
+        /** Runs after the work and the flush, also if they have failed. */
+        default void afterWork() {}
+
+        void end(Connection connection) throws Exception;
+    }
+
+    /** Makes the store roll back. After a prepare the transaction that it rolls back is empty. */
+    static final class Rollback extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        Rollback() {
+            super(null, null, false, false);
+        }
+    }
+
+    private final WorkTransaction transaction;
+    private final BiFunction<Connection, BranchState, Branch> newBranch;
+    private final List<Transactions.Completion> completions = new ArrayList<>();
+    private Call call;
+    private Stage stage = Stage.CONNECTING;
+    private GuardedConnection guard;
+    private Branch branch;
+    private BranchState state;
+    private Throwable thrown;
+    private boolean isBroken;
+    private boolean isUncertain;
+
+    Attempt(
+            Call call,
+            WorkTransaction transaction,
+            BiFunction<Connection, BranchState, Branch> newBranch) {
+        this.transaction = transaction;
+        this.call = call;
+        this.newBranch = newBranch;
+    }
+
+    public static Attempt current() {
+        return CURRENT.get();
+    }
+
+    /** Runs the steps. It throws nothing: see {@link #stage} and {@link #failure}. */
+    public void run(Transactions store, boolean isPrepared, Steps steps) {
+        Attempt outer = enter(this);
+        PoolWait wait = PoolWait.begin();
+        try {
+            store.run(
+                    isPrepared,
+                    (connection, flush) -> {
+                        wait.end();
+                        runBody(connection, flush, steps);
+                        if (isPrepared || stage != Stage.ENDED) {
+                            throw new Rollback();
+                        }
+                    });
+        } catch (Throwable error) {
+            boolean isExpected = stage == Stage.NOT_CLAIMED || (isPrepared && stage == Stage.ENDED);
+            if (thrown == null && !isExpected) {
+                thrown = error;
+            }
+        } finally {
+            wait.end();
+            enter(outer);
+        }
+        if (stage == Stage.CONNECTING && thrown == null) {
+            thrown = new Failure.Explained("the store did not run the work");
+        }
+    }
+
+    private static Attempt enter(Attempt attempt) {
+        return Threads.swap(CURRENT, attempt);
+    }
+
+    private void runBody(Connection connection, Runnable flush, Steps steps) throws Exception {
+        Attempt outer = enter(this); // a store may use another thread
+        stage = Stage.WORKING;
+        thrown = null;
+        isBroken = false;
+        try {
+            if (connection.getAutoCommit()) {
+                throw new Failure.Explained(AUTOCOMMIT);
+            } else if (!steps.claim(connection)) {
+                stage = Stage.NOT_CLAIMED;
+                transaction.abandon(connection);
+                return;
+            }
+            work(connection, flush, steps);
+            stage = Stage.ENDING;
+            steps.end(connection);
+            stage = Stage.ENDED;
+        } catch (Throwable error) {
+            thrown = error;
+            // HikariCP also closes a connection after some errors that the server has answered.
+            isBroken = Failure.of(error).state().isEmpty() && isClosed(connection);
+            abandon(connection);
+            throw error;
+        } finally {
+            enter(outer);
+        }
+    }
+
+    private void abandon(Connection connection) {
+        Remains remains = transaction.abandon(connection);
+        isUncertain = remains == Remains.UNKNOWN;
+        if (remains == Remains.ROLLED_BACK || remains == Remains.DISCONNECTED) {
+            stage = Stage.WORKING; // the ending has had no effect
+            isBroken = remains == Remains.DISCONNECTED;
+        }
+    }
+
+    private void work(Connection connection, Runnable flush, Steps steps) throws Exception {
+        state = new BranchState();
+        branch = newBranch.apply(guard(connection), state);
+        try {
+            steps.work(guard.handle());
+            guard.checkTransaction();
+            flush.run();
+        } finally {
+            steps.afterWork();
+            guard.close();
+            state.end();
+        }
+        guard.checkTransaction();
+    }
+
+    private static boolean isClosed(Connection connection) {
+        try {
+            return connection.isClosed();
+        } catch (SQLException e) {
+            return true;
+        }
+    }
+
+    @Override
+    public Connection guard(Connection connection) {
+        if (guard == null || !guard.isOpenFor(connection)) {
+            guard = new GuardedConnection(connection, transaction);
+        }
+        return guard.handle();
+    }
+
+    @Override
+    public void defer(Transactions.Completion completion) {
+        completions.add(completion);
+    }
+
+    @Override
+    public boolean hasCommitted() {
+        return transaction.hasCommitted();
+    }
+
+    public Call call() {
+        return call;
+    }
+
+    Stage stage() {
+        return stage;
+    }
+
+    public Optional<Failure> failure() {
+        return Optional.ofNullable(thrown).map(Failure::of);
+    }
+
+    public boolean hasSucceeded() {
+        return stage == Stage.ENDED && thrown == null;
+    }
+
+    /** Returns true if the transaction may be prepared or committed although the run has failed. */
+    public boolean hasUnknownEffect() {
+        return thrown != null
+                && stage.compareTo(Stage.ENDING) >= 0
+                && (isBroken || isUncertain || Failure.of(thrown).hasUnknownEffect());
+    }
+
+    /**
+     * Returns the request for a later call, if the run failed before its ending for a reason that
+     * will pass.
+     */
+    public Optional<TryLater> later() {
+        if (stage == Stage.CONNECTING || (stage == Stage.WORKING && isBroken)) {
+            return failure().map(Failure::noConnection);
+        }
+        return stage == Stage.WORKING ? failure().flatMap(Failure::later) : Optional.empty();
+    }
+
+    /** Returns null if the function has not run. */
+    public Branch branch() {
+        return branch;
+    }
+
+    List<Runnable> hooks(Transactions.Outcome outcome) {
+        return state.hooks(outcome);
+    }
+
+    List<Transactions.Completion> completions() {
+        return completions;
+    }
+
+    /** Gives joined work the number of its step. */
+    public void setNumber(int number) {
+        call = call.at(call.xid(), number);
+    }
+
+    /** Returns true if the application waits for the outcome. Call it in the transaction. */
+    public boolean hasHooks() {
+        return state.hasHooks() || completions.stream().anyMatch(Transactions.Completion::hasHooks);
+    }
+}

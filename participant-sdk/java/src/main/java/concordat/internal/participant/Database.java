@@ -1,0 +1,155 @@
+package concordat.internal.participant;
+
+import concordat.Transactions;
+import concordat.TryLater;
+import concordat.internal.adapters.PoolWait;
+import concordat.internal.adapters.Pools;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.sql.Types;
+import java.util.Optional;
+
+import javax.sql.DataSource;
+
+/** Runs statements on a DataSource, and the transactions of services without a framework. */
+public final class Database implements Transactions {
+    private final DataSource source;
+
+    public Database(DataSource source) {
+        this.source = source;
+    }
+
+    /**
+     * Returns the pool below a proxy that would hand out the connection of the open transaction.
+     */
+    public Database unwrapped() {
+        return new Database(Pools.unwrap(source));
+    }
+
+    /** Statements on one connection. */
+    public interface Use<T> {
+        T of(Connection connection) throws Exception;
+    }
+
+    /** Returns the first column of the first row. */
+    public static Object query(Connection connection, String sql, Object... values)
+            throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            bind(statement, values);
+            try (ResultSet rows = statement.executeQuery()) {
+                return rows.next() ? rows.getObject(1) : null;
+            }
+        }
+    }
+
+    public static void bind(PreparedStatement statement, Object... values) throws SQLException {
+        for (int i = 0; i < values.length; i++) {
+            if (values[i] == null) {
+                statement.setNull(i + 1, Types.NULL);
+            } else {
+                statement.setObject(i + 1, values[i]);
+            }
+        }
+    }
+
+    /** Ends the session, so that the pool drops the connection. */
+    public static void destroy(Connection connection) {
+        try {
+            connection.abort(Runnable::run);
+        } catch (SQLException | RuntimeException unsupported) {
+            try {
+                if (isMysql(connection)) {
+                    execute(connection, "KILL CONNECTION_ID()");
+                }
+            } catch (SQLException killed) {
+                Log.LOG.log(Level.DEBUG, "a session has ended", killed);
+            }
+        }
+    }
+
+    /** Sends all statements of the text in one message. */
+    public static Void execute(Connection connection, String sql) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            statement.setEscapeProcessing(false);
+            statement.execute(sql);
+            return null;
+        }
+    }
+
+    /** Runs the statements in autocommit mode. */
+    public <T> T use(Use<T> use) throws Exception {
+        try (Connection connection = PoolWait.connect(source)) {
+            return inMode(connection, true, use);
+        }
+    }
+
+    /** No work can have committed yet, so a lost connection becomes {@link TryLater}. */
+    public <T> T useBeforeWork(Use<T> use) throws Exception {
+        try {
+            return use(use);
+        } catch (SQLException e) {
+            Optional<TryLater> later = Failure.of(e).later();
+            throw later.isPresent() ? later.get() : e;
+        }
+    }
+
+    @Override
+    public void run(boolean isPrepared, Body body) throws Exception {
+        try (Connection connection = PoolWait.connect(source)) {
+            inMode(connection, false, same -> transact(same, body));
+        }
+    }
+
+    @Override
+    public boolean reportsFailedCommits() {
+        return true;
+    }
+
+    private static Void transact(Connection connection, Body body) throws Exception {
+        try {
+            body.run(connection, () -> {});
+            connection.commit();
+            return null;
+        } catch (Throwable thrown) {
+            try {
+                connection.rollback();
+            } catch (SQLException broken) {
+                thrown.addSuppressed(broken);
+            }
+            throw thrown;
+        }
+    }
+
+    /** Sets the autocommit mode for the statements, and restores it afterwards. */
+    static <T> T inMode(Connection connection, boolean autoCommit, Use<T> use) throws Exception {
+        if (connection.getAutoCommit() == autoCommit) {
+            return use.of(connection);
+        }
+        connection.setAutoCommit(autoCommit);
+        T result;
+        try {
+            result = use.of(connection);
+        } catch (Throwable thrown) {
+            try {
+                connection.setAutoCommit(!autoCommit);
+            } catch (SQLException broken) {
+                thrown.addSuppressed(broken);
+            }
+            throw thrown;
+        }
+        connection.setAutoCommit(!autoCommit);
+        return result;
+    }
+
+    public static boolean isMysql(Connection connection) throws SQLException {
+        String product = connection.getMetaData().getDatabaseProductName();
+        return "MySQL".equals(product) || "MariaDB".equals(product);
+    }
+}

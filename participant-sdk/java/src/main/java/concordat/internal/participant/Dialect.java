@@ -1,0 +1,105 @@
+package concordat.internal.participant;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
+
+import concordat.Event;
+import concordat.Events;
+import concordat.KafkaRecord;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+
+/** The SQL for one kind of database. Answers are the JSON bodies of responses. Thread-safe. */
+public interface Dialect {
+    /** Reads the state of the installation. Returns its problem, with the remedy. */
+    Optional<String> refresh() throws Exception;
+
+    /** Returns true once {@link #refresh} has succeeded. Only events work before that. */
+    boolean isInstalled();
+
+    /** Returns false if the installation is too old for ballots and reservations. */
+    boolean isCurrent();
+
+    /** Returns true while a repair of the database would enable more features. */
+    boolean awaitsRepair();
+
+    /** Returns true if the server has a synchronous standby, for which {@link #answer} waits. */
+    boolean needsConfirmation();
+
+    /** Returns what the installation lacks for joined work, with the remedy. */
+    Optional<String> joiningProblem();
+
+    WorkTransaction newTransaction();
+
+    /** Records a prepare. Returns its answer, or null if the work must run. */
+    String enter(Call call) throws Exception;
+
+    /**
+     * Records several prepares. Returns the positions of those whose work must run. The others
+     * still need {@link #enter}.
+     */
+    default Set<Integer> enterAll(List<Call> calls) throws Exception {
+        return Set.of();
+    }
+
+    /** Does the same as {@link #enter} for a reservation. */
+    String enterReservation(Call call, boolean releaseWhenBegun) throws Exception;
+
+    /**
+     * Repeats a vote without the application's pool, which may be waiting for the rows of this very
+     * branch.
+     */
+    Optional<String> earlierVote(Call call) throws Exception;
+
+    /** Answers the prepare of a joined step. */
+    String vote(Call call) throws Exception;
+
+    /** Answers an operation from what the database knows. */
+    String answer(String operation, Call call) throws Exception;
+
+    /** Refuses the branch for good, unless it has an outcome, and answers the operation. */
+    String refuse(String operation, Call call, Failure failure) throws Exception;
+
+    /** Answers a commit or an abort. `onEnded` runs if this call has ended a prepared branch. */
+    String finish(Call call, Runnable onEnded) throws Exception;
+
+    /** Answers a call that is neither work nor a decision. */
+    String serve(Call call) throws Exception;
+
+    JsonNode inDoubt(Duration age) throws Exception;
+
+    JsonNode reservationsInDoubt(Set<String> participants, Duration age) throws Exception;
+
+    /** Returns those of the prepared branches that have ended, each with its outcome. */
+    JsonNode outcomes(ArrayNode branches) throws Exception;
+
+    JsonNode propose(Call call, int overdueMs) throws Exception;
+
+    JsonNode tally(Call call, String ballot, ArrayNode answers) throws Exception;
+
+    /** Deletes some records of old branches. Returns true if there may be more. */
+    boolean forget() throws Exception;
+
+    /**
+     * A new token is raised in a transaction of its own, so that a rollback does not admit older
+     * ones again. That can wait for prepared branches, so it takes no connection for decisions.
+     */
+    void fence(Connection connection, String lock, long token) throws Exception;
+
+    UUID publish(Connection connection, Event event, String payload, String headers)
+            throws SQLException;
+
+    /** Records a Kafka record for the consumer. Returns true if it was recorded before. */
+    boolean seen(Connection connection, String consumer, KafkaRecord record) throws SQLException;
+
+    /** Runs the effect, and throws if it has caught an error that cost it its transaction. */
+    void runIntact(Connection connection, Events.Effect effect) throws Exception;
+}

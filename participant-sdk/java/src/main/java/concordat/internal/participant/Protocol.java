@@ -1,0 +1,179 @@
+package concordat.internal.participant;
+
+import concordat.Refused;
+import concordat.Reply;
+import concordat.Transactions.Outcome;
+import concordat.TryLater;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Replies;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Optional;
+
+/**
+ * A participant's side of the protocol, for work that is prepared or commits in one phase.
+ * Thread-safe.
+ */
+public final class Protocol {
+    private static final int LONGEST_VOTE_PAUSE_MS = 64;
+    private static final String YES = "{\"status\": 200, \"vote\": \"yes\"}";
+
+    private final Worker worker;
+    private final Functions functions;
+    private final Reservations reservations;
+    private final Metrics metrics;
+    private final Entries entries = new Entries();
+
+    public Protocol(Worker worker, Functions functions, Metrics metrics) {
+        this.worker = worker;
+        this.functions = functions;
+        this.reservations = new Reservations(worker, metrics);
+        this.metrics = metrics;
+    }
+
+    /** Lets a prepare share the statement for its record. Returns null for other calls. */
+    public Entries.Entry announce(Call call) {
+        boolean isShared = call.isPrepare() && functions.reservation(call).isEmpty();
+        return isShared ? entries.announce(call) : null;
+    }
+
+    public Reply answer(Call call) throws Exception {
+        return answer(call, null);
+    }
+
+    /** `entry` is the result of {@link #announce}. */
+    public Reply answer(Call call, Entries.Entry entry) throws Exception {
+        if (call.isVote()) {
+            return vote(call);
+        } else if (!call.isWork() && !call.isDecision()) {
+            return Replies.of(worker.database().serve(call));
+        }
+        Optional<Functions.Reserving> reservation = functions.reservation(call);
+        if (reservation.isPresent()) {
+            return reservations.answer(call, reservation.get());
+        } else if (call.isDecision()) {
+            return finish(call);
+        }
+        return call.isPrepare() ? prepare(call, entry) : commitInOnePhase(call);
+    }
+
+    /**
+     * The request may be preparing at another replica, so only the database can tell when it is
+     * done.
+     */
+    private Reply vote(Call call) throws Exception {
+        Reply reply = Replies.of(worker.database().vote(call));
+        for (int pause = 1; reply.status() == 503 && pause <= LONGEST_VOTE_PAUSE_MS; pause *= 2) {
+            Thread.sleep(pause);
+            reply = Replies.of(worker.database().vote(call));
+        }
+        return reply;
+    }
+
+    private String enter(Call call, Entries.Entry entry) throws Exception {
+        Dialect database = worker.database();
+        try {
+            if (entry != null && entry.enter(database)) {
+                return null;
+            }
+        } catch (TryLater unavailable) {
+            return database.earlierVote(call).orElseThrow(() -> unavailable);
+        }
+        return database.enter(call);
+    }
+
+    private Reply prepare(Call call, Entries.Entry entry) throws Exception {
+        WorkTransaction transaction = worker.database().newTransaction();
+        Optional<Failure> refusal = transaction.refusal().map(Refused::new).map(Failure::of);
+        String known =
+                refusal.isPresent()
+                        ? worker.database().refuse("prepare", call, refusal.get())
+                        : enter(call, entry);
+        if (known != null) {
+            return Replies.of(known);
+        }
+        Attempt attempt = worker.run(call, transaction, true, new Work(call, transaction));
+        if (attempt.failure().isPresent()) {
+            Reply reply = worker.answerFailure(attempt);
+            return attempt.stage() == Attempt.Stage.CONNECTING
+                    ? worker.database().earlierVote(call).map(Replies::of).orElse(reply)
+                    : reply;
+        } else if (!attempt.hasSucceeded()) {
+            return worker.confirm(attempt);
+        }
+        worker.hooks().keep(attempt, true);
+        return worker.database().needsConfirmation()
+                ? Replies.of(worker.database().answer("prepare", call))
+                : new Reply(200, YES);
+    }
+
+    private Reply commitInOnePhase(Call call) throws Exception {
+        Work work = new Work(call, worker.database().newTransaction());
+        Attempt attempt = worker.run(call, work.transaction, false, work);
+        Reply reply;
+        if (attempt.failure().isPresent()) {
+            reply = worker.answerFailure(attempt);
+        } else if (attempt.hasSucceeded()
+                && worker.store().reportsFailedCommits()
+                && !worker.database().needsConfirmation()) {
+            worker.hooks().complete(attempt, Outcome.COMMITTED);
+            reply = Replies.committed(work.result);
+        } else {
+            reply = worker.confirm(attempt);
+        }
+        if (reply.status() == 200 && attempt.branch() != null) {
+            metrics.countOutcome(attempt.hasSucceeded());
+        }
+        return reply;
+    }
+
+    /** Commits or aborts a prepared transaction, whatever its state. */
+    public Reply finish(Call call) throws Exception {
+        boolean commits = call.operation().equals("commit");
+        Runnable onEnded =
+                () -> {
+                    metrics.countOutcome(commits);
+                    worker.hooks().decided(call, commits);
+                };
+        return Replies.of(worker.database().finish(call, onEnded));
+    }
+
+    /** The work of a branch between its claim and its ending. */
+    private final class Work implements Attempt.Steps {
+        private final Call call;
+        private final WorkTransaction transaction;
+        private String result; // JSON
+
+        Work(Call call, WorkTransaction transaction) {
+            this.call = call;
+            this.transaction = transaction;
+        }
+
+        @Override
+        public boolean claim(Connection connection) throws SQLException {
+            return transaction.claim(connection, call);
+        }
+
+        @Override
+        public void work(Connection guarded) throws Exception {
+            Object value = functions.run(guarded, call);
+            result = value == null || call.isPrepare() ? null : Json.write(worker.codec(), value);
+        }
+
+        @Override
+        public void end(Connection connection) throws SQLException {
+            if (call.isPrepare()) {
+                transaction.prepare(connection);
+            } else {
+                transaction.leave(
+                        connection,
+                        call,
+                        call.isUndo() ? call.payload().path("branch").asInt() : null,
+                        result);
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+package concordat.internal.participant;
+
+import com.fasterxml.jackson.databind.JsonNode;
+
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Part;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Optional;
+
+/**
+ * The library's statements before and after the work of one attempt, in the store's transaction.
+ */
+public interface WorkTransaction {
+    /** The result of {@link #abandon}. */
+    enum Remains {
+        /** The store's own rollback does all that is needed. */
+        LEFT_TO_STORE,
+        ROLLED_BACK,
+        /** The connection is lost, and the work with it. */
+        DISCONNECTED,
+        /** The work may be prepared or committed. */
+        UNKNOWN
+    }
+
+    /** Returns why this transaction cannot be prepared. */
+    Optional<String> refusal();
+
+    /** Returns true if the library commits, and leaves the store an empty transaction. */
+    default boolean commitsItself() {
+        return false;
+    }
+
+    /** Returns true after such a commit. */
+    default boolean hasCommitted() {
+        return false;
+    }
+
+    /** Returns true if the work must not send this text. Any thread may call it. */
+    default boolean isEndedBy(String sql) {
+        return false;
+    }
+
+    /** Returns false if another call has the branch. */
+    boolean claim(Connection connection, Call call) throws SQLException;
+
+    void prepare(Connection connection) throws SQLException;
+
+    /** Ends work that commits in one phase. */
+    void leave(Connection connection, Call call, Integer undoes, String result) throws SQLException;
+
+    /** Returns an object with the reservation's payload, or null if the function must not run. */
+    JsonNode claimReservation(Connection connection, Call call) throws SQLException;
+
+    void leaveReservation(Connection connection, Call call) throws SQLException;
+
+    /** Returns false if the service already takes part. */
+    boolean join(Connection connection, Call call, Part.Access access) throws SQLException;
+
+    /** Ends joined work. Returns true if it needs a step. */
+    boolean leaveJoined(Connection connection, Part part, boolean hasHooks) throws SQLException;
+
+    /** Prepares joined work. Returns false if its branch is aborted. */
+    boolean prepareJoined(Connection connection, Call call) throws SQLException;
+
+    /** Gives the work up, so that the store can roll back and reuse the connection. */
+    default Remains abandon(Connection connection) {
+        return Remains.LEFT_TO_STORE;
+    }
+}

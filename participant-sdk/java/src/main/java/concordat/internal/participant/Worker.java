@@ -1,0 +1,110 @@
+package concordat.internal.participant;
+
+import concordat.Branch;
+import concordat.Events;
+import concordat.PayloadCodec;
+import concordat.Reply;
+import concordat.Transactions;
+import concordat.Transactions.Outcome;
+import concordat.TryLater;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Replies;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.util.Optional;
+
+/**
+ * Runs functions of the application in transactions, and turns their failures into answers.
+ * Thread-safe.
+ */
+public record Worker(
+        Dialects dialects,
+        Transactions store,
+        Hooks hooks,
+        Events events,
+        PayloadCodec codec,
+        NewBranch newBranch) {
+    /** The constructor of {@link Branch}, which is not public. */
+    public interface NewBranch {
+        Branch create(Call call, Worker worker, Connection connection, BranchState state);
+    }
+
+    public Dialect database() throws Exception {
+        return dialects.connect();
+    }
+
+    public Attempt newAttempt(Call call, WorkTransaction transaction) {
+        return new Attempt(
+                call,
+                transaction,
+                (connection, state) -> newBranch.create(call, this, connection, state));
+    }
+
+    Attempt run(Call call, WorkTransaction transaction, boolean isPrepared, Attempt.Steps steps) {
+        Attempt attempt = newAttempt(call, transaction);
+        attempt.run(store, isPrepared || transaction.commitsItself(), steps);
+        return attempt;
+    }
+
+    /** Answers a prepare or a commit in one phase whose attempt has failed, and runs the hooks. */
+    Reply answerFailure(Attempt attempt) throws Exception {
+        Call call = attempt.call();
+        Failure failure = attempt.failure().orElseThrow();
+        if (attempt.hasUnknownEffect()) {
+            hooks.keep(attempt, false);
+            Log.LOG.log(
+                    Level.ERROR,
+                    call.key() + ": the effect of the work is unknown: " + failure.reason());
+            return Replies.refusal(500, failure.reason());
+        }
+        Outcome outcome =
+                attempt.stage() == Attempt.Stage.ENDED ? Outcome.UNKNOWN : Outcome.ABORTED;
+        try {
+            Optional<TryLater> later = attempt.later();
+            log(call, failure, later.isEmpty());
+            if (later.isPresent()) {
+                return Replies.later(later.get());
+            }
+            Reply reply = Replies.of(database().refuse(call.operation(), call, failure));
+            outcome = Replies.isAborted(reply) ? Outcome.ABORTED : outcome;
+            return reply;
+        } finally {
+            hooks.complete(attempt, outcome);
+        }
+    }
+
+    private static void log(Call call, Failure failure, boolean isRefused) {
+        if (!failure.isDeliberate()) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    call.key() + ": " + failure.reason(),
+                    isRefused && !failure.isConflict() ? failure.thrown() : null);
+        }
+    }
+
+    /** Answers an attempt that has not failed from what the database knows, and runs the hooks. */
+    Reply confirm(Attempt attempt) throws Exception {
+        Outcome outcome = attempt.hasSucceeded() ? Outcome.UNKNOWN : Outcome.ABORTED;
+        try {
+            Reply reply = Replies.of(database().answer(attempt.call().operation(), attempt.call()));
+            boolean isDone =
+                    reply.status() == 200
+                            && Replies.isAborted(reply)
+                                    == attempt.call().operation().equals("abort");
+            if (attempt.hasSucceeded() && isDone) {
+                outcome = Outcome.COMMITTED;
+            }
+            return reply;
+        } finally {
+            hooks.complete(
+                    attempt,
+                    attempt.hasSucceeded()
+                                    && (attempt.hasCommitted() || store.reportsFailedCommits())
+                            ? Outcome.COMMITTED
+                            : outcome);
+        }
+    }
+}

@@ -1,0 +1,404 @@
+package concordat.internal.postgres;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ArrayNode;
+
+import concordat.Event;
+import concordat.Events;
+import concordat.KafkaRecord;
+import concordat.TryLater;
+import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.events.KafkaRecords;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.DecisionConnections;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.WorkTransaction;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Replies;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * The SQL for PostgreSQL. The functions in the service's database decide what a call means;
+ * docs/reference/contract.md describes them. Thread-safe.
+ */
+public final class Postgres implements Dialect {
+    public static final String INSTALL =
+            "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
+    private static final int NEWEST_VERSION = 2;
+
+    /**
+     * There is no such prepared transaction, it is another database's, or another replica is ending
+     * it.
+     */
+    private static final Set<String> NOT_HERE = Set.of("42704", "0A000", "55000");
+
+    /** Takes the place of concordat_outcomes() in version 1 of the functions. */
+    private static final String OUTCOMES_OF_VERSION_1 =
+            """
+            SELECT coalesce(jsonb_agg(jsonb_build_object('xid', b.xid, 'branch', b.branch, 'outcome',
+                       CASE s.state WHEN 'committed' THEN s.state ELSE 'aborted' END)), '[]')::text
+              FROM jsonb_to_recordset(?::jsonb) AS b (xid text, branch integer),
+                   concordat_state(b.xid, b.branch) AS s
+             WHERE s.state <> 'prepared'
+            """;
+
+    /** The result of concordat_ready(). */
+    private record SchemaInfo(int version, String schema, String prefix, boolean confirm) {}
+
+    private final Database application;
+    private final DecisionConnections decisions;
+    private final int maxPrepares; // 0 without prepared transactions
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+    private volatile SchemaInfo info;
+    private volatile boolean canJoin;
+
+    public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
+        this.application = application;
+        this.decisions = decisions;
+        this.maxPrepares = maxPrepares;
+    }
+
+    /** The commit of a failed transaction would roll back without an error. */
+    @Override
+    public void runIntact(Connection connection, Events.Effect effect) throws Exception {
+        effect.run(connection);
+        if (Pgjdbc.isInState(connection, "FAILED")) {
+            throw new SQLException("a statement has failed, and its exception was caught", "25P02");
+        }
+    }
+
+    @Override
+    public Optional<String> refresh() throws Exception {
+        JsonNode ready = Json.parse(decisions.use(this::ready));
+        info =
+                new SchemaInfo(
+                        ready.path("version").asInt(),
+                        ready.path("schema").asText(),
+                        ready.path("prefix").asText(),
+                        ready.path("confirm").asBoolean());
+        if (!isCurrent() && !hasWarned.getAndSet(true)) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    "Concordat's functions are of version 0.4.0, so no ballot starts and there are no reservations: "
+                            + INSTALL);
+        }
+        return Optional.ofNullable(ready.path("problem").asText(null));
+    }
+
+    private String ready(Connection connection) throws SQLException {
+        String product = connection.getMetaData().getDatabaseProductName();
+        if (!product.equals("PostgreSQL")) {
+            throw new Failure.Explained(
+                    "this library needs PostgreSQL, MySQL or MariaDB, and the DataSource leads to "
+                            + product
+                            + ": pass the DataSource of such a database");
+        }
+        try {
+            return (String) Database.query(connection, "SELECT concordat_ready(?)", maxPrepares);
+        } catch (SQLException e) {
+            if ("42883".equals(e.getSQLState())) {
+                throw new Failure.Explained(
+                        "the database lacks Concordat's functions, or search_path does not lead to them: "
+                                + INSTALL);
+            }
+            throw e;
+        }
+    }
+
+    @Override
+    public boolean awaitsRepair() {
+        return !isCurrent();
+    }
+
+    @Override
+    public WorkTransaction newTransaction() {
+        return new PostgresTransaction(this, maxPrepares > 0);
+    }
+
+    @Override
+    public boolean isInstalled() {
+        return info != null;
+    }
+
+    @Override
+    public boolean isCurrent() {
+        return info != null && info.version >= NEWEST_VERSION;
+    }
+
+    @Override
+    public boolean needsConfirmation() {
+        return info.confirm;
+    }
+
+    /** Calls a function in its own schema, because the work may have changed search_path. */
+    Object call(Connection connection, String function, Object... values) throws SQLException {
+        return Database.query(connection, select(function, values.length), values);
+    }
+
+    String select(String function, int arguments) {
+        String schema = info == null ? "" : info.schema + ".";
+        String parameters = String.join(", ", Collections.nCopies(arguments, "?"));
+        return "SELECT " + schema + "concordat_" + function + "(" + parameters + ")";
+    }
+
+    private String decide(String function, Object... values) throws Exception {
+        return (String) decisions.use(connection -> call(connection, function, values));
+    }
+
+    @Override
+    public String enter(Call call) throws Exception {
+        try {
+            return enter("enter", call, call.work());
+        } catch (TryLater unavailable) {
+            return earlierVote(call).orElseThrow(() -> unavailable);
+        }
+    }
+
+    @Override
+    public Set<Integer> enterAll(List<Call> calls) throws Exception {
+        if (!isCurrent()) {
+            return Set.of();
+        }
+        ArrayNode listed = Json.MAPPER.createArrayNode();
+        for (Call call : calls) {
+            ArrayNode arguments = listed.addArray().add(call.xid()).add(call.branch());
+            arguments.add(call.body().toString()).add(call.payload().toString()).add(call.work());
+        }
+        String text = listed.toString();
+        Object positions =
+                application.useBeforeWork(connection -> call(connection, "enter_all", text));
+        Set<Integer> entered = new HashSet<>();
+        Json.parse((String) positions).forEach(position -> entered.add(position.asInt()));
+        return entered;
+    }
+
+    @Override
+    public Optional<String> earlierVote(Call call) throws Exception {
+        try {
+            return Optional.ofNullable(
+                    decide(
+                            "enter",
+                            call.xid(),
+                            call.branch(),
+                            call.body().toString(),
+                            call.payload().toString(),
+                            call.work()));
+        } catch (SQLException | TryLater unavailable) {
+            return Optional.empty();
+        }
+    }
+
+    @Override
+    public String enterReservation(Call call, boolean releaseWhenBegun) throws Exception {
+        return enter("enter_reservation", call, releaseWhenBegun);
+    }
+
+    private String enter(String function, Call call, Object lastArgument) throws Exception {
+        Object[] values = {
+            call.xid(),
+            call.branch(),
+            call.body().toString(),
+            call.payload().toString(),
+            lastArgument
+        };
+        return (String) application.useBeforeWork(connection -> call(connection, function, values));
+    }
+
+    @Override
+    public Optional<String> joiningProblem() {
+        try {
+            if (!canJoin) {
+                canJoin =
+                        (Boolean)
+                                decisions.use(
+                                        connection ->
+                                                Database.query(
+                                                        connection,
+                                                        "SELECT to_regproc(?) IS NOT NULL",
+                                                        info.schema + ".concordat_join"));
+            }
+        } catch (Exception e) {
+            return Optional.of(Failure.of(e).reason());
+        }
+        return canJoin
+                ? Optional.empty()
+                : Optional.of("joined transactions need newer functions: " + INSTALL);
+    }
+
+    @Override
+    public String vote(Call call) throws Exception {
+        return decide("vote", call.xid(), call.branch(), call.body().toString());
+    }
+
+    @Override
+    public String answer(String operation, Call call) throws Exception {
+        return decide(
+                "answer",
+                operation,
+                call.xid(),
+                call.branch(),
+                operation.equals("abort") ? "the transaction was aborted" : null);
+    }
+
+    @Override
+    public String refuse(String operation, Call call, Failure failure) throws Exception {
+        String reason = failure.reason();
+        String state = failure.state();
+        if (failure.isConflict()) {
+            reason = "retryable: " + (state.isEmpty() ? "" : "SQLSTATE " + state + ": ") + reason;
+            state = "";
+        }
+        return decide("answer", operation, call.xid(), call.branch(), reason, state);
+    }
+
+    @Override
+    public String serve(Call call) throws Exception {
+        return decide(
+                "serve",
+                call.operation(),
+                call.xid(),
+                call.branch(),
+                call.body().toString(),
+                call.capability());
+    }
+
+    @Override
+    public String finish(Call call, Runnable onEnded) throws Exception {
+        boolean commits = call.operation().equals("commit");
+        if (endPrepared(call, commits)) {
+            onEnded.run();
+            if (commits && !needsConfirmation()) {
+                return Replies.committed(null).body();
+            }
+        }
+        return answer(call.operation(), call);
+    }
+
+    /** Commits or rolls back a prepared transaction. Returns false if there is none. */
+    private boolean endPrepared(Call call, boolean commits) throws Exception {
+        String name = info.prefix + ":" + call.xid() + ":" + call.branch();
+        String sql = (commits ? "COMMIT" : "ROLLBACK") + " PREPARED '" + name + "'";
+        try {
+            decisions.use(connection -> Database.execute(connection, sql));
+            return true;
+        } catch (SQLException e) {
+            if (!NOT_HERE.contains(String.valueOf(e.getSQLState()))) {
+                throw e;
+            }
+            refresh(); // the prefix may have changed
+            return false;
+        }
+    }
+
+    @Override
+    public JsonNode inDoubt(Duration age) throws Exception {
+        return Json.parse(decide("in_doubt", (int) age.toMillis()));
+    }
+
+    @Override
+    public JsonNode reservationsInDoubt(Set<String> participants, Duration age) throws Exception {
+        return Json.parse(
+                decide(
+                        "reservations_in_doubt",
+                        Json.MAPPER.writeValueAsString(participants),
+                        (int) age.toMillis()));
+    }
+
+    @Override
+    public JsonNode outcomes(ArrayNode branches) throws Exception {
+        if (isCurrent()) {
+            return Json.parse(decide("outcomes", branches.toString()));
+        }
+        return Json.parse(
+                (String)
+                        decisions.use(
+                                connection ->
+                                        Database.query(
+                                                connection,
+                                                OUTCOMES_OF_VERSION_1,
+                                                branches.toString())));
+    }
+
+    @Override
+    public JsonNode propose(Call call, int overdueMs) throws Exception {
+        return Json.parse(decide("propose", call.xid(), call.branch(), overdueMs));
+    }
+
+    @Override
+    public JsonNode tally(Call call, String ballot, ArrayNode answers) throws Exception {
+        return Json.parse(decide("tally", call.xid(), call.branch(), ballot, answers.toString()));
+    }
+
+    @Override
+    public boolean forget() throws Exception {
+        return (Integer) decisions.use(connection -> call(connection, "forget")) >= 1000;
+    }
+
+    @Override
+    public void fence(Connection connection, String lock, long token) throws Exception {
+        String isRaised =
+                "SELECT true FROM "
+                        + info.schema
+                        + ".concordat_fence WHERE name = ? AND token >= ?";
+        if (Database.query(connection, isRaised, lock, token) == null) {
+            Object timeout = Database.query(connection, "SHOW lock_timeout");
+            application
+                    .unwrapped()
+                    .run(
+                            false,
+                            (apart, flush) -> {
+                                Database.query(
+                                        apart,
+                                        "SELECT set_config('lock_timeout', ?, true)",
+                                        timeout);
+                                call(apart, "fence", lock, token);
+                            });
+        }
+        call(connection, "fenced", lock, token);
+    }
+
+    @Override
+    public UUID publish(Connection connection, Event event, String payload, String headers)
+            throws SQLException {
+        return (UUID)
+                call(
+                        connection,
+                        "publish",
+                        event.topic(),
+                        payload,
+                        event.key(),
+                        event.type(),
+                        headers);
+    }
+
+    @Override
+    public boolean seen(Connection connection, String consumer, KafkaRecord record)
+            throws SQLException {
+        return (Boolean)
+                call(
+                        connection,
+                        "seen",
+                        consumer,
+                        record.topic(),
+                        record.partition(),
+                        record.offset(),
+                        record.timestamp(),
+                        KafkaRecords.id(record),
+                        record.headers().get("ce_source"),
+                        KafkaRecords.createdAt(record));
+    }
+}

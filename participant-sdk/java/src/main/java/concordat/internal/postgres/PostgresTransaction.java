@@ -1,0 +1,117 @@
+package concordat.internal.postgres;
+
+import com.fasterxml.jackson.databind.JsonNode;
+
+import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.WorkTransaction;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Part;
+
+import java.sql.Connection;
+import java.sql.PreparedStatement;
+import java.sql.SQLException;
+import java.util.Optional;
+
+/** A transaction on PostgreSQL. Each claim returns the SQL that ends its work. */
+final class PostgresTransaction implements WorkTransaction {
+    private static final String BEGIN = "; BEGIN";
+
+    private final Postgres database;
+    private final boolean mayPrepare;
+    private String ending;
+
+    PostgresTransaction(Postgres database, boolean mayPrepare) {
+        this.database = database;
+        this.mayPrepare = mayPrepare;
+    }
+
+    @Override
+    public Optional<String> refusal() {
+        return mayPrepare
+                ? Optional.empty()
+                : Optional.of(
+                        "this service has switched prepared transactions off: use a saga or a reservation");
+    }
+
+    @Override
+    public boolean claim(Connection connection, Call call) throws SQLException {
+        return claimBy(connection, "claim", call.xid(), call.branch(), !call.isPrepare());
+    }
+
+    private boolean claimBy(Connection connection, String function, Object... values)
+            throws SQLException {
+        ending = (String) database.call(connection, function, values);
+        return ending != null;
+    }
+
+    /** Without the last BEGIN, pgjdbc has no rollback to send. */
+    @Override
+    public void prepare(Connection connection) throws SQLException {
+        boolean needsNoBegin = ending.endsWith(BEGIN) && Pgjdbc.beginsTransactions(connection);
+        int end = ending.length() - (needsNoBegin ? BEGIN.length() : 0);
+        Database.execute(connection, ending.substring(0, end));
+    }
+
+    @Override
+    public void leave(Connection connection, Call call, Integer undoes, String result)
+            throws SQLException {
+        String sql = ending + "; " + database.select("leave", 4);
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            Database.bind(statement, call.xid(), call.branch(), undoes, result);
+            statement.execute();
+        }
+    }
+
+    @Override
+    public JsonNode claimReservation(Connection connection, Call call) throws SQLException {
+        Object text =
+                database.call(
+                        connection,
+                        "claim_reservation",
+                        call.operation(),
+                        call.xid(),
+                        call.branch());
+        if (text == null) {
+            return null;
+        }
+        JsonNode claim = Json.parse((String) text);
+        ending = claim.path("ending").asText();
+        return claim;
+    }
+
+    @Override
+    public void leaveReservation(Connection connection, Call call) throws SQLException {
+        Database.execute(connection, ending);
+        String payload = call.isPrepare() ? call.payload().toString() : null;
+        database.call(
+                connection,
+                "leave_reservation",
+                call.operation(),
+                call.xid(),
+                call.branch(),
+                payload);
+    }
+
+    @Override
+    public boolean join(Connection connection, Call call, Part.Access access) throws SQLException {
+        return claimBy(connection, "join", call.xid(), call.participant(), access.word());
+    }
+
+    @Override
+    public boolean leaveJoined(Connection connection, Part part, boolean hasHooks)
+            throws SQLException {
+        Database.execute(connection, ending);
+        return (Boolean) database.call(connection, "has_written", part.xid()) || hasHooks;
+    }
+
+    @Override
+    public boolean prepareJoined(Connection connection, Call call) throws SQLException {
+        if (!claimBy(connection, "claim_joined", call.xid(), call.branch())) {
+            return false;
+        }
+        prepare(connection);
+        return true;
+    }
+}

@@ -1,0 +1,260 @@
+package concordat.internal.recovery;
+
+import com.fasterxml.jackson.databind.JsonNode;
+
+import concordat.Group;
+import concordat.Reply;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Functions;
+import concordat.internal.participant.Hooks;
+import concordat.internal.participant.Metrics;
+import concordat.internal.participant.Protocol;
+import concordat.internal.shared.Call;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Requests;
+import concordat.internal.shared.Threads;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * The background thread of a service. Each second it ends branches in doubt, runs the hooks of
+ * branches that other replicas have ended, and renews the registrations. Each hour it removes old
+ * rows.
+ */
+public final class Recovery {
+    private static final long HOUR = Duration.ofHours(1).toNanos();
+    private static final Duration LONGEST_JOIN = Duration.ofSeconds(5);
+    private static final int LONG_IN_DOUBT_MS = 60_000;
+    private static final int MOST_RESERVATIONS = 100;
+
+    /**
+     * `url` is the service's own, or null. With `groups` there are no `coordinators`, so inquiries
+     * go only to the nodes that a branch names.
+     */
+    public record Settings(
+            Requests requests,
+            List<String> coordinators,
+            List<Group> groups,
+            String url,
+            Duration grace) {}
+
+    private interface Task {
+        void run() throws Exception;
+    }
+
+    private final Settings settings;
+    private final Protocol protocol;
+    private final Dialects dialects;
+    private final Functions functions;
+    private final Hooks hooks;
+    private final Metrics metrics;
+    private final Thread thread = Threads.named("concordat").newThread(this::pollUntilStopped);
+    private final AtomicBoolean isStarted = new AtomicBoolean();
+    private final CountDownLatch stopped = new CountDownLatch(1);
+
+    /** Reservations need the application's pool. Prepared branches must not wait behind them. */
+    private final Executor reservations =
+            Threads.pool("concordat-reservations", 1, MOST_RESERVATIONS);
+
+    private final Set<String> endingReservations = ConcurrentHashMap.newKeySet();
+    private final Map<String, Registration> registrations = new ConcurrentHashMap<>();
+    private final Map<String, String> troubles =
+            new ConcurrentHashMap<>(); // the last one of each task
+    private volatile boolean isRegistering;
+    private long forgottenAt = System.nanoTime() - HOUR;
+
+    public Recovery(
+            Settings settings,
+            Protocol protocol,
+            Dialects dialects,
+            Functions functions,
+            Hooks hooks,
+            Metrics metrics) {
+        Registration.checkUrl(settings.url, settings.coordinators);
+        settings.groups.forEach(group -> Registration.checkUrl(settings.url, group.coordinators()));
+        this.settings = settings;
+        this.protocol = protocol;
+        this.dialects = dialects;
+        this.functions = functions;
+        this.hooks = hooks;
+        this.metrics = metrics;
+    }
+
+    public void start() {
+        if (!isStarted.getAndSet(true)) {
+            thread.start();
+        }
+    }
+
+    public void stop() {
+        stopped.countDown();
+        thread.interrupt();
+        try {
+            thread.join(LONGEST_JOIN.toMillis());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /**
+     * Registers the participants from now on. {@link #problem} names those that are not registered.
+     */
+    public void register() {
+        isRegistering = true;
+        for (String name : functions.names()) {
+            register(name, name, settings.coordinators);
+            for (Group group : settings.groups) {
+                register(name + " in the group " + group.name(), name, group.coordinators());
+            }
+        }
+    }
+
+    private void register(String subject, String name, List<String> nodes) {
+        if (settings.url != null && !nodes.isEmpty()) {
+            registrations.computeIfAbsent(
+                    subject, key -> new Registration(name, settings.url, nodes, settings.requests));
+        }
+    }
+
+    /** A service with branches in doubt stays ready, because their outcomes must reach it. */
+    public Optional<String> problem() {
+        return metrics.hasBranchesInDoubt()
+                ? Optional.empty()
+                : registrations.values().stream()
+                        .map(Registration::problem)
+                        .filter(Objects::nonNull)
+                        .findFirst();
+    }
+
+    private void pollUntilStopped() {
+        try {
+            while (stopped.getCount() > 0) {
+                poll();
+                stopped.await(1, TimeUnit.SECONDS);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void poll() {
+        Inquiries inquiries = new Inquiries(settings, dialects, functions, metrics);
+        if (isRegistering) {
+            register();
+        }
+        registrations.forEach(
+                (name, registration) -> {
+                    if (registration.isDue()) {
+                        attempt(name, () -> registration.attempt(inquiries::request));
+                    }
+                });
+        if (dialects.installed().map(Dialect::awaitsRepair).orElse(true)) {
+            dialects.check();
+        }
+        // Without an installation, start() and readiness say what is wrong.
+        if (dialects.installed().isPresent()) {
+            attempt("hooks of branches", () -> hooks.poll(dialects.connect()));
+            attempt("branches in doubt", () -> endAll(inquiries));
+            attempt("old branches", this::forget);
+        }
+    }
+
+    /** Logs what goes wrong, each trouble once. The next poll may succeed. */
+    private void attempt(String what, Task task) {
+        try {
+            task.run();
+            troubles.remove(what);
+        } catch (Exception e) {
+            String trouble = Failure.of(e).reason();
+            if (!trouble.equals(troubles.put(what, trouble)) && stopped.getCount() > 0) {
+                Log.LOG.log(Level.WARNING, what + ": " + trouble);
+            }
+        }
+    }
+
+    private void endAll(Inquiries inquiries) throws Exception {
+        Dialect database = dialects.connect();
+        List<JsonNode> branches = new ArrayList<>();
+        database.inDoubt(settings.grace).forEach(branches::add);
+        int prepared = branches.size();
+        if (isRegistering && database.isCurrent() && !functions.reservationNames().isEmpty()) {
+            database.reservationsInDoubt(functions.reservationNames(), settings.grace)
+                    .forEach(branches::add);
+        }
+        metrics.setInDoubt(branches);
+        Set<String> keys = new HashSet<>();
+        for (int i = 0; i < branches.size(); i++) {
+            JsonNode branch = branches.get(i);
+            boolean isReservation = i >= prepared;
+            String key = Call.inDoubt(branch).key();
+            keys.add(key);
+            attempt(key, () -> end(branch, isReservation, inquiries));
+        }
+        troubles.keySet().removeIf(what -> what.contains("/") && !keys.contains(what));
+    }
+
+    private void end(JsonNode branch, boolean isReservation, Inquiries inquiries) throws Exception {
+        Optional<Inquiries.Decision> decision = inquiries.decisionFor(branch);
+        if (decision.isEmpty()) {
+            if (branch.path("age_ms").asLong() > LONG_IN_DOUBT_MS) {
+                throw new Failure.Explained(
+                        "prepared for more than a minute, and neither coordinators nor participants know the outcome");
+            }
+            return;
+        }
+        Call call = Call.inDoubt(branch).as(decision.get().operation());
+        if (!isReservation) {
+            count(call, protocol.finish(call), decision.get());
+        } else if (endingReservations.size() < MOST_RESERVATIONS
+                && endingReservations.add(call.key())) {
+            reservations.execute(() -> endReservation(call, decision.get()));
+        }
+    }
+
+    private void endReservation(Call call, Inquiries.Decision decision) {
+        try {
+            if (stopped.getCount() > 0) {
+                attempt(
+                        "reservations in doubt",
+                        () -> count(call, protocol.answer(call), decision));
+            }
+        } finally {
+            endingReservations.remove(call.key());
+        }
+    }
+
+    private void count(Call call, Reply reply, Inquiries.Decision decision) {
+        metrics.countAlarm(call, reply);
+        if (reply.status() == 200) {
+            metrics.countRecovery(decision.source());
+        }
+    }
+
+    /** Deletes old rows for at most a second in each poll, until none is left. */
+    private void forget() throws Exception {
+        if (System.nanoTime() - forgottenAt >= HOUR) {
+            long until = System.nanoTime() + Duration.ofSeconds(1).toNanos();
+            while (dialects.connect().forget()) {
+                if (until - System.nanoTime() < 0) {
+                    return;
+                }
+            }
+            forgottenAt = System.nanoTime();
+        }
+    }
+}

@@ -1,0 +1,111 @@
+package concordat.internal.recovery;
+
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Json;
+import concordat.internal.shared.Requests;
+import concordat.internal.shared.Urls;
+
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiFunction;
+import java.util.function.Supplier;
+
+/**
+ * Registers a participant, and checks from then on that the group still knows it. The first
+ * registration replaces what the group has. Renewals never undo what an operator has done. Any
+ * thread calls problem(), and one thread the other methods.
+ */
+final class Registration {
+    private static final int LONGEST_PAUSE = 5; // polls between two attempts
+    private static final String UNSPECIFIED = "0\\.0\\.0\\.0|\\[[0:]+]";
+    private static final String THIS_MACHINE = "localhost|127\\.[0-9.]+|\\[[0:]+:1]|" + UNSPECIFIED;
+
+    private final String name;
+    private final String body;
+    private final List<String> coordinators;
+    private final Requests requests;
+    private volatile String problem;
+    private boolean isRegistered;
+    private boolean isRemoved;
+    private int pause = 1;
+    private int pollsLeft;
+
+    Registration(String name, String url, List<String> coordinators, Requests requests) {
+        this.name = name;
+        this.body = Json.object().put("base_url", url).toString();
+        this.coordinators = coordinators;
+        this.requests = requests;
+        this.problem = name + " is not registered yet";
+    }
+
+    /**
+     * A call to 0.0.0.0 or [::] reaches the caller's own machine, so only coordinators on this one
+     * can use it.
+     */
+    static void checkUrl(String url, List<String> coordinators) {
+        if (url != null
+                && Urls.host(url).matches(UNSPECIFIED)
+                && !coordinators.stream().allMatch(one -> Urls.host(one).matches(THIS_MACHINE))) {
+            throw new IllegalArgumentException(
+                    "coordinators on other machines cannot call "
+                            + url
+                            + ": set url to this service's host or load balancer");
+        }
+    }
+
+    /**
+     * Why the service is not ready. Null while the group is down, because ballots must still reach
+     * the service.
+     */
+    String problem() {
+        return problem;
+    }
+
+    /** Call it once in each poll. */
+    boolean isDue() {
+        pollsLeft = Math.max(0, pollsLeft - 1);
+        if (pollsLeft > 0 || isRemoved) {
+            return false;
+        }
+        pollsLeft = pause;
+        pause = Math.min(2 * pause, LONGEST_PAUSE);
+        return true;
+    }
+
+    /** `send` sends a request to a coordinator, unless that one is known to be silent. */
+    void attempt(BiFunction<String, Supplier<Requests.Response>, Requests.Response> send) {
+        String why = "";
+        String refusal = null;
+        boolean isKnown = isRegistered;
+        for (String coordinator : coordinators) {
+            String url =
+                    coordinator + "/v1/participants/" + name + (isRegistered ? "?renew=true" : "");
+            Requests.Response response =
+                    send.apply(coordinator, () -> requests.coordinator("PUT", url, Map.of(), body));
+            int status = response.status();
+            if (status / 100 == 2) {
+                isRegistered = true;
+                problem = null;
+                return;
+            }
+            if (isRegistered && response.code().equals("participant-not-found")) {
+                isRemoved = true;
+                throw new Failure.Explained(
+                        "an operator has removed " + name + ": restart the service to register it");
+            }
+            why = response.detail();
+            if (status > 0 && status < 500 && status != 408 && status != 429) {
+                refusal = coordinator + " answers " + status + ": " + why;
+            }
+            if (status == 403 && !isKnown) { // an operator may have registered the participant
+                isKnown = requests.coordinator("GET", url, Map.of(), null).status() == 200;
+            }
+        }
+        problem = refusal == null || isKnown ? null : name + " is not registered: " + refusal;
+        throw new Failure.Explained(
+                "no coordinator "
+                        + (isRegistered ? "renews" : "registers")
+                        + " this participant: "
+                        + (refusal == null ? why : refusal));
+    }
+}

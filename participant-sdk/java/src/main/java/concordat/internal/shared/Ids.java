@@ -1,0 +1,16 @@
+package concordat.internal.shared;
+
+import java.util.UUID;
+import java.util.regex.Pattern;
+
+/** The forms of ids and names. */
+public final class Ids {
+    public static final Pattern GROUP_NAME = Pattern.compile("[a-z0-9-]{1,16}");
+
+    private Ids() {}
+
+    /** Returns 32 random hex digits. */
+    public static String randomId() {
+        return UUID.randomUUID().toString().replace("-", "");
+    }
+}

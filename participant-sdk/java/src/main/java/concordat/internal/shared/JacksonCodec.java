@@ -1,0 +1,58 @@
+package concordat.internal.shared;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
+import com.fasterxml.jackson.databind.DeserializationFeature;
+import com.fasterxml.jackson.databind.JsonMappingException;
+import com.fasterxml.jackson.databind.ObjectMapper;
+
+import concordat.PayloadCodec;
+
+import java.lang.reflect.Type;
+import java.util.Objects;
+import java.util.StringJoiner;
+import java.util.function.Supplier;
+
+/** The codec for Jackson 2. */
+public record JacksonCodec(Supplier<ObjectMapper> mapper) implements PayloadCodec {
+    public static final PayloadCodec DEFAULT = new JacksonCodec(() -> DefaultMapper.INSTANCE);
+
+    /** Searches the class path for modules when the first payload needs them. */
+    private static final class DefaultMapper {
+        static final ObjectMapper INSTANCE =
+                Json.builder()
+                        .findAndAddModules()
+                        .disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES)
+                        .build();
+    }
+
+    @Override
+    public Object read(String json, Type type) {
+        try {
+            return mapper.get().readValue(json, mapper.get().constructType(type));
+        } catch (JsonProcessingException e) {
+            throw new IllegalArgumentException(member(e) + e.getOriginalMessage(), e);
+        }
+    }
+
+    @Override
+    public String write(Object value) {
+        try {
+            return mapper.get().writeValueAsString(value);
+        } catch (JsonProcessingException e) {
+            throw new IllegalArgumentException(member(e) + e.getOriginalMessage(), e);
+        }
+    }
+
+    private static String member(JsonProcessingException error) {
+        StringJoiner path = new StringJoiner(".", "", ": ").setEmptyValue("");
+        if (error instanceof JsonMappingException mapping) {
+            mapping.getPath()
+                    .forEach(
+                            one ->
+                                    path.add(
+                                            Objects.toString(
+                                                    one.getFieldName(), "" + one.getIndex())));
+        }
+        return path.toString();
+    }
+}

@@ -1,0 +1,175 @@
+package concordat.internal.shared;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
+import java.nio.charset.StandardCharsets;
+import java.sql.Connection;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * The share of one service in a joined transaction: its outgoing calls and their receipts.
+ * Thread-safe.
+ */
+public final class Part implements Scopes.Scope {
+    public static final String TRANSACTION = "Concordat-Transaction";
+    static final String CALLERS = "Concordat-Callers";
+    public static final Pattern SERVICE_NAME = Pattern.compile("[a-z0-9-]{1,63}");
+
+    private static final int MOST_CALLERS = 16;
+    private static final int MOST_ENDPOINT_BYTES = 200;
+
+    /** How the part locks its service against other requests of the transaction. */
+    public enum Access {
+        READ,
+        WRITE,
+        INDEPENDENT;
+
+        /** Returns the name that the SQL has for it. */
+        public String word() {
+            return name().toLowerCase(Locale.ROOT);
+        }
+    }
+
+    /** What has started the part. `headers` are those of the request, and a caller has none. */
+    public record Origin(String endpoint, Access access, UnaryOperator<String> headers) {}
+
+    private final String xid;
+    private final String service; // or null
+    private final Origin origin;
+    private final List<String> callers;
+    private final Map<String, String> trace;
+    private final Set<String> receipts = new LinkedHashSet<>();
+    private final List<String> underWay = new ArrayList<>();
+    private String failure;
+    private boolean hasEnded;
+    private volatile Connection connection;
+    private volatile boolean isRedirected;
+
+    public Part(String xid, String service, Origin origin) {
+        this.xid = xid;
+        this.service = service;
+        this.origin = origin;
+        this.trace = Tracing.headers(origin.headers);
+        this.callers =
+                Arrays.stream(Objects.toString(origin.headers.apply(CALLERS), "").split(","))
+                        .map(String::strip)
+                        .filter(SERVICE_NAME.asMatchPredicate())
+                        .limit(MOST_CALLERS)
+                        .toList();
+    }
+
+    public static boolean isRead(String method) {
+        return method.equals("GET") || method.equals("HEAD");
+    }
+
+    public String xid() {
+        return xid;
+    }
+
+    public Access access() {
+        return origin.access;
+    }
+
+    public Map<String, String> trace() {
+        return trace;
+    }
+
+    /** Returns the guarded connection, or null in a service without a database. */
+    public Connection connection() {
+        return connection;
+    }
+
+    public void setConnection(Connection guarded) {
+        connection = guarded;
+    }
+
+    /** Returns true if the handler has answered with a status of 3xx. */
+    public boolean isRedirected() {
+        return isRedirected;
+    }
+
+    public void setRedirected(boolean value) {
+        isRedirected = value;
+    }
+
+    /** Describes the work as a branch that has no number yet. */
+    public Call asCall() {
+        return Call.of(
+                "prepare",
+                xid,
+                Call.UNNUMBERED,
+                Json.object().put("participant", service),
+                origin.headers);
+    }
+
+    /** Returns the body of the request that adds the part's step, under a new name. */
+    public ObjectNode newStep() {
+        String endpoint = origin.endpoint;
+        while (endpoint.getBytes(StandardCharsets.UTF_8).length > MOST_ENDPOINT_BYTES) {
+            endpoint = endpoint.substring(0, endpoint.offsetByCodePoints(endpoint.length(), -1));
+        }
+        ObjectNode step = Json.object().put("name", Ids.randomId()).put("participant", service);
+        callers.forEach(
+                step.putObject("joined").put("endpoint", endpoint).putArray("callers")::add);
+        return step;
+    }
+
+    public Map<String, String> outgoingHeaders() {
+        String chain =
+                Stream.concat(callers.stream(), Stream.ofNullable(service))
+                        .collect(Collectors.joining(","));
+        return chain.isEmpty()
+                ? Map.of(TRANSACTION, xid)
+                : Map.of(TRANSACTION, xid, CALLERS, chain);
+    }
+
+    public synchronized boolean isRunning() {
+        return !hasEnded;
+    }
+
+    /** Records a call or a nested block that must succeed. Returns false if the part has ended. */
+    public synchronized boolean begin(String activity) {
+        return !hasEnded && underWay.add(activity);
+    }
+
+    /** Ends what {@link #begin} has recorded. `problem` is null after a success. */
+    public synchronized void finish(String activity, String problem) {
+        underWay.remove(activity);
+        if (problem != null && failure == null) {
+            failure = activity + " " + problem;
+        }
+    }
+
+    public synchronized void addReceipts(List<String> names) {
+        receipts.addAll(names);
+    }
+
+    public synchronized List<String> receipts() {
+        return List.copyOf(receipts);
+    }
+
+    /** Refuses further calls. */
+    public synchronized void end() {
+        hasEnded = true;
+        if (!underWay.isEmpty()) {
+            finish(underWay.get(0), "was still under way when the work ended");
+        }
+    }
+
+    public synchronized void checkCalls() {
+        if (failure != null) {
+            throw new PartFailure(PartFailure.Code.PART_FAILED, failure);
+        }
+    }
+}

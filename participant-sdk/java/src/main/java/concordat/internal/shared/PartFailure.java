@@ -1,0 +1,53 @@
+package concordat.internal.shared;
+
+import concordat.Reply;
+
+import java.util.Locale;
+
+/** The library has rejected a part, or could not prepare it. */
+public final class PartFailure extends RuntimeException {
+    private static final long serialVersionUID = 1;
+
+    /** The codes of a callee's problem documents. */
+    public enum Code {
+        INVALID_XID(400),
+        ENDPOINT_DOES_NOT_JOIN(400),
+        ALREADY_JOINED(409),
+        TRANSACTION_CLOSED(409),
+        PART_FAILED(409),
+        RESPONSE_TOO_LARGE(500),
+        UNAVAILABLE(503);
+
+        private final int status;
+
+        Code(int status) {
+            this.status = status;
+        }
+
+        public Reply reply(String detail) {
+            String code = name().toLowerCase(Locale.ROOT).replace('_', '-');
+            return new Reply(
+                    status,
+                    Json.object()
+                            .put("status", status)
+                            .put("code", code)
+                            .put("detail", detail)
+                            .toString());
+        }
+    }
+
+    private final Code code;
+
+    public PartFailure(Code code, String detail) {
+        this(code, detail, null);
+    }
+
+    public PartFailure(Code code, String detail, Throwable cause) {
+        super(detail, cause);
+        this.code = code;
+    }
+
+    public Reply reply() {
+        return code.reply(getMessage());
+    }
+}

@@ -1,0 +1,31 @@
+package concordat.internal.shared;
+
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Holds the scope of each thread. */
+public final class Scopes {
+    /** Where a thread is. A thread without a context has null. */
+    public sealed interface Scope permits Part, Outside, Unjoined {}
+
+    /** An explicit block whose calls commit by themselves. */
+    public record Outside() implements Scope {}
+
+    /**
+     * A listed endpoint that was called without the header. It counts the transactions that are
+     * open in it.
+     */
+    public record Unjoined(AtomicInteger transactions) implements Scope {}
+
+    private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
+
+    private Scopes() {}
+
+    public static Scope current() {
+        return CURRENT.get();
+    }
+
+    /** Returns the scope that it replaces. */
+    public static Scope enter(Scope scope) {
+        return Threads.swap(CURRENT, scope);
+    }
+}
