@@ -30,7 +30,7 @@ def counted(tmp_path, monkeypatch):
     def run(tests, ci):
         monkeypatch.setenv("CI", ci)
         (tmp_path / "test_it.py").write_text(tests, encoding="ascii")
-        subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", f"pythonpath={needs.SOURCE}/scripts",
+        subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-o", f"pythonpath='{needs.SOURCE}/scripts'",
                         f"--junitxml={tmp_path}/junit.xml", tmp_path], check=False, stdout=subprocess.DEVNULL)
         return results.of_junit(tmp_path / "junit.xml", "it")
 

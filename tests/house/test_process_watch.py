@@ -228,7 +228,8 @@ def test_fails_for_the_restarted_process(shared): crash(shared); wait()
 
 def test_an_exit_fails_one_test_only(tmp_path):
     (tmp_path / "test_row.py").write_text(TESTS_IN_A_ROW, encoding="ascii")
-    command = [sys.executable, "-m", "pytest", "-q", "-rfE", "-p", "no:cacheprovider", "-o", f"pythonpath={HARNESS}"]
+    command = [sys.executable, "-m", "pytest", "-q", "-rfE", "-p", "no:cacheprovider"]
+    command += ["-o", f"pythonpath='{HARNESS}'"]
     command.append(f"--basetemp={tmp_path / 'temporary'}")
     output = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False).stdout
     failed = [line.split()[1] for line in output.splitlines() if line.startswith(("FAILED", "ERROR"))]
