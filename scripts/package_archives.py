@@ -78,6 +78,9 @@ def write_wheel(library: Path, folder: Path) -> None:
         f"Requires-Python: {project['requires-python']}\n"
         f"Import-Name: {module}\n"
     )
+    for extra, requirements in project["optional-dependencies"].items():
+        metadata += f"Provides-Extra: {extra}\n"
+        metadata += "".join(f'Requires-Dist: {one} ; extra == "{extra}"\n' for one in requirements)
     write_wheel_file(folder, release, metadata, contents_of(library / "src" / module, module))
 
 

@@ -86,6 +86,12 @@ def build(commit: str, *names: str) -> Path:
     return folder / "build" / "bin"
 
 
+def paths(commit: str, folder: str) -> list[str]:
+    """The files below a folder of a released version, in the order of their names."""
+    needs.history(commit)
+    return subprocess.check_output(["git", "-C", needs.SOURCE, "ls-tree", "-r", "--name-only", commit, folder], text=True).splitlines()
+
+
 @cache
 def text(commit: str, path: str) -> str:
     """A file of a released version."""

@@ -24,6 +24,9 @@ inline constexpr std::size_t branch_migrations = 4;
 /// In the order in which they are applied.
 [[nodiscard]] std::span<const Migration> migrations() noexcept;
 
+/// migrations/participant-mysql.sql: all migrations as one text.
+[[nodiscard]] std::string_view participant_mysql_sql() noexcept;
+
 /// Each without its semicolon.
 [[nodiscard]] std::vector<std::string_view> statements_of(const Migration& migration);
 

@@ -1,11 +1,12 @@
 set(migrations "${PROJECT_SOURCE_DIR}/migrations/participant")
 file(GLOB migration_files CONFIGURE_DEPENDS "${migrations}/*.up.sql")
+set(texts "${migrations}.sql" "${PROJECT_SOURCE_DIR}/migrations/installed.sql")
 set(generated "${CMAKE_CURRENT_BINARY_DIR}/migrations.cpp")
 add_custom_command(
     OUTPUT "${generated}"
-    COMMAND "${CMAKE_COMMAND}" -DSTORE=postgres "-DFOLDER=${migrations}" "-DOUTPUT=${generated}" -P
+    COMMAND "${CMAKE_COMMAND}" -DSTORE=postgres "-DFOLDER=${migrations}" "-DTEXTS=${texts}" "-DOUTPUT=${generated}" -P
             "${CMAKE_CURRENT_SOURCE_DIR}/../store/EmbedMigrations.cmake"
-    DEPENDS ${migration_files} ../store/EmbedMigrations.cmake "${PROJECT_SOURCE_DIR}/cmake/CppLiterals.cmake"
+    DEPENDS ${migration_files} ${texts} ../store/EmbedMigrations.cmake "${PROJECT_SOURCE_DIR}/cmake/CppLiterals.cmake"
     COMMENT "Embedding the participant's migrations"
     VERBATIM)
 

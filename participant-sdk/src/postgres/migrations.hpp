@@ -17,4 +17,10 @@ struct Migration {
 /// In the order in which they are applied.
 [[nodiscard]] std::span<const Migration> migrations() noexcept;
 
+/// migrations/participant.sql: one statement that runs the missing migrations.
+[[nodiscard]] std::string_view participant_sql() noexcept;
+
+/// migrations/installed.sql: the query for the numbers of the migrations that a schema has.
+[[nodiscard]] std::string_view installed_sql() noexcept;
+
 } // namespace concordat::postgres

@@ -47,7 +47,7 @@ std::string participant_schema(int after) {
 }
 
 std::string repeatable_participant_schema() {
-    return postgres::repeatable_upgrade();
+    return std::string(postgres::participant_sql());
 }
 
 std::expected<void, PostgresError> set_gid_prefix(const std::string& url, const std::string& prefix,

@@ -49,7 +49,4 @@ void upgrade_schema_later(const SchemaPlace& place);
 [[nodiscard]] std::expected<std::unique_ptr<Connection>, PostgresError>
 connect_for_schema(const SchemaPlace& place, const std::stop_token& stop = {});
 
-/// One SQL statement that does what upgrade_schema() does, in the caller's transaction.
-[[nodiscard]] std::string repeatable_upgrade();
-
 } // namespace concordat::postgres

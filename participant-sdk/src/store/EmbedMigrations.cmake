@@ -1,5 +1,6 @@
 # Writes the forward migrations into a source file, so that an installed library can apply them itself.
-# Run as a script: cmake -DSTORE=postgres -DFOLDER=… -DOUTPUT=… -P EmbedMigrations.cmake
+# Run as a script: cmake -DSTORE=postgres -DFOLDER=… -DTEXTS=… -DOUTPUT=… -P EmbedMigrations.cmake
+# Each file in the list TEXTS becomes a function with its name.
 
 include("${CMAKE_CURRENT_LIST_DIR}/../../../cmake/CppLiterals.cmake")
 
@@ -17,8 +18,18 @@ foreach(file IN LISTS files)
     string(APPEND entries "    {${version}, \"${title}\",\n${literals}},\n")
 endforeach()
 
+set(texts "")
+foreach(file IN LISTS TEXTS)
+    get_filename_component(name "${file}" NAME)
+    string(MAKE_C_IDENTIFIER "${name}" name)
+    cpp_literals(literals "${file}")
+    string(APPEND texts "std::string_view ${name}() noexcept {\n    return\n${literals};\n}\n\n")
+endforeach()
+
 set(content
     "#include \"participant-sdk/src/${STORE}/migrations.hpp\"
+
+#pragma GCC diagnostic ignored \"-Woverlength-strings\" // GCC and Clang have no such limit
 
 namespace concordat::${STORE} {
 
@@ -33,6 +44,6 @@ std::span<const Migration> migrations() noexcept {
     return embedded;
 }
 
-} // namespace concordat::${STORE}
+${texts}} // namespace concordat::${STORE}
 ")
 file(WRITE "${OUTPUT}" "${content}")

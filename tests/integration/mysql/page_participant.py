@@ -22,9 +22,17 @@ class Refused(Exception):
     """The work refuses."""
 
 
-def call_on(cursor, name: str, **values: object):
+def revisions_in(cursor) -> dict[str, int]:
+    cursor.execute(re.search(r"^SELECT CAST\(JSON_ARRAYAGG[^;]*", PAGE, re.MULTILINE)[0])
+    listed = re.findall(r'"concordat_(\w+)_(\d+)"', cursor.fetchone()[0] or "")
+    return dict(sorted((name, int(revision)) for name, revision in listed))
+
+
+def call_on(cursor, name: str, revisions: dict[str, int] | None = None, **values: object):
     """Calls a procedure, and sends what it asks for. A parameter without a value is NULL."""
     statement = re.search(rf"^(CALL concordat_{name}_1\(.*\));$", PAGE, re.MULTILINE)[1]
+    revisions = revisions_in(cursor) if revisions is None else revisions
+    statement = statement.replace("_1(", f"_{revisions.get(name, 1)}(")
     for _ in range(8):
         cursor.execute(re.sub(r":\w+", "%s", statement), [values.get(one) for one in re.findall(r":(\w+)", statement)])
         text = cursor.fetchone()[0] or "null"
@@ -45,11 +53,13 @@ class Participant:
 
     def __init__(self, server: MysqlServer, database: str, *, reserves: bool) -> None:
         self.server, self.database, self.reserves = server, database, reserves
+        with server.connect(database) as connection:
+            self.revisions = revisions_in(connection.cursor())
         self.ready = self.call("ready", prepares=int(not reserves), ignored_tables="[]")
 
     def call(self, name: str, **values: object):
         with self.server.connect(self.database) as connection:
-            return call_on(connection.cursor(), name, **values)
+            return call_on(connection.cursor(), name, self.revisions, **values)
 
     def answer(self, operation: str, xid: str, branch: int = 0, work: str | None = None, **body: object) -> dict:
         payload = body.pop("payload", None)
@@ -90,7 +100,7 @@ class Participant:
         send("begin")
         ending = "roll back"
         try:
-            claimed = call_on(cursor, f"claim{kind}", **values)
+            claimed = call_on(cursor, f"claim{kind}", self.revisions, **values)
             if claimed is None:
                 return
             payload = json.loads(claimed["payload"]) if claimed else payload
@@ -98,7 +108,7 @@ class Participant:
             if values["operation"] == "prepare" and not kind:
                 ending = "prepare"
             else:
-                call_on(cursor, f"leave{kind}", **values, result=payload.get("result"))
+                call_on(cursor, f"leave{kind}", self.revisions, **values, result=payload.get("result"))
                 ending = "commit"
         finally:
             send(ending)

@@ -38,7 +38,7 @@ def test_the_packaged_files_are_what_the_command_prints():
     printed = schema("print", "--for", "mysql", "--repeatable").stdout
     copies = [SCHEMA, *SOURCE.glob("participant-sdk/**/schema-mysql.sql")]
     stale = [copy for copy in copies if copy.read_text(encoding="utf-8") != printed]
-    assert stale == [], "write `concordat schema print --for mysql --repeatable` into them"
+    assert stale == [], "run scripts/generate-sql, and build again"
 
 
 def test_the_file_runs_twice_and_the_down_migrations_remove_everything(database):

@@ -23,6 +23,10 @@ CATALOGUE = """
       FROM pg_class c WHERE relnamespace = 'public'::regnamespace
     UNION ALL SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = 'public'::regnamespace
     UNION ALL SELECT pg_get_triggerdef(oid) FROM pg_trigger WHERE NOT tgisinternal
+    UNION ALL SELECT indexdef FROM pg_indexes WHERE schemaname = 'public'
+    UNION ALL SELECT definition FROM pg_views WHERE schemaname = 'public'
+    UNION ALL SELECT format('default %s.%s %s', adrelid::regclass, attname, pg_get_expr(adbin, adrelid))
+      FROM pg_attrdef JOIN pg_attribute ON (attrelid, attnum) = (adrelid, adnum)
     ORDER BY 1"""
 
 
@@ -128,7 +132,7 @@ def test_the_repeatable_script_upgrades_what_any_tool_has_made(database, already
 def test_the_packages_have_the_current_script(copy):
     """A Go module holds neither links nor files from outside its folder, so it has a copy. So has the Python package."""
     printed = subprocess.run([program("concordat"), "schema", "print", "--repeatable"], capture_output=True, timeout=60, check=True)
-    assert (SCRIPTS.parents[1] / copy).read_bytes() == printed.stdout, f"run: concordat schema print --repeatable > {copy}"
+    assert (SCRIPTS.parents[1] / copy).read_bytes() == printed.stdout, "run scripts/generate-sql, and build again"
 
 
 def test_every_script_is_undone_by_its_counterpart(database):

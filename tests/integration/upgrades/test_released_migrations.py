@@ -1,8 +1,5 @@
 """Released migrations never change: databases have run them, and migration tools compare their checksums."""
 
-import subprocess
-
-import needs
 import pytest
 import released
 from stack import SOURCE
@@ -13,11 +10,7 @@ REPLACED = {"f02bd46": ["migrations/participant/000009_outbox_can_be_published.u
 
 @pytest.mark.parametrize("commit", released.VERSIONS)
 def test_released_migrations_are_unchanged(commit):
-    needs.history(commit)
-    listed = subprocess.check_output(
-        ["git", "ls-tree", "-r", "--name-only", commit, "migrations"], cwd=SOURCE, text=True
-    )
-    paths = [path for path in listed.splitlines() if path.endswith((".up.sql", ".down.sql"))]
+    paths = [path for path in released.paths(commit, "migrations") if path.endswith((".up.sql", ".down.sql"))]
     assert paths
     changed = [path for path in paths if (SOURCE / path).read_text(encoding="utf-8") != released.text(commit, path)]
     assert changed == REPLACED.get(commit, [])

@@ -1,0 +1,81 @@
+-- The work of a prepare or a step, and the refusal of one that comes late or twice.
+--
+--   state               concordat_claim()
+--   unknown             inserts the branch's row in concordat_outcome, visible only with the work
+--   at work, prepared   NULL: that row is locked (1205)
+--   committed, aborted  NULL: that row exists (1062)
+--
+-- After NULL the service rolls back, and calls concordat_answer(). A late prepare follows its abort, which has left the
+-- outcome 'aborted'. So the primary key refuses its claim, and the answer is no.
+--
+-- A prepared branch can lock the procedures that it has called. So no decision calls a procedure of this file.
+
+-- The server lets administrators write in spite of read_only.
+CREATE PROCEDURE concordat_begin_claim()
+SQL SECURITY INVOKER BEGIN
+    IF CONCAT(@@read_only) NOT IN ('0', 'OFF') THEN
+        SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1290, MESSAGE_TEXT = 'the server is read-only: connect to the primary';
+    END IF;
+    SAVEPOINT concordat;
+    CALL concordat_require_claim(); -- fails with autocommit
+    SAVEPOINT concordat;
+    SET innodb_lock_wait_timeout = 1;
+END;
+
+-- A commit, a rollback and a deadlock each remove the savepoint.
+CREATE PROCEDURE concordat_require_claim()
+SQL SECURITY INVOKER BEGIN
+    DECLARE EXIT HANDLER FOR 1305 SIGNAL SQLSTATE '25000' SET MESSAGE_TEXT =
+        'the work has left its transaction: it must not commit, roll back, use autocommit or ignore a deadlock';
+    RELEASE SAVEPOINT concordat;
+END;
+
+-- Claims an XA branch (prepare) or a step (commit-one-phase). No read precedes a write: it would lock a gap.
+-- A step is aborted until concordat_leave(), so that work which commits half-way does not count as done.
+CREATE PROCEDURE concordat_claim(
+    operation varchar(16) CHARSET utf8mb4, the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4,
+    the_work mediumtext CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    DECLARE half_done text CHARSET utf8mb4 DEFAULT 'the work has committed by itself, so a part of it may remain';
+    DECLARE is_free boolean DEFAULT TRUE;
+    DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
+    DECLARE EXIT HANDLER FOR 1062, 1205, 1213 BEGIN SET innodb_lock_wait_timeout = waits; SELECT NULL AS answer; END;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
+    CALL concordat_begin_claim();
+    IF operation = 'prepare' THEN
+        INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'committed', reason = '',
+            epoch = COALESCE(JSON_VALUE(body, '$.epoch'), 0), context = body, decided_at = UTC_TIMESTAMP(6),
+            work = IF(the_work REGEXP '^[0-9a-f]{1,16}$', the_work, '');
+    ELSE
+        INSERT INTO concordat_reservation SET xid = the_xid, branch = the_branch, changed_at = UTC_TIMESTAMP(6)
+            ON DUPLICATE KEY UPDATE calls = calls + 1;
+        UPDATE concordat_reservation SET state = 'aborted', reason = half_done, changed_at = UTC_TIMESTAMP(6)
+         WHERE xid = the_xid AND branch = the_branch AND state = 'new' AND is_open = FALSE;
+        SET is_free = ROW_COUNT() = 1;
+        IF is_free THEN
+            INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'aborted', reason = half_done,
+                decided_at = UTC_TIMESTAMP(6);
+        END IF;
+    END IF;
+    SET innodb_lock_wait_timeout = waits;
+    SELECT IF(is_free, '{}', NULL) AS answer;
+END;
+
+-- The last call in the transaction of a step. `undoes` is the branch of the step that this one undoes.
+CREATE PROCEDURE concordat_leave(
+    the_xid varbinary(64), the_branch int, undoes int, result longtext CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    CALL concordat_require_claim();
+    IF LENGTH(result) > 16384 THEN
+        SIGNAL SQLSTATE '54000' SET MESSAGE_TEXT = 'the result is too large: at most 16384 bytes are allowed';
+    END IF;
+    UPDATE concordat_reservation SET state = 'committed', reason = result WHERE xid = the_xid AND branch = the_branch;
+    UPDATE concordat_outcome SET outcome = 'committed', reason = result WHERE xid = the_xid AND branch = the_branch;
+    IF undoes IS NOT NULL THEN
+        UPDATE concordat_reservation SET state = 'aborted', reason = 'undone'
+         WHERE xid = the_xid AND branch = undoes AND state = 'committed';
+        UPDATE concordat_outcome SET outcome = 'aborted', reason = 'undone'
+         WHERE xid = the_xid AND branch = undoes AND outcome = 'committed';
+    END IF;
+    SELECT '{}' AS answer;
+END;

@@ -1,0 +1,87 @@
+-- Endpoints that join a transaction. Their work runs before the branch has a number, so the claim comes last.
+-- docs/internals/joining.md has the order of the calls.
+--
+--   state     call                      next state
+--   none      concordat_join()          at work; NULL if another request of the transaction writes or has written
+--   at work   concordat_claim_joined()  claimed, and then prepared by the service; NULL if the branch is aborted
+--   prepared  concordat_vote()          votes yes; before that the answer is "later"
+
+-- The first call in the transaction of a request. `access` is write, read or independent. Returns the SQL that ends the
+-- work, or NULL if another request of this transaction is at work or has written. A prepared branch keeps the lock.
+CREATE OR REPLACE FUNCTION concordat_join(the_xid text, participant text, access text DEFAULT 'write') RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    lock_key bigint := hashtextextended(concordat_gid_prefix() || ' joined ' || participant || ' ' || the_xid, 0);
+    is_free  boolean;
+BEGIN
+    CASE access
+        WHEN 'write' THEN is_free := pg_try_advisory_xact_lock(lock_key);
+        WHEN 'read' THEN is_free := pg_try_advisory_xact_lock_shared(lock_key);
+        WHEN 'independent' THEN is_free := true;
+        ELSE RAISE invalid_parameter_value USING MESSAGE = 'access must be write, read or independent';
+    END CASE;
+    IF NOT is_free THEN
+        RETURN NULL;
+    END IF;
+    PERFORM set_config('concordat.shared_lock', CASE access WHEN 'read' THEN lock_key::text ELSE '' END, true);
+    RETURN concordat_guard_work(the_xid, -1);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_require_joined(the_xid text) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('concordat.claimed', true) IS DISTINCT FROM concordat_gid(the_xid, -1) THEN
+        RAISE invalid_transaction_state USING MESSAGE = 'the work has ended its transaction: it must neither commit nor roll back';
+    END IF;
+END $$;
+
+-- Tells whether the work has written or locked a row, and so needs a step.
+CREATE OR REPLACE FUNCTION concordat_has_written(the_xid text) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM concordat_require_joined(the_xid);
+    IF pg_current_xact_id_if_assigned() IS NULL THEN
+        RETURN false;
+    END IF;
+    -- A reader that has written after all must keep later readers out, for they would see old values.
+    IF NOT pg_try_advisory_xact_lock(nullif(current_setting('concordat.shared_lock'), '')::bigint) THEN
+        RAISE lock_not_available USING MESSAGE = 'a GET request has written while another request of its transaction was reading';
+    END IF;
+    RETURN true;
+END $$;
+
+-- Makes the work the branch of its step. Returns the SQL that prepares it, or NULL if the branch is aborted.
+CREATE OR REPLACE FUNCTION concordat_claim_joined(the_xid text, the_branch integer) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM concordat_require_joined(the_xid);
+    IF NOT pg_try_advisory_xact_lock(hashtextextended(concordat_gid(the_xid, the_branch), 0)) THEN
+        RETURN NULL;
+    END IF;
+    -- This statement has a later snapshot than the lock. Above READ COMMITTED the primary key finds a tombstone.
+    IF EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (the_xid, the_branch)) THEN
+        RETURN NULL;
+    END IF;
+    PERFORM set_config('concordat.claimed', concordat_gid(the_xid, the_branch), true);
+    RETURN format('SELECT %I.concordat_leave(%L, %s); PREPARE TRANSACTION %L; BEGIN',
+                  current_schema(), the_xid, the_branch, concordat_gid(the_xid, the_branch));
+END $$;
+
+-- Answers a PREPARE with "joined": true, in a transaction of its own. `call` is the body without its payload.
+-- The answer "later" writes nothing, and takes no lock that the claim needs.
+CREATE OR REPLACE FUNCTION concordat_vote(the_xid text, the_branch integer, call text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    durability text := current_setting('synchronous_commit');
+    answer     text;
+BEGIN
+    IF (concordat_state(the_xid, the_branch)).state = 'unknown' THEN
+        RETURN concordat_later();
+    END IF;
+    answer := concordat_enter(the_xid, the_branch, call, 'null');
+    IF answer IS NOT NULL THEN
+        RETURN answer;
+    END IF;
+    PERFORM set_config('synchronous_commit', durability, true); -- no PREPARE TRANSACTION will flush the context
+    RETURN concordat_answer('prepare', the_xid, the_branch);
+END $$;

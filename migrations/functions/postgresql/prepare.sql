@@ -1,0 +1,162 @@
+-- The work of a prepare or a step, and the refusal of one that comes late or twice.
+--
+--   state               concordat_enter()  concordat_claim()    concordat_leave()
+--   unknown             stores the call    locks the branch     writes 'committed', visible only with the work
+--   at work             lets the call by   NULL: the lock
+--   prepared            votes yes          NULL: the lock
+--   committed, aborted  repeats the vote   NULL: the outcome
+--
+-- A late prepare follows its abort, which has left the outcome 'aborted'. concordat_enter() then votes no, and
+-- concordat_claim() lets no work begin. If the abort is newer than the work's snapshot, the primary key of
+-- concordat_outcome fails concordat_leave().
+
+-- What is kept of a payload to recognise its value. Text that jsonb cannot hold is compared as it is written.
+CREATE OR REPLACE FUNCTION concordat_digest(payload text) RETURNS text
+LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+    RETURN jsonb_hash_extended(payload::jsonb, 0)::text;
+EXCEPTION WHEN data_exception OR program_limit_exceeded THEN
+    RETURN md5(payload);
+END $$;
+
+-- The first call for a PREPARE, in a transaction of its own. NULL: begin the work. Else the answer. `call` is the body
+-- without its payload, `work` the header Concordat-Work: the digest that replicas with the C++ SDK keep. Coordinators
+-- before 0.4.0 do not send it, so that both digests are kept.
+CREATE OR REPLACE FUNCTION concordat_enter(
+    the_xid text, the_branch integer, call text, payload text, work text DEFAULT NULL) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    wanted  bigint := call::jsonb ->> 'epoch';
+    here    text := concordat_digest(payload);
+    told    text := call::jsonb || jsonb_build_object('digest', here);
+    branch  concordat_branch;
+    is_same boolean;
+    known   record;
+BEGIN
+    INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+    VALUES (the_xid, the_branch, wanted, told, coalesce(work, here)) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        PERFORM set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+        RETURN NULL;
+    END IF;
+    SELECT * INTO branch FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) FOR UPDATE;
+    IF NOT FOUND THEN -- concordat_forget() has just removed it
+        RETURN concordat_later();
+    END IF;
+    is_same := branch.payload IS NULL OR branch.payload IN (work, here) OR coalesce(branch.context::jsonb ->> 'digest' = here, false);
+    UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
+        context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
+     WHERE (b.xid, b.branch) = (the_xid, the_branch);
+    IF branch.epoch > wanted THEN
+        RETURN '{"status": 409, "reason": "a later epoch has been seen"}';
+    END IF;
+    known := concordat_state(the_xid, the_branch);
+    IF known.state = 'unknown' AND is_same THEN
+        RETURN NULL;
+    ELSIF is_same OR known.state = 'aborted' THEN
+        RETURN concordat_answer('prepare', the_xid, the_branch);
+    ELSIF known.state = 'unknown' THEN
+        RETURN concordat_answer('prepare', the_xid, the_branch, 'another payload was submitted under this xid before: begin a new transaction');
+    END IF;
+    RETURN '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}'::jsonb
+        || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END;
+END $$;
+
+-- Does for several new branches what concordat_enter() does, in a transaction of its own. `calls` is a JSON array of
+-- arrays with the five arguments of that function. Returns the positions, from 0, of the calls whose work may begin.
+-- Each other call still needs concordat_enter().
+CREATE OR REPLACE FUNCTION concordat_enter_all(calls text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    ignored text := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+    entered text;
+BEGIN
+    WITH listed AS (
+        SELECT DISTINCT ON (1, 2) one ->> 0 AS xid, (one ->> 1)::integer AS branch, (one ->> 2)::jsonb AS call,
+               concordat_digest(one ->> 3) AS digest, one ->> 4 AS work, number
+          FROM jsonb_array_elements(calls::jsonb) WITH ORDINALITY AS given (one, number)
+         ORDER BY 1, 2, number
+    ), added AS (
+        -- All replicas insert in one order, so they cannot deadlock.
+        INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
+        SELECT xid, branch, (call ->> 'epoch')::bigint, call || jsonb_build_object('digest', digest), coalesce(work, digest)
+          FROM listed
+        ON CONFLICT DO NOTHING RETURNING xid, branch
+    )
+    SELECT coalesce(json_agg(number - 1), '[]') INTO entered FROM listed JOIN added USING (xid, branch);
+    RETURN entered;
+END $$;
+
+-- The first call in the transaction of the work, at any isolation level. NULL: another delivery is at work, or has
+-- finished it: roll back and call concordat_answer(). Else the SQL that ends the work. It runs deferred triggers, fails
+-- if a statement before it has failed, which PREPARE TRANSACTION would not tell, and goes back to the role of now,
+-- which alone can finish what it prepares. BEGIN gives the caller's transaction something to roll back. In one phase it
+-- leaves concordat_leave() and the commit to the caller.
+CREATE OR REPLACE FUNCTION concordat_claim(
+    the_xid text, the_branch integer, in_one_phase boolean DEFAULT false) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    gid text := concordat_gid(the_xid, the_branch);
+BEGIN
+    IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0))
+       OR EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (the_xid, the_branch))
+       OR EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) AND b.reserved) THEN
+        RETURN NULL;
+    END IF;
+    RETURN concordat_guard_work(the_xid, the_branch) || CASE WHEN in_one_phase THEN ''
+        ELSE format('; SELECT %I.concordat_leave(%L, %s); PREPARE TRANSACTION %L; BEGIN',
+                    current_schema(), the_xid, the_branch, gid) END;
+END $$;
+
+-- The last call in that transaction: writes the proof that becomes visible with the work. `undoes` is the branch of the
+-- step that this one undoes, `result` the step's, as JSON.
+CREATE OR REPLACE FUNCTION concordat_leave(
+    the_xid text, the_branch integer, undoes integer DEFAULT NULL, result text DEFAULT NULL) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    IF current_setting('concordat.claimed', true) IS DISTINCT FROM concordat_gid(the_xid, the_branch) THEN
+        RAISE invalid_transaction_state USING MESSAGE = 'the work has ended its transaction: it must neither commit nor roll back';
+    ELSIF octet_length(result) > 16384 THEN
+        RAISE program_limit_exceeded USING MESSAGE = format('the result has %s bytes; at most 16384 are allowed', octet_length(result));
+    END IF;
+    PERFORM concordat_close_guard();
+    PERFORM concordat_promise_durably();
+    INSERT INTO concordat_outcome (xid, branch, outcome, reason) VALUES (the_xid, the_branch, 'committed', coalesce(result::json::text, ''));
+    IF undoes IS NOT NULL THEN -- from now on that step was never done, whoever asks
+        UPDATE concordat_outcome o SET outcome = 'aborted', reason = 'undone' WHERE (o.xid, o.branch) = (the_xid, undoes) AND o.outcome = 'committed';
+    END IF;
+    RETURN true;
+END $$;
+
+-- concordat_guard_work() declares a cursor WITH HOLD over this function. PostgreSQL evaluates such a cursor at COMMIT,
+-- so a commit in the work fails. The cursor writes no row, and neither savepoints nor SET CONSTRAINTS affect it.
+CREATE OR REPLACE FUNCTION concordat_refuse_commit() RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE invalid_transaction_termination USING
+        MESSAGE = 'the work of a branch must not commit, and its connection must not be in autocommit mode';
+END $$;
+
+-- Makes the open transaction the work of a branch. Returns the SQL that runs deferred triggers and restores the role.
+CREATE OR REPLACE FUNCTION concordat_guard_work(the_xid text, the_branch integer) RETURNS text
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM set_config('concordat.claimed', concordat_gid(the_xid, the_branch), true);
+    EXECUTE format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT %I.concordat_refuse_commit()',
+                   current_schema());
+    IF current_setting('lock_timeout') = '0' THEN -- the coordinator waits for 10 s
+        PERFORM set_config('lock_timeout', '5s', true);
+    END IF;
+    RETURN 'SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE '
+        || CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_close_guard() RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    guard refcursor := 'concordat_guard';
+BEGIN
+    CLOSE guard;
+EXCEPTION WHEN invalid_cursor_name THEN -- the branch was claimed before this migration
+    NULL;
+END $$;

@@ -1,0 +1,81 @@
+-- What a service calls in the background, outside any transaction.
+--
+--   state of the branch  found by                           then
+--   prepared             concordat_in_doubt()               the service asks for the outcome
+--   reserved, or begun   concordat_reservations_in_doubt()  the same, and it confirms or releases
+--   ended                concordat_outcomes()               the process that has prepared it runs its hooks
+--   ended long ago       concordat_forget()                 its rows are deleted
+
+-- Prepared branches that have heard nothing for so long, the oldest first: [{"xid", "branch", "age_ms", "context"}].
+-- `context` is what concordat_enter() was told.
+CREATE OR REPLACE FUNCTION concordat_in_doubt(
+    older_than_ms integer DEFAULT 5000, at_most integer DEFAULT 100) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    start integer := length(concordat_gid_prefix()) + 2;
+BEGIN
+    RETURN (SELECT coalesce(jsonb_agg(jsonb_build_object('xid', p.xid, 'branch', p.branch, 'context', b.context::jsonb,
+                'age_ms', (extract(epoch FROM clock_timestamp() - p.prepared) * 1000)::bigint) ORDER BY p.prepared), '[]')
+        FROM (SELECT split_part(substr(gid, start), ':', 1) AS xid, split_part(substr(gid, start), ':', 2)::integer AS branch, prepared
+                FROM pg_prepared_xacts
+               WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':')
+                 AND substr(gid, start) ~ '^[A-Za-z0-9._-]{1,64}:[0-9]{1,5}$' AND prepared <= clock_timestamp() - older_than_ms * interval '1 ms'
+               ORDER BY prepared LIMIT at_most) p
+        LEFT JOIN concordat_branch b ON (b.xid, b.branch) = (p.xid, p.branch));
+END $$;
+
+-- Reservations that have heard nothing for so long, in the form of concordat_in_doubt(). `participants` is a JSON array
+-- of the names whose functions the service has. A branch that is refused and still needs its release has an "outcome".
+CREATE OR REPLACE FUNCTION concordat_reservations_in_doubt(
+    participants text, older_than_ms integer DEFAULT 5000, at_most integer DEFAULT 100) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    RETURN (SELECT coalesce(jsonb_agg(jsonb_build_object('xid', r.xid, 'branch', r.branch, 'context', r.context::jsonb,
+                'age_ms', (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint, 'outcome', o.outcome)
+                ORDER BY r.created_at), '[]')
+        FROM (SELECT * FROM concordat_branch b
+               WHERE b.reserved AND b.created_at <= clock_timestamp() - older_than_ms * interval '1 ms'
+                 AND coalesce(participants::jsonb @> (b.context::jsonb -> 'participant'), true)
+               ORDER BY b.created_at LIMIT at_most) r
+        LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (r.xid, r.branch));
+END $$;
+
+-- Takes branches that were prepared, as [{"xid", "branch"}]. Returns those that have ended, each with its "outcome".
+-- A branch that is neither prepared, reserved nor committed was rolled back.
+CREATE OR REPLACE FUNCTION concordat_outcomes(branches text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    -- This is read before the outcomes, so a branch that commits in between counts as prepared.
+    prepared text[] := ARRAY(SELECT gid FROM pg_prepared_xacts WHERE database = current_database());
+BEGIN
+    IF current_setting('transaction_isolation') <> 'read committed' THEN
+        RAISE invalid_transaction_state USING MESSAGE = 'Concordat''s own calls need the isolation level READ COMMITTED';
+    END IF;
+    RETURN (SELECT coalesce(jsonb_agg(jsonb_build_object('xid', b.xid, 'branch', b.branch,
+                                                         'outcome', coalesce(o.outcome, 'aborted'))), '[]')
+              FROM jsonb_to_recordset(branches::jsonb) AS b (xid text, branch integer)
+              LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch)
+              LEFT JOIN unnest(prepared) AS p (gid) ON p.gid = concordat_gid(b.xid, b.branch)
+             WHERE p.gid IS NULL AND (o.outcome IS NOT NULL OR NOT EXISTS (
+                       SELECT FROM concordat_branch r WHERE (r.xid, r.branch) = (b.xid, b.branch) AND r.reserved)));
+END $$;
+
+-- Removes rows of finished branches, for every hour. A PREPARE that is delayed for longer than `keep_days` would not
+-- find that its branch is refused. The result is the number of rows; at 1000 or more call it again.
+CREATE OR REPLACE FUNCTION concordat_forget(keep_days integer DEFAULT 30) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    branches integer;
+    outcomes integer;
+BEGIN
+    DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY(
+        SELECT b.ctid FROM concordat_branch b LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch)
+         WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved
+           AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL) -- a promise holds until there is an outcome
+           AND NOT EXISTS (SELECT FROM pg_prepared_xacts p WHERE p.gid = concordat_gid(b.xid, b.branch)) LIMIT 1000));
+    GET DIAGNOSTICS branches = ROW_COUNT;
+    DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM concordat_outcome WHERE decided_at < now() - keep_days * interval '1 day' LIMIT 1000));
+    GET DIAGNOSTICS outcomes = ROW_COUNT;
+    RETURN greatest(branches, outcomes);
+END $$;

@@ -1,0 +1,162 @@
+-- Today's tables, for reading. The numbered migrations install them, and a test compares the two.
+
+-- XA branches. A branch writes its row as 'committed' in its own transaction, so the row is visible exactly when the
+-- branch has committed. An abort writes 'aborted': a tombstone that rejects a late prepare. While the branch is
+-- prepared, the SDK reads the row with READ UNCOMMITTED to find the coordinators and peers.
+CREATE TABLE concordat_outcome (
+    xid        varbinary(64)     NOT NULL,
+    branch     smallint unsigned NOT NULL,
+    outcome    enum('committed', 'aborted', 'read_only') NOT NULL,
+    reason     text              NULL, -- of an abort, or the result of a committed step
+    epoch      bigint unsigned   NOT NULL DEFAULT 0,
+    work       varbinary(16)     NULL, -- digest of the payload
+    context    mediumtext        NULL, -- the prepare call without its payload, as JSON
+    decided_at datetime(6)       NOT NULL, -- UTC
+    PRIMARY KEY (xid, branch),
+    KEY by_age (decided_at)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- What changes while an XA branch is prepared and locks its outcome row: ballots of three-phase commit, and later
+-- epochs.
+CREATE TABLE concordat_branch (
+    xid               varbinary(64)     NOT NULL,
+    branch            smallint unsigned NOT NULL,
+    epoch             bigint unsigned   NOT NULL DEFAULT 0,
+    context           mediumtext        NULL, -- of that epoch
+    promised_round    int unsigned      NOT NULL DEFAULT 0,
+    promised_proposer smallint unsigned NOT NULL DEFAULT 0,
+    accepted_round    int unsigned      NULL,
+    accepted_proposer smallint unsigned NULL,
+    accepted_value    enum('committed', 'aborted') NULL,
+    calls             bigint unsigned   NOT NULL DEFAULT 0, -- makes each call a write, whose commit flushes what the call has read
+    PRIMARY KEY (xid, branch)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Branches as reservations. A branch's row is its lock and its state.
+CREATE TABLE concordat_reservation (
+    xid               varbinary(64)     NOT NULL,
+    branch            smallint unsigned NOT NULL,
+    state             enum('new', 'reserved', 'committed', 'aborted', 'read_only') NOT NULL DEFAULT 'new',
+    is_open           boolean           NOT NULL DEFAULT FALSE, -- it waits for confirm or release
+    is_one_phase      boolean           NOT NULL DEFAULT FALSE,
+    reason            text              NULL, -- of an abort, or the result of a step
+    epoch             bigint unsigned   NOT NULL DEFAULT 0,
+    work              varbinary(16)     NULL, -- digest of the payload
+    payload           mediumtext        NULL, -- NULL when there is nothing to confirm or release
+    context           mediumtext        NULL, -- the prepare call without its payload, as JSON
+    promised_round    int unsigned      NOT NULL DEFAULT 0,
+    promised_proposer smallint unsigned NOT NULL DEFAULT 0,
+    accepted_round    int unsigned      NULL,
+    accepted_proposer smallint unsigned NULL,
+    accepted_value    enum('committed', 'aborted') NULL,
+    calls             bigint unsigned   NOT NULL DEFAULT 0, -- makes each call a write, whose commit flushes what the call has read
+    changed_at        datetime(6)       NOT NULL, -- UTC
+    PRIMARY KEY (xid, branch),
+    KEY by_age (is_open, changed_at)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Branches whose state contradicts the decision. An operator deletes a row after repairing the data.
+CREATE TABLE concordat_alarm (
+    xid       varbinary(64)     NOT NULL,
+    branch    smallint unsigned NOT NULL,
+    kind      varchar(32)       NOT NULL,
+    detail    text              NOT NULL,
+    seen      bigint unsigned   NOT NULL DEFAULT 1,
+    last_seen datetime(6)       NOT NULL, -- UTC
+    PRIMARY KEY (xid, branch, kind)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- The id is the only index. The relay computes a row's bucket: CRC32(COALESCE(event_key, id)) & 63.
+CREATE TABLE concordat_outbox (
+    id         bigint          NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    event_id   char(36)        CHARACTER SET ascii NOT NULL DEFAULT (UUID()),
+    created_at datetime(6)     NOT NULL DEFAULT (UTC_TIMESTAMP(6)),
+    topic      varbinary(249)  NOT NULL,
+    event_key  varbinary(4096) NULL,
+    type       varbinary(255)  NOT NULL DEFAULT '',
+    headers    json            NULL,
+    payload    mediumblob      NULL,
+    CONSTRAINT concordat_event_id_is_a_uuid CHECK (LENGTH(UNHEX(REPLACE(event_id, '-', ''))) <=> 16),
+    CONSTRAINT concordat_headers_are_a_small_object CHECK (JSON_TYPE(headers) = 'OBJECT' AND LENGTH(headers) <= 8192)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Which relay may publish a bucket, and until when. The epoch grows with every change of owner.
+CREATE TABLE concordat_outbox_lease (
+    bucket     tinyint        NOT NULL PRIMARY KEY,
+    owner      varbinary(200) NULL,
+    epoch      bigint         NOT NULL DEFAULT 0,
+    expires_at datetime(6)    NOT NULL DEFAULT '2000-01-01',
+    flushes    bigint         NOT NULL DEFAULT 0 -- a relay changes it to force earlier commits to disk
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- The relays that are alive, to share the buckets fairly.
+CREATE TABLE concordat_outbox_relay (
+    instance   varbinary(200) NOT NULL PRIMARY KEY,
+    expires_at datetime(6)    NOT NULL
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Keys that are stopped because Kafka refused one of their rows for good. Their rows stay in the outbox until the entry
+-- is removed.
+CREATE TABLE concordat_outbox_parked (
+    topic     varbinary(249)  NOT NULL,
+    key_hash  binary(32)      NOT NULL, -- UNHEX(SHA2(event_key, 256)), because an index holds at most 3072 bytes
+    event_key varbinary(4096) NOT NULL,
+    row_id    bigint          NOT NULL,
+    event_id  char(36)        CHARACTER SET ascii NOT NULL,
+    reason    varchar(100)    NOT NULL,
+    detail    blob            NOT NULL,
+    parked_at datetime(6)     NOT NULL,
+    PRIMARY KEY (topic, key_hash)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Rows that Kafka refused for good and that were taken out of the way. Only an operator removes them.
+CREATE TABLE concordat_outbox_dead (
+    id         bigint          NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    row_id     bigint          NOT NULL, -- its id in the outbox
+    event_id   char(36)        CHARACTER SET ascii NOT NULL,
+    created_at datetime(6)     NOT NULL,
+    topic      varbinary(249)  NOT NULL,
+    event_key  varbinary(4096) NULL,
+    type       varbinary(255)  NOT NULL,
+    headers    json            NULL,
+    payload    mediumblob      NULL,
+    reason     varchar(100)    NOT NULL,
+    detail     blob            NOT NULL,
+    dead_at    datetime(6)     NOT NULL
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+CREATE TABLE concordat_inbox (
+    day        date           NOT NULL, -- on which the event was created, so it is the same for every delivery
+    consumer   varbinary(200) NOT NULL,
+    identity   binary(16)     NOT NULL, -- digest of topic, source and id
+    message_id varbinary(200) NOT NULL, -- for operators
+    PRIMARY KEY (day, consumer, identity)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- Everything before next_offset is done. Ids are forgotten after some days, positions never.
+CREATE TABLE concordat_inbox_position (
+    consumer    varbinary(200) NOT NULL,
+    topic       varbinary(249) NOT NULL,
+    part        int            NOT NULL,
+    next_offset bigint         NOT NULL DEFAULT 0,
+    newest_ms   bigint         NOT NULL DEFAULT 0, -- the latest time stamp of a record that was done
+    skipped     bigint         NOT NULL DEFAULT 0, -- records that were repeats
+    kept_since  date           NOT NULL DEFAULT '1970-01-01', -- ids of earlier days may be forgotten
+    updated_at  datetime(6)    NOT NULL,
+    PRIMARY KEY (consumer, topic, part)
+) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
+
+-- A service writes once in a transaction. This row is that lock, and outlives XA PREPARE and a restart.
+CREATE TABLE concordat_part (
+    digest    binary(32)  NOT NULL, -- of xid and participant
+    joined_at datetime(6) NOT NULL, -- UTC
+    PRIMARY KEY (digest),
+    KEY by_age (joined_at)
+) ENGINE = InnoDB;
+
+-- The highest token that was seen of each lock. Writes of a holder with an older token fail with SQLSTATE LK409.
+CREATE TABLE concordat_fence (
+    name  varbinary(128) NOT NULL,
+    token bigint         NOT NULL,
+    PRIMARY KEY (name)
+) ENGINE = InnoDB;

@@ -1,0 +1,1 @@
+"""Generates migrations and bundles from the current definitions in migrations/functions."""

@@ -1,0 +1,66 @@
+"""scripts/generate-sql: what it writes for a change of the sources, and which changes it refuses."""
+
+import re
+from pathlib import Path
+
+import pytest
+from corrected_sql import CorrectedSql
+from sql_generator.files import Refusal
+from sql_generator.outputs import outdated
+
+
+@pytest.fixture
+def sources(tmp_path):
+    return CorrectedSql(tmp_path)
+
+
+def test_the_generated_files_are_current():
+    assert list(outdated(Path(__file__).resolve().parents[2], "NAME")) == [], "run scripts/generate-sql NAME"
+
+
+def test_a_corrected_function_ships_alone(sources):
+    up, _ = sources.edit("postgresql/ballots.sql", "RETURN 1000 *", "RETURN 900 *").generate()
+    assert re.findall(r"FUNCTION (\w+)", up) == ["concordat_turn_ms", "concordat_revision"]
+    assert sources.generate() == []
+
+
+def test_a_corrected_procedure_ships_before_its_callers(sources):
+    for old, new in (("= 1000 *", "= 900 *"), ("= 900 *", "= 800 *")):
+        up, down = sources.edit("mysql/ballots.sql", old, new).generate()
+        number = len(list(sources.folder.glob("participant-mysql/*.up.sql")))
+        added = [f"concordat_turn_{number}", f"concordat_propose_{number}"]
+        assert (re.findall(r"EXISTS (\w+)", up), re.findall(r"EXISTS (\w+)", down)) == (added, added[::-1])
+        assert f"CALL {added[0]}(" in up
+    assert sources.generate() == []
+
+
+def test_line_ends_and_comments_between_definitions_change_nothing(sources):
+    for path in sources.folder.glob("functions/*/*.sql"):
+        path.write_text("-- More.\n" + path.read_text(encoding="utf-8"), encoding="utf-8-sig", newline="\r\n")
+    assert sources.generate() == []
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "new", "message"),
+    [
+        ("postgresql/locks.sql", "fenced(lock_name text", "fenced(lock_name bytea", "keep its arguments"),
+        ("postgresql/locks.sql", "FUNCTION concordat_fenced", "FUNCTION concordat_other", "may call concordat_fenced"),
+        ("postgresql/locks.sql", "FUNCTION concordat_fenced", "FUNCTION concordat_fence", "a second time"),
+        ("postgresql/locks.sql", "-- Fencing", "DROP TABLE a; -- Fencing", "outside any definition"),
+        ("postgresql/branch.sql", "SELECT 'concordat'", "SELECT 'other'", "a setting of each database"),
+        ("mysql/locks.sql", "fenced(lock_name", "fenced(more int, lock_name", "keep its arguments"),
+        ("mysql/locks.sql", "END;\n\n", "  END;\n\n", "does not end"),
+        ("mysql/ballots.sql", "CALL concordat_turn(", "call concordat_turn_1(", "no file defines concordat_turn_1"),
+        ("mysql/ballots.sql", "CALL concordat_turn(", "CALL concordat_propose(", "call each other"),
+    ],
+)
+def test_an_unsafe_change_is_refused(sources, file, old, new, message):
+    with pytest.raises(Refusal, match=message):
+        sources.edit(file, old, new).generate()
+
+
+def test_a_migration_of_tables_must_store_its_number(sources):
+    number = len(list(sources.folder.glob("participant/*.up.sql"))) + 1
+    (sources.folder / f"participant/{number:06}_table.up.sql").write_text("CREATE TABLE a ();\n", encoding="utf-8")
+    with pytest.raises(Refusal, match=f"must end with: .*SELECT {number}"):
+        sources.generate()
