@@ -9,12 +9,13 @@ import pytest
 import banned
 import documents
 import fences
+import rooms
 import seeded_bugs
 import shape
 from cpp_scanner import functions
 from source_tree import SourceTree
 
-CHECKS = {**fences.CHECKS, **shape.CHECKS, **banned.CHECKS, **documents.CHECKS, **seeded_bugs.CHECKS}
+CHECKS = {**fences.CHECKS, **rooms.CHECKS, **shape.CHECKS, **banned.CHECKS, **documents.CHECKS, **seeded_bugs.CHECKS}
 BAD_TREES = [
     pytest.param(check, files, id=f"{check.__name__}-{number}")
     for check, examples in CHECKS.items()
