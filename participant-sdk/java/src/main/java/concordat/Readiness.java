@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.joining.JoinedStore;
@@ -10,6 +11,7 @@ import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Secrets;
 import concordat.internal.postgres.Postgres;
+import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 
 import java.lang.System.Logger.Level;
@@ -24,6 +26,7 @@ final class Readiness {
     private final Transactions store;
     private final Functions functions;
     private volatile Boolean hasAutocommit; // null until the store has given a connection
+    private volatile String missingHook;
 
     Readiness(Secrets secrets, Dialects dialects, Transactions store, Functions functions) {
         this.secrets = secrets;
@@ -48,11 +51,17 @@ final class Readiness {
 
     /** Begins one empty transaction. Later checks do not need the application's pool. */
     private Optional<String> storeProblem() {
-        if (hasAutocommit == null) {
+        if (hasAutocommit == null && missingHook == null) {
             PoolWait wait = PoolWait.begin();
             try {
-                store.run(false, (connection, flush) -> hasAutocommit = connection.getAutoCommit());
+                store.run(
+                        false,
+                        (connection, flush) -> {
+                            Pgjdbc.requireHooks(connection);
+                            hasAutocommit = connection.getAutoCommit();
+                        });
             } catch (Exception e) { // a full pool must not make the service unready
+                Failure.of(e).missingHook().ifPresent(problem -> missingHook = problem);
                 Log.LOG.log(Level.DEBUG, "the store could not run an empty transaction", e);
             } finally {
                 wait.end();
@@ -60,7 +69,7 @@ final class Readiness {
         }
         return Boolean.TRUE.equals(hasAutocommit)
                 ? Optional.of(Attempt.AUTOCOMMIT)
-                : Optional.empty();
+                : Optional.ofNullable(missingHook);
     }
 
     /** Logs the settings with which the service works, but not well. */

@@ -4,6 +4,7 @@ import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.http.client.ClientHttpRequestInterceptor;
+import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.web.client.RestClient;
 import org.springframework.web.client.RestOperations;
@@ -110,11 +111,20 @@ final class RestClientHooks implements BeanPostProcessor {
     }
 
     private static boolean lacksHook(RestClient client) {
-        if (!client.getClass().getSimpleName().equals("DefaultRestClient")) { // a proxy or a mock
+        if (client.getClass() != BuiltClient.TYPE) { // a proxy or a mock
             return false;
         }
         List<ClientHttpRequestInterceptor> all = new ArrayList<>();
         client.mutate().requestInterceptors(all::addAll);
         return all.stream().noneMatch(JoiningInterceptor.class::isInstance);
+    }
+
+    /** Finds Spring's implementation at the first use, without relying on its private name. */
+    private static final class BuiltClient {
+        static final Class<?> TYPE =
+                RestClient.builder()
+                        .requestFactory(new SimpleClientHttpRequestFactory())
+                        .build()
+                        .getClass();
     }
 }

@@ -10,16 +10,9 @@ import org.hibernate.resource.transaction.internal.SynchronizationRegistryStanda
 import org.hibernate.resource.transaction.spi.SynchronizationRegistryImplementor;
 import org.hibernate.resource.transaction.spi.TransactionObserver;
 import org.hibernate.resource.transaction.spi.TransactionStatus;
-import org.springframework.orm.jpa.EntityManagerHolder;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.util.ReflectionUtils;
 
-import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
 
 /**
  * The Hibernate session of a branch, for Hibernate 6.6 and 7. This class is loaded only with
@@ -48,35 +41,10 @@ final class HibernateSession implements TransactionObserver {
         this.connection = connection;
     }
 
-    /** Returns the sessions of open-in-view that are in no transaction. */
-    static Map<Object, Object> viewSessions() {
-        Map<Object, Object> sessions =
-                new HashMap<>(TransactionSynchronizationManager.getResourceMap());
-        sessions.values()
-                .removeIf(
-                        one ->
-                                !(one instanceof EntityManagerHolder holder)
-                                        || holder.isSynchronizedWithTransaction());
-        return sessions;
-    }
-
-    /**
-     * Returns the session that the transaction manager has just bound, or null. `outer` has the
-     * resources from before.
-     */
-    static HibernateSession begun(Map<Object, Object> outer, Connection connection) {
-        for (Object resource : TransactionSynchronizationManager.getResourceMap().values()) {
-            if (resource instanceof EntityManagerHolder holder
-                    && !outer.containsValue(holder)
-                    && holder.isSynchronizedWithTransaction()
-                    && holder.getEntityManager().getDelegate()
-                            instanceof SessionImplementor session) {
-                HibernateSession watched = new HibernateSession(session, connection);
-                session.getTransactionCoordinator().addObserver(watched);
-                return watched;
-            }
-        }
-        return null;
+    static HibernateSession watch(SessionImplementor session, Connection connection) {
+        HibernateSession watched = new HibernateSession(session, connection);
+        session.getTransactionCoordinator().addObserver(watched);
+        return watched;
     }
 
     @Override
@@ -140,7 +108,7 @@ final class HibernateSession implements TransactionObserver {
     void beforeRollback(boolean mayBePrepared) throws SQLException {
         if (mayBePrepared) {
             isDeferred = true;
-            hideCallbacks(true);
+            HibernateHooks.hideCallbacks(actions, true);
             session.getJdbcCoordinator()
                     .getLogicalConnection()
                     .getPhysicalJdbcTransaction()
@@ -188,30 +156,12 @@ final class HibernateSession implements TransactionObserver {
     }
 
     private void completeSession(Outcome outcome) {
-        hideCallbacks(false);
+        HibernateHooks.hideCallbacks(actions, false);
         session.afterTransactionCompletion(outcome == Outcome.COMMITTED, false);
     }
 
     private SynchronizationRegistryImplementor synchronizations() {
         return (SynchronizationRegistryImplementor)
                 session.getTransactionCoordinator().getLocalSynchronizations();
-    }
-
-    /**
-     * A session that shares its callbacks with another one neither runs them nor warns of them when
-     * it closes. The methods have other names since Hibernate 7.2.
-     */
-    private void hideCallbacks(boolean isHidden) {
-        for (String name :
-                List.of("TransactionCompletionCallbacks", "TransactionCompletionProcesses")) {
-            Method getter = ReflectionUtils.findMethod(ActionQueue.class, "get" + name);
-            Method setter =
-                    ReflectionUtils.findMethod(ActionQueue.class, "set" + name, (Class<?>[]) null);
-            if (getter != null && setter != null) {
-                Object callbacks = ReflectionUtils.invokeMethod(getter, actions);
-                ReflectionUtils.invokeMethod(setter, actions, callbacks, isHidden);
-                return;
-            }
-        }
     }
 }

@@ -2,21 +2,40 @@ package concordat.internal.adapters;
 
 import concordat.internal.shared.Reflection;
 
+import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
 
 /** Asks PostgreSQL's JDBC driver for the state of a transaction. */
 public final class Pgjdbc {
+    private static final PrivateHooks HOOKS = new PrivateHooks("pgjdbc", "42.7");
+
     /** The interface of pgjdbc that knows the state of a transaction, or null. */
-    private static final Class<?> DRIVER_CONNECTION = driverConnection();
+    private static final Class<?> DRIVER_CONNECTION;
+
+    private static final Method GET_STATE;
+
+    /** The public interface by which a connection of pgjdbc is recognized, or null. */
+    private static final Class<?> PUBLIC_CONNECTION =
+            Reflection.find("org.postgresql.PGConnection").orElse(null);
+
+    static {
+        String connection = "org.postgresql.core.BaseConnection";
+        String state = "org.postgresql.core.TransactionState";
+        DRIVER_CONNECTION = HOOKS.type(connection);
+        GET_STATE = HOOKS.method(state, connection, "getTransactionState");
+        HOOKS.constant(state, "IDLE");
+        HOOKS.constant(state, "FAILED");
+    }
 
     private Pgjdbc() {}
 
-    private static Class<?> driverConnection() {
-        try {
-            return Class.forName("org.postgresql.core.BaseConnection");
-        } catch (ClassNotFoundException e) {
-            return null;
+    /** Throws if the connection is of a pgjdbc that lacks a hook. */
+    public static void requireHooks(Connection connection) throws SQLException {
+        if (!HOOKS.areComplete()
+                && PUBLIC_CONNECTION != null
+                && connection.isWrapperFor(PUBLIC_CONNECTION)) {
+            HOOKS.require();
         }
     }
 
@@ -33,10 +52,14 @@ public final class Pgjdbc {
     }
 
     public static boolean isInState(Connection connection, String name) throws SQLException {
-        return DRIVER_CONNECTION != null
-                && connection.isWrapperFor(DRIVER_CONNECTION)
-                && Reflection.get(connection.unwrap(DRIVER_CONNECTION), "getTransactionState")
-                        .filter(state -> ((Enum<?>) state).name().equals(name))
-                        .isPresent();
+        if (DRIVER_CONNECTION == null || !connection.isWrapperFor(DRIVER_CONNECTION)) {
+            return false;
+        }
+        try {
+            return GET_STATE.invoke(connection.unwrap(DRIVER_CONNECTION)) instanceof Enum<?> state
+                    && state.name().equals(name);
+        } catch (ReflectiveOperationException e) {
+            throw new SQLException("the state of the transaction cannot be read", e);
+        }
     }
 }

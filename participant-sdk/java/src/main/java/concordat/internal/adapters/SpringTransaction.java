@@ -77,12 +77,11 @@ public final class SpringTransaction implements Transactions.Completion {
     }
 
     public static boolean hasViewSession() {
-        return HAS_HIBERNATE && !HibernateSession.viewSessions().isEmpty();
+        return HAS_HIBERNATE && !BoundSessions.viewSessions().isEmpty();
     }
 
     public void run(Transactions.Body body, UnaryOperator<Connection> guard) throws Exception {
-        Map<Object, Object> viewSessions =
-                HAS_HIBERNATE ? HibernateSession.viewSessions() : Map.of();
+        Map<Object, Object> viewSessions = HAS_HIBERNATE ? BoundSessions.viewSessions() : Map.of();
         // Callbacks that run later, on another thread, need a session of their own.
         Map<Object, Object> unbound = usesViewSession ? Map.of() : viewSessions;
         unbound.keySet().forEach(TransactionSynchronizationManager::unbindResource);
@@ -162,7 +161,7 @@ public final class SpringTransaction implements Transactions.Completion {
                 new HashSet<>(TransactionSynchronizationManager.getResourceMap().keySet());
         Connection connection = DataSourceUtils.getConnection(database);
         try {
-            hibernate = HAS_HIBERNATE ? HibernateSession.begun(outer, connection) : null;
+            hibernate = HAS_HIBERNATE ? BoundSessions.begun(outer, connection) : null;
             ConnectionHolder guarded = new ConnectionHolder(guard.apply(connection), true);
             ConnectionHolder original = bind(guarded);
             try {

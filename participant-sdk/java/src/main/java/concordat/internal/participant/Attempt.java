@@ -3,6 +3,7 @@ package concordat.internal.participant;
 import concordat.Branch;
 import concordat.Transactions;
 import concordat.TryLater;
+import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.participant.WorkTransaction.Remains;
 import concordat.internal.shared.Call;
@@ -92,6 +93,7 @@ public final class Attempt implements Transactions.Context {
                     isPrepared,
                     (connection, flush) -> {
                         wait.end();
+                        Pgjdbc.requireHooks(connection);
                         runBody(connection, flush, steps);
                         if (isPrepared || stage != Stage.ENDED) {
                             throw new Rollback();

@@ -75,6 +75,7 @@ public final class Postgres implements Dialect {
     /** The commit of a failed transaction would roll back without an error. */
     @Override
     public void runIntact(Connection connection, Events.Effect effect) throws Exception {
+        Pgjdbc.requireHooks(connection);
         effect.run(connection);
         if (Pgjdbc.isInState(connection, "FAILED")) {
             throw new SQLException("a statement has failed, and its exception was caught", "25P02");

@@ -157,7 +157,12 @@ public final class Failure {
     /** Returns the request for a later call after a failure to get or keep a connection. */
     public TryLater noConnection() {
         return find(TryLater.class)
+                .or(() -> missingHook().map(problem -> new TryLater(SOON, problem)))
                 .orElseGet(() -> new TryLater(SOON, "no connection to the database: " + reason()));
+    }
+
+    public Optional<String> missingHook() {
+        return find(MissingHook.class).map(Throwable::getMessage);
     }
 
     public boolean isConflict() {

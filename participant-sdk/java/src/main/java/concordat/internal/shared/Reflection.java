@@ -8,11 +8,14 @@ public final class Reflection {
     private Reflection() {}
 
     public static boolean isPresent(String className) {
+        return find(className).isPresent();
+    }
+
+    public static Optional<Class<?>> find(String className) {
         try {
-            Class.forName(className, false, Reflection.class.getClassLoader());
-            return true;
+            return Optional.of(Class.forName(className, false, Reflection.class.getClassLoader()));
         } catch (ClassNotFoundException | LinkageError e) {
-            return false;
+            return Optional.empty();
         }
     }
 
