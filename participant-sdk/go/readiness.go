@@ -62,10 +62,13 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 	return p.problemOfStore(ctx)
 }
 
-// problemOfStore tries a transaction of a store that the application has written, until one has worked.
-// A pool that is busy is no problem.
+// problemOfStore checks the hooks of the package's own stores. With any other store it tries a transaction, until one
+// has worked. A pool that is busy is no problem.
 func (p *Participants[Tx]) problemOfStore(ctx context.Context) error {
-	if _, isBuiltin := p.protocol.store.(*adapters.Store[Tx]); isBuiltin || p.isStoreChecked.Load() {
+	if store, isBuiltin := p.protocol.store.(*adapters.Store[Tx]); isBuiltin {
+		return store.CheckHooks(ctx, p.options.PoolTimeout)
+	}
+	if p.isStoreChecked.Load() {
 		return nil
 	}
 	var problem string
@@ -75,6 +78,9 @@ func (p *Participants[Tx]) problemOfStore(ctx context.Context) error {
 	})
 	if problem != "" {
 		return errors.New(problem)
+	}
+	if errors.As(err, new(adapters.MissingHook)) { // of a wrapped store
+		return err
 	}
 	p.isStoreChecked.Store(err == nil)
 	return nil

@@ -26,7 +26,7 @@ type GORMDB[DB any] interface {
 
 func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker) *Store[DB] {
 	pool, err := db.DB()
-	if err != nil || !connPoolOf(db).CanSet() {
+	if err != nil {
 		panic(errors.Join(errors.New("concordat: GORM needs the *gorm.DB that gorm.Open has returned"), err))
 	}
 	handleOf := func(ctx context.Context, tx *sqlTransaction) DB {
@@ -38,9 +38,9 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 	}
 	queryIn := func(handle DB) QueryFunc { return querySQL(connPoolOf(handle).Interface().(sqlQuerier)) }
 	if dialect, isNamed := any(db).(interface{ Name() string }); isNamed && dialect.Name() == "mysql" {
-		return NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse)
+		return NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse).unless(checkGORM(db))
 	}
-	return NewSQLStore(pool, handleOf, queryIn, refuse)
+	return NewSQLStore(pool, handleOf, queryIn, refuse).unless(checkGORM(db))
 }
 
 // mysqlPoolOfGORM reads the settings with which GORM has opened the pool. GORM ignores them if it was given a Conn.

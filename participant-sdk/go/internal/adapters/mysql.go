@@ -33,11 +33,6 @@ func NewMySQLStore[Tx any](
 	return store
 }
 
-func (p *MySQLPool) IsFull() bool {
-	stats := p.Stats()
-	return stats.MaxOpenConnections > 0 && stats.InUse >= stats.MaxOpenConnections
-}
-
 // WithConn lends a connection, and closes it if the server has become read-only.
 func (p *MySQLPool) WithConn(ctx context.Context, use func(*sql.Conn) error) error {
 	conn, err := p.Conn(ctx)

@@ -44,7 +44,12 @@ func NewPgxStore[
 		if err != nil {
 			return err
 		}
-		guard := guardPgx(tx.Conn(), refuse, func() { _ = tx.Rollback(ctx) })
+		state := stateOfPgx(reflect.ValueOf(tx.Conn()))
+		if state == nil {
+			_ = tx.Rollback(ctx)
+			return errPgxState
+		}
+		guard := guardPgx(state, refuse, func() { _ = tx.Rollback(ctx) })
 		defer guard.release()
 		query := func(ctx context.Context, to any, statement string, values ...any) error {
 			if err := guard.check(); err != nil {
@@ -55,14 +60,22 @@ func NewPgxStore[
 		handle := pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
 			tx: tx, guard: guard, markHooks: func() func() { return mark(ctx) },
 		}
-		if err := work(Transaction[Tx]{handle.or(tx), TxAccess{Query: query}, guard.closeHandle}); err != nil {
+		if err := work(Transaction[Tx]{any(&handle).(Tx), TxAccess{Query: query}, guard.closeHandle}); err != nil {
 			return err
 		}
 		return guard.commit(func() error { return tx.Commit(ctx) })
 	}
 	connections := func() int { return int(pool.Stat().MaxConns()) }
-	lender := lenderOfPgx(reflect.ValueOf(pool))
-	return &Store[Tx]{transact, queryPgx[Row, Tag](pool), queryIn, connections, lender, nil, nil}
+	isFull := func() bool {
+		stat, tells := any(pool.Stat()).(interface{ AcquiredConns() int32 })
+		return tells && int(stat.AcquiredConns()) >= connections()
+	}
+	store := &Store[Tx]{
+		Transact: transact, queryPool: queryPgx[Row, Tag](pool), queryIn: queryIn, connections: connections,
+		Lender: lenderOfPgx(reflect.ValueOf(pool)), isFull: isFull,
+	}
+	handle := &pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{}
+	return store.unless(checkPgx[Tx, Row, Tag](reflect.ValueOf(pool), handle))
 }
 
 func queryPgx[Row PgxRow, Tag any](querier pgxQuerier[Row, Tag]) QueryFunc {
@@ -75,10 +88,9 @@ func queryPgx[Row PgxRow, Tag any](querier pgxQuerier[Row, Tag]) QueryFunc {
 	}
 }
 
-func guardPgx(conn any, refuse refuseFunc, rollback func()) *guard {
-	state := stateOfPgx(reflect.ValueOf(conn))
+func guardPgx(state connectionState, refuse refuseFunc, rollback func()) *guard {
 	inspect := func() (isIdle, isBusy bool) {
-		return state != nil && state.TxStatus() == 'I', state != nil && state.IsBusy()
+		return state.TxStatus() == 'I', state.IsBusy()
 	}
 	return &guard{inspect: inspect, rollback: rollback, Refuse: refuse}
 }
@@ -89,14 +101,6 @@ type pgxHandle[Tx any, Row PgxRow, Tag, Rows, Batch, Results, Table, Source, Pre
 	guard     *guard
 	markHooks func() (drop func())
 	dropHooks func() // nil unless the handle is a savepoint
-}
-
-// or returns the handle as a Tx. If Tx is another type than pgx.Tx of version 5, it returns the fallback.
-func (h pgxHandle[Tx, _, _, _, _, _, _, _, _, _, _]) or(fallback Tx) Tx {
-	if tx, isTx := any(&h).(Tx); isTx {
-		return tx
-	}
-	return fallback
 }
 
 func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]) Begin(
@@ -111,7 +115,7 @@ func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, 
 	savepoint := *h
 	savepoint.tx = any(tx).(PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn])
 	savepoint.dropHooks = h.markHooks()
-	return savepoint.or(tx), nil
+	return any(&savepoint).(Tx), nil
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Commit(ctx context.Context) error {

@@ -36,7 +36,16 @@ func NewSQLStore[Tx any](
 	}
 	connections := func() int { return db.Stats().MaxOpenConnections }
 	isClosed := func() bool { return isPoolClosed(db) }
-	return &Store[Tx]{transact, querySQL(db), queryIn, connections, lenderOfSQL(db), isClosed, nil}
+	return &Store[Tx]{
+		Transact: transact, queryPool: querySQL(db), queryIn: queryIn, connections: connections,
+		Lender: lenderOfSQL(db), IsClosed: isClosed, isFull: func() bool { return IsFull(db) },
+	}
+}
+
+// IsFull is true if a further statement would wait for a connection.
+func IsFull(db *sql.DB) bool {
+	stats := db.Stats()
+	return stats.MaxOpenConnections > 0 && stats.InUse >= stats.MaxOpenConnections
 }
 
 // isPoolClosed takes no connection: the pool checks first whether it is closed, and then the context.
@@ -77,12 +86,18 @@ type sqlTransaction struct {
 
 func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTransaction, error) {
 	t := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}}
+	var err error
 	t.withDriver(func(driverConn any) {
 		if _, canExecute := driverConn.(driver.ExecerContext); canExecute {
 			t.state = stateOfPgx(shared.CallGetter(reflect.ValueOf(driverConn).MethodByName("Conn")))
 		}
+		if t.state == nil && mustShowState(driverConn) {
+			err = errStdlibState
+		}
 	})
-	var err error
+	if err != nil {
+		return nil, err
+	}
 	t.tx, err = conn.BeginTx(ctx, nil)
 	t.Guard.inspect, t.Guard.rollback = t.inspect, func() { _ = t.tx.Rollback() }
 	return t, err

@@ -3,6 +3,7 @@ package adapters
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -39,6 +40,10 @@ type Store[Tx any] struct {
 	Lender      *Lender     // nil if the pool gives no connections for decisions
 	IsClosed    func() bool // nil if the pool does not tell without a connection
 	MySQL       *MySQLPool  // nil on PostgreSQL
+
+	isFull      func() bool
+	missingHook error
+	isChecked   atomic.Bool
 }
 
 func (s *Store[Tx]) Transaction(ctx context.Context, work func(Tx) error) error {
@@ -48,6 +53,9 @@ func (s *Store[Tx]) Transaction(ctx context.Context, work func(Tx) error) error 
 func (s *Store[Tx]) Query(ctx context.Context, tx *Tx, to any, statement string, values ...any) error {
 	if tx == nil {
 		return s.queryPool(ctx, to, statement, values...)
+	}
+	if s.missingHook != nil {
+		return s.missingHook
 	}
 	return s.queryIn(*tx)(ctx, to, statement, values...)
 }

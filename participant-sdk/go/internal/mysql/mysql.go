@@ -39,7 +39,7 @@ type Database struct {
 
 // Enter records nothing. A full pool may be waiting for the rows of this very branch, whose first vote was lost.
 func (db *Database) Enter(ctx context.Context, _ adapters.QueryFunc, c *participant.Call) (string, error) {
-	if !db.Known().XA || !db.Decisions.application.IsFull() {
+	if !db.Known().XA || !adapters.IsFull(db.Decisions.application.DB) {
 		return "", nil
 	}
 	answer, err := db.Vote(ctx, c)
