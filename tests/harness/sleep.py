@@ -12,7 +12,9 @@ class SleepingClock:
 
     def __init__(self, file: Path) -> None:
         self.file = file
-        self.prefix = ("env", f"LD_PRELOAD={program('sleeping_clock.so')}", f"CONCORDAT_TEST_SLEPT={file}")
+        library = file.with_name(f"{file.name}.so")  # LD_PRELOAD cannot name a path with a space
+        library.symlink_to(program("sleeping_clock.so"))
+        self.prefix = ("env", f"LD_PRELOAD={library}", f"CONCORDAT_TEST_SLEPT={file}")
 
     def wake_after(self, seconds: int) -> None:
         with open(self.file, "ab") as slept:

@@ -36,7 +36,7 @@ def test_without_a_server(tmp_path):
     needs.namespaces()
     script = tmp_path / "quickstart"
     script.write_text(f"""set -e
-        PATH={program("concordat").parent}:$PATH
+        PATH='{program("concordat").parent}':$PATH
         ip link set lo up
         exec 3< <(exec concordatd --dev 2>node.log)
         trap 'kill $!; wait $!' EXIT

@@ -144,7 +144,7 @@ def test_a_job_that_is_ended_while_it_waits_leaves_its_place(job, cluster, reque
 
 def test_a_lock_within_itself(job, request):
     """A job that calls another one under the same lock does not wait for itself."""
-    inner = f"{program('concordat')} -s http://127.0.0.1:9 lock run {request.node.name} -- echo inside"
+    inner = f"'{program('concordat')}' -s http://127.0.0.1:9 lock run {request.node.name} -- echo inside"
     assert job(f"{inner} >> out").wait(30) == 0
     assert job.lines() == ["inside"]
 
@@ -162,7 +162,7 @@ def test_some_machines_at_a_time(job):
 
 def test_crossed_jobs_do_not_wait_for_each_other(job):
     """One has A and wants B, the other has B and wants A: the last one hears so, and the first goes on."""
-    inner = f"exec {program('concordat')} lock run {job.name}"
+    inner = f"exec '{program('concordat')}' lock run {job.name}"
     both = [job(f"echo a >> out; until grep -q b out; do sleep 0.1; done; {inner}-b -- true"),
             job(f"echo b >> out; until grep -q a out; do sleep 0.1; done; {inner} -- true", lock=f"{job.name}-b")]
     errors = [one.communicate(timeout=60)[1] for one in both]

@@ -108,7 +108,7 @@ print("from the terminal:", first.si_pid == 0, "again:", signal.SIGINT in signal
 def test_a_key_ends_the_command_once(shell, tmp_path):
     """Ctrl-C reaches it from the terminal, and not a second time by way of the program around it."""
     (tmp_path / "counts.py").write_text(COUNTS_KEYS)
-    shell.type(f"concordat lock run key -- {sys.executable} counts.py\n")
+    shell.type(f"concordat lock run key -- '{sys.executable}' counts.py\n")
     assert shell.says(b"begins") is True
     shell.type("\x03")
     assert shell.says(b"from the terminal: True again: False") is True
