@@ -63,13 +63,16 @@ func (p *Participants[Tx]) Once(
 		return err
 	}
 	result := "duplicate"
-	err = p.protocol.runLocally(ctx, func(ctx context.Context, tx Tx) error {
+	handleUnseen := func(ctx context.Context, tx Tx) error {
 		if seen, err := p.protocol.db.Seen(ctx, queryOf(p.protocol.store, &tx), consumer, parsed); seen || err != nil {
 			return err
 		}
 		result = "handled"
 		return handle(ctx, tx)
-	})
+	}
+	if err = p.protocol.db.Refresh(ctx, p.protocol.pool); err == nil {
+		err = p.protocol.runLocally(ctx, handleUnseen)
+	}
 	if err != nil {
 		result = "failed"
 	}

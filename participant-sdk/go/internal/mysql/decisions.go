@@ -22,6 +22,7 @@ const (
 // Decisions calls procedures outside the work's transaction. MySQL can crash if a connection both starts and ends
 // XA branches. So only a service without XA may use the application's pool for this.
 type Decisions struct {
+	procedures  Procedures
 	application *adapters.MySQLPool
 	second      *adapters.MySQLPool // may be nil
 	isOwn       bool                // the package has opened the second pool
@@ -80,20 +81,26 @@ func (d *Decisions) withConn(ctx context.Context, use func(context.Context, *sql
 	}
 }
 
+func (d *Decisions) query(ctx context.Context, to any, statement string, values ...any) error {
+	return d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) error {
+		return adapters.QueryMySQL(conn)(ctx, to, statement, values...)
+	})
+}
+
 // call runs a procedure. If that has the parameter `heard`, the last value is nil.
 func (d *Decisions) call(ctx context.Context, procedure string, values ...any) (result string, err error) {
 	err = d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
-		result, err = converse(ctx, conn, procedure, values...)
+		result, err = d.converse(ctx, conn, procedure, values...)
 		return err
 	})
 	return result, err
 }
 
 // converse calls a procedure, and sends the XA statements that it asks for.
-func converse(ctx context.Context, conn *sql.Conn, procedure string, values ...any) (string, error) {
+func (d *Decisions) converse(ctx context.Context, conn *sql.Conn, procedure string, values ...any) (string, error) {
 	last := len(values) - 1
 	for range maxProcedureCalls {
-		result, err := callProcedure(ctx, adapters.QueryMySQL(conn), procedure, values...)
+		result, err := d.procedures.Call(ctx, adapters.QueryMySQL(conn), procedure, values...)
 		if !strings.HasPrefix(result, `{"send"`) {
 			return result, err
 		}
@@ -123,16 +130,6 @@ func sendRequested(ctx context.Context, conn *sql.Conn, result string) (string, 
 		reply["error"] = shared.MySQLErrorOf(err).Number
 	}
 	return shared.MustJSON(reply), nil
-}
-
-// callProcedure returns the text that a procedure selects. NULL becomes "".
-func callProcedure(ctx context.Context, query adapters.QueryFunc, procedure string, values ...any) (string, error) {
-	var result sql.NullString
-	marks := "?" + strings.Repeat(", ?", len(values)-1)
-	if err := query(ctx, &result, "CALL concordat_"+procedure+"("+marks+")", values...); err != nil {
-		return "", err
-	}
-	return result.String, nil
 }
 
 // decoded parses the result of a procedure. NULL gives the zero value.

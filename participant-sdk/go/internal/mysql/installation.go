@@ -45,13 +45,20 @@ func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error 
 	return nil
 }
 
+func (db *Database) Refresh(ctx context.Context, pool adapters.QueryFunc) error {
+	return db.Decisions.procedures.Refresh(ctx, pool)
+}
+
 func (db *Database) IsCurrent() bool { return db.Known() != nil }
 
 func (db *Database) CheckDatabase(ctx context.Context) error {
 	var info participant.SchemaInfo
 	prepares, ignored := min(1, db.MaxPrepares), shared.MustJSON(append([]string{}, db.IgnoredTables...))
 	err := db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
-		info, err = decoded[participant.SchemaInfo](converse(ctx, conn, "ready_1", prepares, ignored, nil))
+		if err := db.Decisions.procedures.read(ctx, adapters.QueryMySQL(conn)); err != nil {
+			return err
+		}
+		info, err = decoded[participant.SchemaInfo](db.Decisions.converse(ctx, conn, "ready", prepares, ignored, nil))
 		if info.Problem != "" { // only a new session sees the remedy
 			adapters.Discard(conn)
 		}

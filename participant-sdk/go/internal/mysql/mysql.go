@@ -37,6 +37,10 @@ type Database struct {
 	warnOnce      sync.Once
 }
 
+func (db *Database) call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
+	return db.Decisions.procedures.Call(ctx, query, name, values...)
+}
+
 // Enter records nothing. A full pool may be waiting for the rows of this very branch, whose first vote was lost.
 func (db *Database) Enter(ctx context.Context, _ adapters.QueryFunc, c *participant.Call) (string, error) {
 	if !db.Known().XA || !adapters.IsFull(db.Decisions.application.DB) {
@@ -79,7 +83,7 @@ func (db *Database) Claim(
 	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, c.Operation == shared.Prepare); !hasBegun {
 		return nil, err
 	}
-	claim, err := callProcedure(ctx, tx.Query, "claim_1",
+	claim, err := db.call(ctx, tx.Query, "claim",
 		c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest())
 	switch {
 	case claim == "":
@@ -93,7 +97,7 @@ func (db *Database) Claim(
 func (db *Database) Leave(
 	ctx context.Context, tx adapters.QueryFunc, c *participant.Call, undoes *int, result *string,
 ) error {
-	_, err := callProcedure(ctx, tx, "leave_1", c.XID, c.Branch, undoes, result)
+	_, err := db.call(ctx, tx, "leave", c.XID, c.Branch, undoes, result)
 	return err
 }
 
@@ -103,7 +107,7 @@ func (db *Database) EnterReservation(
 	if !markBegun {
 		return "", nil
 	}
-	entry, err := callProcedure(ctx, pool, "enter_reservation_1",
+	entry, err := db.call(ctx, pool, "enter_reservation",
 		c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload()))
 	if entry != "" || err != nil {
 		return "", err
@@ -117,7 +121,7 @@ func (db *Database) ClaimReservation(
 	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, false); !hasBegun {
 		return nil, "", err
 	}
-	claim, err := decoded[*struct{ Payload string }](callProcedure(ctx, tx.Query, "claim_reservation_1",
+	claim, err := decoded[*struct{ Payload string }](db.call(ctx, tx.Query, "claim_reservation",
 		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), string(c.Payload())))
 	if claim == nil {
 		return nil, "", err
@@ -128,7 +132,7 @@ func (db *Database) ClaimReservation(
 func (db *Database) LeaveReservation(
 	ctx context.Context, tx adapters.QueryFunc, operation string, key participant.BranchKey, _ *string,
 ) error {
-	_, err := callProcedure(ctx, tx, "leave_reservation_1", operation, key.XID, key.Branch)
+	_, err := db.call(ctx, tx, "leave_reservation", operation, key.XID, key.Branch)
 	return err
 }
 
@@ -142,7 +146,7 @@ func (db *Database) Join(
 	if err := tx.Query(ctx, nil, "ROLLBACK"); err != nil {
 		return nil, err
 	}
-	part, err := decoded[*joinedPart](callProcedure(ctx, tx.Query, "join_1", xid, name, access))
+	part, err := decoded[*joinedPart](db.call(ctx, tx.Query, "join", xid, name, access))
 	if part == nil || err != nil {
 		return nil, err
 	}
@@ -156,7 +160,7 @@ func (db *Database) Join(
 func (db *Database) ClaimJoined(
 	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
 ) (participant.WorkEnding, error) {
-	if claim, err := callProcedure(ctx, tx.Query, "claim_joined_1", key.XID, key.Branch, tx.MySQL.Part); claim == "" {
+	if claim, err := db.call(ctx, tx.Query, "claim_joined", key.XID, key.Branch, tx.MySQL.Part); claim == "" {
 		return nil, err
 	}
 	return tx.MySQL.Prepare, nil
@@ -165,7 +169,7 @@ func (db *Database) ClaimJoined(
 func (db *Database) answerWith(
 	ctx context.Context, operation string, c *participant.Call, reason, number any,
 ) (string, error) {
-	return db.Decisions.call(ctx, "answer_1",
+	return db.Decisions.call(ctx, "answer",
 		operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest(), reason, number, nil)
 }
 
@@ -196,47 +200,48 @@ func (db *Database) Serve(ctx context.Context, c *participant.Call) (string, err
 			Status: http.StatusBadRequest, Reason: "the ballot or its value is missing or invalid",
 		}
 	}
-	return db.Decisions.call(ctx, "serve_1", c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.Capability(), nil)
+	return db.Decisions.call(ctx, "serve", c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.Capability(), nil)
 }
 
-// InDoubt leaves the limit to the procedure.
+// InDoubt leaves the limit to the procedure. Recovery calls it in each round, so it also looks for corrections.
 func (db *Database) InDoubt(ctx context.Context, olderThan time.Duration, _ int) ([]participant.Doubt, error) {
+	_ = db.Refresh(ctx, db.Decisions.query) // the known revisions still work
 	if info := db.Known(); info != nil && !info.XA && info.Problem == info.Refusal {
 		_ = db.CheckDatabase(ctx) // an operator may have made XA possible
 	}
 	if info, err := participant.SchemaInfoOf(ctx, db); err != nil || !info.XA {
 		return nil, err
 	}
-	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "in_doubt_1", participant.Milliseconds(olderThan), nil))
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "in_doubt", participant.Milliseconds(olderThan), nil))
 }
 
 func (db *Database) ReservationsInDoubt(
 	ctx context.Context, names []string, olderThan time.Duration,
 ) ([]participant.Doubt, error) {
-	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "reservations_in_doubt_1",
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "reservations_in_doubt",
 		shared.MustJSON(names), participant.Milliseconds(olderThan)))
 }
 
 func (db *Database) Outcomes(ctx context.Context, keys []participant.BranchKey) ([]participant.Doubt, error) {
-	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "outcomes_1", shared.MustJSON(keys)))
+	return decoded[[]participant.Doubt](db.Decisions.call(ctx, "outcomes", shared.MustJSON(keys)))
 }
 
 func (db *Database) Forget(ctx context.Context) (hasMore bool, err error) {
-	deleted, err := decoded[int](db.Decisions.call(ctx, "forget_1", keepDays))
+	deleted, err := decoded[int](db.Decisions.call(ctx, "forget", keepDays))
 	return deleted >= participant.ForgetBatch, err
 }
 
 func (db *Database) Propose(
 	ctx context.Context, key participant.BranchKey, overdue time.Duration,
 ) (participant.BallotStep, error) {
-	return decoded[participant.BallotStep](db.Decisions.call(ctx, "propose_1",
+	return decoded[participant.BallotStep](db.Decisions.call(ctx, "propose",
 		key.XID, key.Branch, participant.Milliseconds(overdue), nil))
 }
 
 func (db *Database) Tally(
 	ctx context.Context, key participant.BranchKey, ballot string, votes []participant.Vote,
 ) (participant.BallotStep, error) {
-	return decoded[participant.BallotStep](db.Decisions.call(ctx, "tally_1",
+	return decoded[participant.BallotStep](db.Decisions.call(ctx, "tally",
 		key.XID, key.Branch, ballot, shared.MustJSON(votes), nil))
 }
 
@@ -264,7 +269,7 @@ func randomUUID() string {
 }
 
 func (db *Database) Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error) {
-	seen, err := callProcedure(ctx, tx, "seen_1", consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(),
+	seen, err := db.call(ctx, tx, "seen", consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(),
 		shared.NilIfEmpty(r.ID()), shared.NilIfEmpty(r.Headers["ce_source"]), r.CreatedMS(), nil)
 	return seen == "1", err
 }
@@ -278,12 +283,15 @@ func (db *Database) IsFenceRaised(context.Context, adapters.QueryFunc, string, i
 func (db *Database) RaiseFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error {
 	err := tx(ctx, nil, "ROLLBACK")
 	if err == nil {
-		_, err = callProcedure(ctx, tx, "fence_1", lock, token)
+		err = db.Refresh(ctx, tx)
+	}
+	if err == nil {
+		_, err = db.call(ctx, tx, "fence", lock, token)
 	}
 	return err
 }
 
 func (db *Database) PassFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error {
-	_, err := callProcedure(ctx, tx, "fenced_1", lock, token)
+	_, err := db.call(ctx, tx, "fenced", lock, token)
 	return err
 }

@@ -31,6 +31,8 @@ type installation interface {
 	Install(ctx context.Context, pool adapters.QueryFunc) error
 	// CheckDatabase reads the SchemaInfo again. The error says what keeps the service from taking part, and the remedy.
 	CheckDatabase(ctx context.Context) error
+	// Refresh looks for corrected SQL, unless it or CheckDatabase has done so recently.
+	Refresh(ctx context.Context, pool adapters.QueryFunc) error
 	// Known returns the last SchemaInfo that CheckDatabase has read, or nil.
 	Known() *SchemaInfo
 	// IsCurrent is false until the database is known to have the functions of this version.

@@ -87,6 +87,9 @@ func (db *Database) explain(ctx context.Context, err error) error {
 	return fmt.Errorf("the database does not answer: %w", err)
 }
 
+// Refresh has nothing to read, because a correction replaces its function.
+func (db *Database) Refresh(context.Context, adapters.QueryFunc) error { return nil }
+
 func (db *Database) IsCurrent() bool {
 	info := db.Info.Load()
 	return info != nil && info.Version >= currentVersion

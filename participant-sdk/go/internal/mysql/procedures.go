@@ -1,0 +1,71 @@
+package mysql
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+)
+
+const revisionsLifetime = 30 * time.Second
+
+const listRevisions = "SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines " +
+	"WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' " +
+	"AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'"
+
+var revisedName = regexp.MustCompile(`"concordat_(\w+)_([1-9][0-9]{0,8})"`)
+
+// Procedures calls the highest revision that one database has of each procedure.
+type Procedures struct {
+	mutex     sync.Mutex
+	revisions map[string]int
+	readAt    time.Time
+}
+
+// Call returns the text that a procedure selects. NULL becomes "".
+func (p *Procedures) Call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
+	p.mutex.Lock()
+	revision := max(1, p.revisions[name])
+	p.mutex.Unlock()
+	var result sql.NullString
+	statement := fmt.Sprintf("CALL concordat_%s_%d(?%s)", name, revision, strings.Repeat(", ?", len(values)-1))
+	if err := query(ctx, &result, statement, values...); err != nil {
+		return "", err
+	}
+	return result.String, nil
+}
+
+// Refresh reads the revisions if they are old. It must not run in the work's transaction, whose snapshot it could fix.
+func (p *Procedures) Refresh(ctx context.Context, query adapters.QueryFunc) error {
+	p.mutex.Lock()
+	age := time.Since(p.readAt)
+	p.mutex.Unlock()
+	if age < revisionsLifetime {
+		return nil
+	}
+	return p.read(ctx, query)
+}
+
+func (p *Procedures) read(ctx context.Context, query adapters.QueryFunc) error {
+	var names sql.NullString
+	begun, revisions := time.Now(), map[string]int{}
+	if err := query(ctx, &names, listRevisions); err != nil {
+		return err
+	}
+	for _, parts := range revisedName.FindAllStringSubmatch(names.String, -1) {
+		revision, _ := strconv.Atoi(parts[2])
+		revisions[parts[1]] = max(revisions[parts[1]], revision)
+	}
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if !begun.Before(p.readAt) { // a later read may have ended first
+		p.revisions, p.readAt = revisions, begun
+	}
+	return nil
+}
