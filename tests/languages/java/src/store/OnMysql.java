@@ -11,10 +11,14 @@ import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.ConcordatSchema;
 import concordat.Event;
+import concordat.Events;
 import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Rehearsal;
 import concordat.flyway.ConcordatMigration;
+import concordat.internal.mysql.Mysql;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.DecisionConnections;
 import concordat.spring.ParticipantsAutoConfiguration;
 
 import liquibase.integration.spring.SpringLiquibase;
@@ -35,8 +39,10 @@ import org.springframework.jdbc.datasource.DriverManagerDataSource;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 
 import javax.sql.DataSource;
 
@@ -242,5 +248,78 @@ class OnMysql {
                         "spring.datasource.type=" + OtherPool.class.getName(),
                         "concordat.ignored-tables=legacy")
                 .run(beans -> assertThat(beans.getBean(Participants.class).problem()).isEmpty());
+    }
+
+    @Test
+    void anInstallationDoesNotWaitForPreparedBranches() throws SQLException {
+        DataSource impatient =
+                new DriverManagerDataSource(
+                        url("shop", "owner") + "&sessionVariables=lock_wait_timeout=20");
+        try (Participants service = noting(Participants.builder(SHOP))) {
+            Rehearsal.Branch branch = new Rehearsal(service).prepare("notes", "installed");
+            new JdbcTemplate(SHOP).execute("DROP PROCEDURE concordat_inbox_maintain_1");
+            ConcordatSchema.apply(impatient);
+            branch.commit();
+            new JdbcTemplate(SHOP).execute("CALL concordat_inbox_maintain_1(NULL)");
+        }
+    }
+
+    private static void addSeen(int revision, int answer) {
+        new JdbcTemplate(SHOP)
+                .execute(
+                        "CREATE PROCEDURE concordat_seen_"
+                                + revision
+                                + "(a text, b text, c text, d text, e text, f text, g text, h text, i text) SELECT "
+                                + answer);
+    }
+
+    @Test
+    void theHighestRevisionIsCalledWithinAMinute() throws Exception {
+        KafkaRecord record = new KafkaRecord("revisions", 0, 1, 1, Map.of());
+        AtomicLong now = new AtomicLong();
+        Mysql mysql =
+                new Mysql(
+                        new Database(SHOP),
+                        new DecisionConnections(SHOP, null),
+                        true,
+                        List.of(),
+                        now::get);
+        try (Connection connection = SHOP.getConnection()) {
+            addSeen(9, 0);
+            assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
+            addSeen(10, 1);
+            assertThat(Participants.builder(SHOP).build().events().once("shop", record, none -> {}))
+                    .isFalse();
+            assertThat(mysql.readRevisionsIfDue(connection)).isFalse();
+            assertThat(mysql.seen(connection, "shop", record)).isFalse();
+            now.addAndGet(Duration.ofMinutes(1).toNanos());
+            assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
+            assertThat(mysql.seen(connection, "shop", record)).isTrue();
+            addSeen(11, 0);
+            now.addAndGet(Duration.ofSeconds(30).toNanos());
+            mysql.pollRevisions();
+            assertThat(mysql.seen(connection, "shop", record)).isFalse();
+        } finally {
+            for (int revision : List.of(9, 10, 11)) {
+                new JdbcTemplate(SHOP)
+                        .execute("DROP PROCEDURE IF EXISTS concordat_seen_" + revision);
+            }
+        }
+    }
+
+    @Test
+    void readingTheRevisionsTakesNoSnapshotForAConsumer() {
+        var events = Participants.builder(SHOP).build().events();
+        Events.Effect effect =
+                connection -> {
+                    new JdbcTemplate(SHOP).execute("INSERT INTO note VALUES ('meanwhile')");
+                    assertThat(
+                                    Database.query(
+                                            connection,
+                                            "SELECT id FROM note WHERE id = 'meanwhile'"))
+                            .isNotNull();
+                };
+        assertThat(events.once("shop", new KafkaRecord("snapshot", 0, 1, 1, Map.of()), effect))
+                .isTrue();
     }
 }

@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.mysql.MysqlSchema;
 import concordat.internal.participant.Database;
 
 import java.io.IOException;
@@ -62,7 +63,11 @@ public final class ConcordatSchema {
      * @throws SQLException as {@link #apply} does
      */
     public static void applyOn(Connection connection) throws SQLException {
-        for (String statement : Database.isMysql(connection) ? mysqlStatements() : List.of(sql())) {
+        List<String> statements =
+                Database.isMysql(connection)
+                        ? MysqlSchema.missing(connection, mysqlStatements())
+                        : List.of(sql());
+        for (String statement : statements) {
             Database.execute(connection, statement);
         }
     }

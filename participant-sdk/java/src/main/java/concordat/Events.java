@@ -98,6 +98,7 @@ public final class Events {
     public boolean once(String consumer, Object record, Effect effect) {
         KafkaRecord identity = KafkaRecords.of(record);
         AtomicBoolean isNew = new AtomicBoolean();
+        AtomicBoolean hasReadRevisions = new AtomicBoolean();
         Transactions.Body body =
                 (connection, flush) -> {
                     if (connection.getAutoCommit()) {
@@ -110,7 +111,20 @@ public final class Events {
                 };
         String result = "failed";
         try {
-            unchecked(() -> joinOrBegin(body));
+            // The query for the revisions would fix the effect's snapshot too early, so the effect
+            // gets a new transaction after it.
+            Transactions.Body first =
+                    (connection, flush) -> {
+                        hasReadRevisions.set(
+                                dialects.of(connection).readRevisionsIfDue(connection));
+                        if (!hasReadRevisions.get()) {
+                            body.run(connection, flush);
+                        }
+                    };
+            unchecked(() -> joinOrBegin(first));
+            if (hasReadRevisions.get()) {
+                unchecked(() -> joinOrBegin(body));
+            }
             result = isNew.get() ? "handled" : "duplicate";
         } finally {
             metrics.countRecord(consumer, result);

@@ -126,7 +126,12 @@ public final class Participants implements AutoCloseable {
                 new Dialects(
                         decisions,
                         new Postgres(plain, decisions, options.mayPrepare ? maxPrepares : 0),
-                        new Mysql(plain, decisions, options.mayPrepare, options.ignoredTables));
+                        new Mysql(
+                                plain,
+                                decisions,
+                                options.mayPrepare,
+                                options.ignoredTables,
+                                System::nanoTime));
         events = new Events(database, store, codec, metrics);
         Worker worker = new Worker(database, store, hooks, events, codec, Branch::new);
         protocol = new Protocol(worker, functions, metrics);

@@ -1,7 +1,5 @@
 package concordat.internal.mysql;
 
-import static concordat.internal.mysql.MysqlProcedures.call;
-
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
@@ -32,6 +30,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 
 /**
@@ -41,6 +40,7 @@ import java.util.regex.Pattern;
 public final class Mysql implements Dialect {
     private static final int KEEP_DAYS = 30;
     private static final int DOES_NOT_EXIST = 1305;
+    private static final Duration KEEP_REVISIONS = Duration.ofMinutes(1);
     private static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
@@ -58,13 +58,14 @@ public final class Mysql implements Dialect {
                     1046,
                     "the JDBC URL names no database: add its name after the host");
 
-    /** The result of concordat_ready_1(). `refusal` and `problem` may be null. */
+    /** The result of the procedure `ready`. `refusal` and `problem` may be null. */
     record Installation(String tag, boolean hasXa, String refusal, String problem) {}
 
     private final Database application;
     private final DecisionConnections decisions;
     private final boolean mayPrepare;
     private final List<String> ignoredTables;
+    private final MysqlProcedures procedures;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile Installation installation;
 
@@ -72,7 +73,9 @@ public final class Mysql implements Dialect {
             Database application,
             DecisionConnections decisions,
             boolean mayPrepare,
-            List<String> ignoredTables) {
+            List<String> ignoredTables,
+            LongSupplier nanoTime) {
+        this.procedures = new MysqlProcedures(nanoTime);
         this.application = application;
         this.decisions = decisions;
         this.mayPrepare = mayPrepare;
@@ -104,6 +107,7 @@ public final class Mysql implements Dialect {
     private JsonNode ready() throws Exception {
         String ignored = Json.MAPPER.writeValueAsString(ignoredTables);
         try {
+            decisions.use(procedures::readRevisions);
             return Json.parse(converse("ready", mayPrepare ? 1 : 0, ignored));
         } catch (SQLException e) {
             if (!REMEDIES.containsKey(e.getErrorCode())) {
@@ -112,6 +116,22 @@ public final class Mysql implements Dialect {
             decisions.closeIdle();
             throw new Failure.Explained(REMEDIES.get(e.getErrorCode()));
         }
+    }
+
+    @Override
+    public void pollRevisions() throws Exception {
+        if (procedures.isOlderThan(KEEP_REVISIONS.dividedBy(2))) { // before a consumer has to
+            decisions.use(procedures::readRevisions);
+        }
+    }
+
+    @Override
+    public boolean readRevisionsIfDue(Connection connection) throws SQLException {
+        boolean isDue = procedures.isOlderThan(KEEP_REVISIONS);
+        if (isDue) {
+            procedures.readRevisions(connection);
+        }
+        return isDue;
     }
 
     @Override
@@ -142,11 +162,12 @@ public final class Mysql implements Dialect {
 
     @Override
     public WorkTransaction newTransaction() {
-        return new MysqlTransaction(installation);
+        return new MysqlTransaction(installation, procedures);
     }
 
     private JsonNode query(String procedure, Object... values) throws Exception {
-        return Json.parse(decisions.use(connection -> call(connection, procedure, values)));
+        return Json.parse(
+                decisions.use(connection -> procedures.call(connection, procedure, values)));
     }
 
     private String converse(String procedure, Object... values) throws Exception {
@@ -155,7 +176,7 @@ public final class Mysql implements Dialect {
 
     private String converse(Runnable onEnded, String procedure, Object... values) throws Exception {
         return decisions.use(
-                connection -> MysqlProcedures.converse(connection, onEnded, procedure, values));
+                connection -> procedures.converse(connection, onEnded, procedure, values));
     }
 
     /** The claim records the prepare. */
@@ -178,7 +199,7 @@ public final class Mysql implements Dialect {
         };
         String entered =
                 application.useBeforeWork(
-                        connection -> call(connection, "enter_reservation", values));
+                        connection -> procedures.call(connection, "enter_reservation", values));
         return entered == null ? vote(call) : null;
     }
 
@@ -279,8 +300,8 @@ public final class Mysql implements Dialect {
 
     @Override
     public void fence(Connection connection, String lock, long token) throws Exception {
-        application.unwrapped().use(apart -> call(apart, "fence", lock, token));
-        call(connection, "fenced", lock, token);
+        application.unwrapped().use(apart -> procedures.call(apart, "fence", lock, token));
+        procedures.call(connection, "fenced", lock, token);
     }
 
     @Override
@@ -304,7 +325,7 @@ public final class Mysql implements Dialect {
             throws SQLException {
         return "1"
                 .equals(
-                        call(
+                        procedures.call(
                                 connection,
                                 "seen",
                                 consumer,

@@ -1,5 +1,6 @@
 package concordat.internal.mysql;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
@@ -12,21 +13,59 @@ import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Objects;
 import java.util.StringJoiner;
+import java.util.function.LongSupplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Calls Concordat's stored procedures on MySQL and MariaDB. */
+/** Calls the highest revision of each stored procedure that one database has. Thread-safe. */
 final class MysqlProcedures {
     private static final int MOST_CALLS = 8;
+    private static final Pattern NAME = Pattern.compile("concordat_(\\w+)_([1-9][0-9]{0,8})");
+    private static final String LATER_REVISIONS =
+            """
+            SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
+             WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
+               AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'
+            """;
 
-    private MysqlProcedures() {}
+    private record Revisions(Map<String, Integer> byName, long readAt) {}
 
-    /** Returns the procedure's text, or null. */
-    static String call(Connection connection, String name, Object... values) throws SQLException {
+    private final LongSupplier nanoTime;
+    private volatile Revisions revisions; // null until they are read
+
+    MysqlProcedures(LongSupplier nanoTime) {
+        this.nanoTime = nanoTime;
+    }
+
+    boolean isOlderThan(Duration age) {
+        return revisions == null || nanoTime.getAsLong() - revisions.readAt >= age.toNanos();
+    }
+
+    Void readRevisions(Connection connection) throws SQLException {
+        String names = Objects.toString(text(Database.query(connection, LATER_REVISIONS)), "[]");
+        Map<String, Integer> highest = new HashMap<>();
+        for (JsonNode name : Json.parse(names)) {
+            Matcher parts = NAME.matcher(name.asText());
+            if (parts.matches()) {
+                highest.merge(parts.group(1), Integer.valueOf(parts.group(2)), Math::max);
+            }
+        }
+        revisions = new Revisions(highest, nanoTime.getAsLong());
+        return null;
+    }
+
+    /** Returns the procedure's text, or null. The revisions must have been read. */
+    String call(Connection connection, String name, Object... values) throws SQLException {
         String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
-        String sql = "CALL concordat_" + name + "_1(" + parameters + ")";
+        int revision = revisions.byName.getOrDefault(name, 1);
+        String sql = "CALL concordat_" + name + "_" + revision + "(" + parameters + ")";
         return text(Database.query(connection, sql, values));
     }
 
@@ -34,7 +73,7 @@ final class MysqlProcedures {
      * Calls a procedure whose last parameter is `heard`, and sends the XA statements that it asks
      * for. `onEnded` runs when one of them has ended a prepared branch.
      */
-    static String converse(Connection connection, Runnable onEnded, String name, Object... values)
+    String converse(Connection connection, Runnable onEnded, String name, Object... values)
             throws SQLException {
         Object[] withHeard = Arrays.copyOf(values, values.length + 1);
         for (int calls = 0; calls < MOST_CALLS; calls++) {

@@ -1,7 +1,5 @@
 package concordat.internal.mysql;
 
-import static concordat.internal.mysql.MysqlProcedures.call;
-
 import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.internal.joining.Declined;
@@ -49,11 +47,13 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     private final Mysql.Installation installation;
+    private final MysqlProcedures procedures;
     private State state = State.OUTSIDE_XA;
     private String id;
     private String partName;
 
-    MysqlTransaction(Mysql.Installation installation) {
+    MysqlTransaction(Mysql.Installation installation, MysqlProcedures procedures) {
+        this.procedures = procedures;
         this.installation = installation;
     }
 
@@ -80,7 +80,7 @@ final class MysqlTransaction implements WorkTransaction {
     @Override
     public boolean claim(Connection connection, Call call) throws SQLException {
         return begin(connection, call)
-                && call(
+                && procedures.call(
                                 connection,
                                 "claim",
                                 call.operation(),
@@ -137,7 +137,7 @@ final class MysqlTransaction implements WorkTransaction {
     @Override
     public void leave(Connection connection, Call call, Integer undoes, String result)
             throws SQLException {
-        call(connection, "leave", call.xid(), call.branch(), undoes, result);
+        procedures.call(connection, "leave", call.xid(), call.branch(), undoes, result);
         commit(connection);
     }
 
@@ -147,7 +147,7 @@ final class MysqlTransaction implements WorkTransaction {
             return null;
         }
         String claim =
-                call(
+                procedures.call(
                         connection,
                         "claim_reservation",
                         call.operation(),
@@ -161,14 +161,16 @@ final class MysqlTransaction implements WorkTransaction {
 
     @Override
     public void leaveReservation(Connection connection, Call call) throws SQLException {
-        call(connection, "leave_reservation", call.operation(), call.xid(), call.branch());
+        procedures.call(
+                connection, "leave_reservation", call.operation(), call.xid(), call.branch());
         commit(connection);
     }
 
     @Override
     public boolean join(Connection connection, Call call, Part.Access access) throws SQLException {
         rollBackLocally(connection);
-        String answer = call(connection, "join", call.xid(), call.participant(), access.word());
+        String answer =
+                procedures.call(connection, "join", call.xid(), call.participant(), access.word());
         if (answer == null) {
             return false;
         }
@@ -199,7 +201,8 @@ final class MysqlTransaction implements WorkTransaction {
 
     @Override
     public boolean prepareJoined(Connection connection, Call call) throws SQLException {
-        if (call(connection, "claim_joined", call.xid(), call.branch(), partName) == null) {
+        if (procedures.call(connection, "claim_joined", call.xid(), call.branch(), partName)
+                == null) {
             return false;
         }
         prepare(connection);

@@ -22,6 +22,17 @@ public interface Dialect {
     /** Reads the state of the installation. Returns its problem, with the remedy. */
     Optional<String> refresh() throws Exception;
 
+    /** Looks for corrected procedures from time to time. Recovery calls it in each poll. */
+    default void pollRevisions() throws Exception {}
+
+    /**
+     * Does the same before {@link #seen}, because a consumer may have no recovery. Returns true if
+     * it has sent a query.
+     */
+    default boolean readRevisionsIfDue(Connection connection) throws SQLException {
+        return false;
+    }
+
     /** Returns true once {@link #refresh} has succeeded. Only events work before that. */
     boolean isInstalled();
 

@@ -168,6 +168,7 @@ public final class Recovery {
         }
         // Without an installation, start() and readiness say what is wrong.
         if (dialects.installed().isPresent()) {
+            attempt("revisions of procedures", () -> dialects.connect().pollRevisions());
             attempt("hooks of branches", () -> hooks.poll(dialects.connect()));
             attempt("branches in doubt", () -> endAll(inquiries));
             attempt("old branches", this::forget);
