@@ -17,6 +17,7 @@ const { TryLater, Unavailable, describe } = require("./shared/errors.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./shared/failures.cjs");
 const { validate } = require("./shared/json.cjs");
 const { prometheusText } = require("./shared/metrics.cjs");
+const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
 
@@ -158,9 +159,9 @@ class Participants {
   }
 
   async #installationProblem() {
-    const { database, functions } = this.#protocol;
-    const problem =
-      (await secretProblem(this.#secretFile)) ?? (await database.problem(functions.reservations.size > 0));
+    const { database, functions, store } = this.#protocol;
+    const other = (await secretProblem(this.#secretFile)) ?? (await database.problem(functions.reservations.size > 0));
+    const problem = (await hookProblem(store)) ?? other; // some hooks show only after the first connection
     if (problem || functions.joined.size === 0) return problem;
     return this.#groups || this.#options.coordinators.length > 0 ? database.joiningProblem() : NO_COORDINATORS;
   }

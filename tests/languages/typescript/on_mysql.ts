@@ -24,12 +24,13 @@ import { Mysql2Store } from "concordat-sdk/mysql2";
 import { PrismaStore } from "concordat-sdk/prisma";
 import { SequelizeStore } from "concordat-sdk/sequelize";
 import { Rehearsal, rehearse, rehearseJoining } from "concordat-sdk/testing";
-import { initializeWithRecovery } from "concordat-sdk/typeorm";
+import { TypeOrmStore, initializeWithRecovery } from "concordat-sdk/typeorm";
 import knexOf, { type Knex } from "knex";
 import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/promise";
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource, type MigrationInterface, type QueryRunner } from "typeorm";
 import { recorder } from "./database.js";
+import { assertRefuses, without } from "./lost_hooks.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, prismaOnMysql } from "./scene_stores.js";
 
 const pool = createPool({ uri: process.env.DATABASE_URL!, connectionLimit: 10 });
@@ -213,6 +214,27 @@ await test("Prisma's time-out leaves no connection inside XA", async (t) => {
   await assert.rejects(step(new PrismaStore(prisma, { timeout: 300 }), waiting));
   await prisma.item.createMany({ data: [{ id: `${id}b` }], skipDuplicates: true });
   assert.deepEqual(await items(id), ["b"]);
+});
+
+await test("a store whose library lacks a private hook takes no work", async (t) => {
+  const changed = without(createPool({ uri: url }), "pool.config.connectionConfig"); // never connects
+  await assertRefuses(new Mysql2Store(changed), "connectionConfig", "mysql2");
+  const source = without(new DataSource({ type: "mysql", url }), "driver.createConnectionOptions");
+  await assertRefuses(new TypeOrmStore(source), "createConnectionOptions", "typeorm");
+  for (const hook of ["startTransaction", "performIO", "conn"]) {
+    const prisma: any = prismaOnMysql(url);
+    t.after(() => prisma.$disconnect());
+    await prisma.$connect();
+    const { adapter } = prisma._engineConfig;
+    const connect = adapter.connect.bind(adapter);
+    adapter.connect = async () => {
+      const driver = await connect();
+      const start = driver.startTransaction.bind(driver);
+      driver.startTransaction = async () => without(await start(), hook);
+      return hook === "startTransaction" ? without(driver, hook) : driver;
+    };
+    await assertRefuses(new PrismaStore(prisma), hook, "prisma");
+  }
 });
 
 await test("a redirect fails a joined POST", async (t) => {

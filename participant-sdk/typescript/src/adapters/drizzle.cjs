@@ -1,11 +1,21 @@
 // A store on Drizzle with pg or mysql2. It does not load Drizzle, whose CommonJS build an ES module would not share.
-const { corePool } = require("../mysql/mysql_connection.cjs");
+const { changedPool, corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG, outliveConnections } = require("../postgres/pg_driver.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 
 /** @import { Store } from "../index.cjs" */
+
+const HOOKS = {
+  tested: "drizzle-orm 0.45, pg 8.23, mysql2 3.27",
+  members: {
+    db: ["session.client", "session.transaction()"],
+    pool: ["Client()", "connect()"],
+    mysqlPool: ["config.connectionConfig", "getConnection()"],
+  },
+};
 
 /** @extends {DriverStore<any>} @implements {Store<any>} */
 class DrizzleStore extends DriverStore {
@@ -14,11 +24,13 @@ class DrizzleStore extends DriverStore {
 
   /** @param {any} db */
   constructor(db) {
-    const mysqlPool = corePool(db?.$client);
+    const mysqlPool = corePool(db?.$client) ?? changedPool(db?.$client);
     const [driver, pool] = mysqlPool ? [MYSQL, mysqlPool] : [PG, db?.$client];
-    if (!mysqlPool && (!pool?.options?.max || !pool.Client))
+    if (!mysqlPool && (!pool?.options?.max || typeof pool === "function"))
       throw new TypeError("DrizzleStore needs PostgreSQL with a Pool of pg, or MySQL with a pool of mysql2");
+    const hooks = new PrivateHooks(HOOKS);
     super(driver, {
+      hooks,
       lease: () => driver.leaseFrom(pool),
       begin({ guarded }) {
         const session = Object.assign(Object.create(db.session), { client: mysqlPool ? guarded.promise() : guarded });
@@ -29,9 +41,10 @@ class DrizzleStore extends DriverStore {
     });
     this.#driver = driver;
     this.#pool = pool;
-    this.connections = mysqlPool ? pool.config.connectionLimit || undefined : pool.options.max;
+    this.connections = mysqlPool ? pool.config?.connectionLimit || undefined : pool.options.max;
     if (!mysqlPool) outliveConnections(pool);
-    forbidInParts(this, pool, mysqlPool ? "getConnection" : "connect");
+    if (hooks.inspect(mysqlPool ? { db, mysqlPool } : { db, pool }))
+      forbidInParts(this, pool, mysqlPool ? "getConnection" : "connect");
   }
 
   openConnection() {

@@ -6,10 +6,18 @@ const { outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
+
+const HOOKS = {
+  tested: "knex 3.3",
+  members: {
+    knex: ["client.acquireConnection()", "client.releaseConnection()", "client.getPoolSettings()", "client.config"],
+  },
+};
 
 /** @param {any} knex */
 const driverOf = (knex) => (knex.client.dialect === "mysql" ? MYSQL : PG);
@@ -61,10 +69,11 @@ class KnexStore extends DriverStore {
 
   /** @param {any} knex */
   constructor(knex) {
-    super(driverOf(knex), { lease: () => lease(knex), begin: (control) => begin(knex, control), queryIn });
+    const hooks = new PrivateHooks(HOOKS);
+    super(driverOf(knex), { hooks, lease: () => lease(knex), begin: (control) => begin(knex, control), queryIn });
     this.#knex = knex;
-    forbidInParts(this, knex.client, "acquireConnection");
-    this.connections = knex.client.pool?.max ?? knex.client.config.connectionPool?.options?.max;
+    if (hooks.inspect({ knex })) forbidInParts(this, knex.client, "acquireConnection");
+    this.connections = knex.client.pool?.max ?? knex.client.config?.connectionPool?.options?.max;
   }
 
   async openConnection() {

@@ -1,10 +1,16 @@
 // A store on mysql2.
-const { corePool, leaseFrom, openBeside, queryValue } = require("../mysql/mysql_connection.cjs");
+const { changedPool, corePool, leaseFrom, openBeside, queryValue } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 
 /** @import { Store } from "../index.cjs" */
+
+const HOOKS = {
+  tested: "mysql2 3.27",
+  members: { pool: ["config.connectionConfig", "getConnection()"] },
+};
 
 /** @extends {DriverStore<any>} @implements {Store<any>} */
 class Mysql2Store extends DriverStore {
@@ -12,9 +18,11 @@ class Mysql2Store extends DriverStore {
 
   /** @param {unknown} given */
   constructor(given) {
-    const pool = corePool(given);
+    const pool = corePool(given) ?? changedPool(given);
     if (!pool) throw new TypeError("Mysql2Store needs a pool of mysql2: make one with createPool()");
+    const hooks = new PrivateHooks(HOOKS);
     super(MYSQL, {
+      hooks,
       lease: () => leaseFrom(pool),
       async begin(control) {
         await control.query("START TRANSACTION", []);
@@ -23,8 +31,8 @@ class Mysql2Store extends DriverStore {
       queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
     });
     this.#pool = pool;
-    this.connections = pool.config.connectionLimit || undefined;
-    forbidInParts(this, pool, "getConnection");
+    this.connections = pool.config?.connectionLimit || undefined;
+    if (hooks.inspect({ pool })) forbidInParts(this, pool, "getConnection");
   }
 
   openConnection() {

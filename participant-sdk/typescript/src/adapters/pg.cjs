@@ -2,10 +2,16 @@
 const { PG, leaseFrom, openBeside, outliveConnections, queryValue } = require("../postgres/pg_driver.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 
 /** @import { Store } from "../index.cjs" */
 /** @import { PgControl } from "../postgres/pg_driver.cjs" */
 /** @import { Pool, PoolClient } from "pg" */
+
+const HOOKS = {
+  tested: "pg 8.23",
+  members: { pool: ["Client()", "connect()"] },
+};
 
 /** @extends {DriverStore<PoolClient>} @implements {Store<PoolClient>} */
 class PgStore extends DriverStore {
@@ -15,7 +21,9 @@ class PgStore extends DriverStore {
   constructor(pool) {
     if (!pool?.options?.max)
       throw new TypeError("PgStore needs a Pool of pg, for PostgreSQL: on MySQL use Mysql2Store");
+    const hooks = new PrivateHooks(HOOKS);
     super(PG, {
+      hooks,
       lease: () => leaseFrom(pool),
       async begin(control) {
         /** @type {PgControl} */ (control).owesBegin = true;
@@ -26,7 +34,7 @@ class PgStore extends DriverStore {
     this.#pool = pool;
     this.connections = pool.options.max;
     outliveConnections(pool);
-    forbidInParts(this, pool, "connect");
+    if (hooks.inspect({ pool })) forbidInParts(this, pool, "connect");
   }
 
   openConnection() {

@@ -3,9 +3,19 @@ const { PING, transactionEnding } = require("../postgres/statements.cjs");
 const { readFileSync } = require("../shared/builtins.cjs");
 const { serverError, showsLoss } = require("../shared/failures.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
+const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Connection, Store, TransactionControl, Value } from "../index.cjs" */
+
+const HOOKS = {
+  tested: "postgres 3.4 and 4.3",
+  members: {
+    sql: ["options.shared"],
+    query: ["handler()", "resolve()", "reject()", "strings", "args"],
+    batch: ["handler()", "parts"],
+  },
+};
 
 const LOST = ["CONNECTION_CLOSED", "CONNECTION_ENDED", "CONNECTION_DESTROYED", "CONNECT_TIMEOUT"];
 
@@ -126,6 +136,7 @@ class PostgresControl {
 
 /** @implements {Store<any>} */
 class PostgresStore {
+  [PRIVATE_HOOKS] = new PrivateHooks(HOOKS);
   /** @type {WeakMap<object, TransactionControl>} */
   #controls = new WeakMap();
   #sql;
@@ -136,10 +147,14 @@ class PostgresStore {
       throw new TypeError("PostgresStore needs what postgres() returns: this library works only with PostgreSQL");
     this.#sql = sql;
     this.connections = sql.options.max;
+    const query = sql.unsafe(""); // is never awaited, so it does not run
+    if (this[PRIVATE_HOOKS].inspect({ sql, query }) && sql.batch)
+      this[PRIVATE_HOOKS].inspect({ batch: sql.batch([sql`SELECT 1`]) });
   }
 
   /** @param {(tx: any) => Promise<void>} work */
   async transaction(work) {
+    await this[PRIVATE_HOOKS].demand();
     const control = new PostgresControl();
     const controlled = (/** @type {any} */ tx) => {
       this.#controls.set(tx, control);

@@ -5,16 +5,32 @@ const { transactionEnding } = require("../postgres/statements.cjs");
 const { Conflict, describe, otherDatabase } = require("../shared/errors.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
+const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
 const { PrismaMysql, explainMysql } = require("./prisma_mysql.cjs");
 
 /** @import { Dialect, Explanation, Store, TransactionControl, Value } from "../index.cjs" */
 /** @import { MysqlTransaction } from "../mysql/mysql_transaction.cjs" */
 
+const HOOKS = {
+  tested: "prisma 7.10",
+  members: {
+    client: ["$extends()", "_engineConfig.adapter", "_extensions", "_originalClient._request()"],
+    pgAdapter: ["config", "connect()", "externalPool"],
+    mariadbDriver: ["startTransaction()", "underlyingDriver()"],
+    mariadbTransaction: ["commit()", "rollback()", "conn", "options.usePhantomQuery", "performIO()"],
+    mariadbSession: ["connect()", "opts"],
+  },
+};
+
 // The server cannot be reached, has closed the connection, or no connection was free in time.
 const LOST = ["P1001", "P1002", "P1008", "P1017", "P2024", "P2028"];
 // Prisma's own time-out would roll back between two statements of one operation, so the store's comes first.
 const TIMEOUT_MARGIN = 60_000;
+const FACADE = "PrismaStore cannot guard the transactions of this object: give it the client of Prisma itself";
+
+/** An object of the application with only the declared methods counts as a store of its own. @param {any} client */
+const isFacade = (client) => !client.$extends && !client._engineConfig && !client._request;
 
 /** @param {any} client @param {string} sql @param {Value[]} values */
 async function queryValue(client, sql, values) {
@@ -101,6 +117,7 @@ async function openLike(adapter) {
 
 /** @implements {Store<any>} */
 class PrismaStore {
+  [PRIVATE_HOOKS] = new PrivateHooks(HOOKS);
   /** @type {WeakMap<object, TransactionControl>} */
   #controls = new WeakMap();
   #client;
@@ -110,28 +127,27 @@ class PrismaStore {
 
   /** @param {any} client @param {{ timeout?: number }} [options] */
   constructor(client, { timeout = 9000 } = {}) {
+    const hooks = this[PRIVATE_HOOKS];
     const adapter = client._engineConfig?.adapter;
     const isPg = adapter?.adapterName === "@prisma/adapter-pg";
     this.#client = client;
     this.#adapter = adapter;
-    this.#mysql = adapter?.adapterName === "@prisma/adapter-mariadb" ? new PrismaMysql(client, adapter) : undefined;
+    this.#mysql =
+      adapter?.adapterName === "@prisma/adapter-mariadb" ? new PrismaMysql(client, adapter, hooks) : undefined;
     /** @type {Dialect} */
     this.dialect = this.#mysql ? "mysql" : "postgresql";
     this.#timeout = timeout;
     this.connections = isPg ? (adapter.config?.max ?? 10) : undefined;
     this.openConnection = isPg ? () => openLike(adapter) : this.#mysql?.openConnection;
+    if (isPg && hooks.inspect({ pgAdapter: adapter }) && adapter.externalPool) outliveConnections(adapter.externalPool);
+    if (isFacade(client) || !hooks.inspect({ client })) return;
     // Each transaction of the store has an extension of its own, by which its requests differ from all others.
-    forbidInParts(
-      this,
-      client._originalClient ?? client,
-      "_request",
-      (from, tx) => from._extensions === tx._extensions,
-    );
-    if (isPg && adapter.externalPool) outliveConnections(adapter.externalPool);
+    forbidInParts(this, client._originalClient, "_request", (from, tx) => from._extensions === tx._extensions);
   }
 
   /** @param {(tx: any) => Promise<void>} work */
-  transaction(work) {
+  async transaction(work) {
+    await this[PRIVATE_HOOKS].demand();
     const control = this.#mysql ? new PrismaMysqlControl() : new PrismaControl();
     const client = this.#client.$extends?.({ query: { $allOperations: control.intercept } }) ?? this.#client;
     const run = (/** @type {any} */ tx) => {
@@ -156,6 +172,7 @@ class PrismaStore {
   }
 
   check() {
+    if (isFacade(this.#client)) return { warning: FACADE };
     const provider = this.#adapter?.provider ?? "postgres";
     if (provider === "mysql") return this.#mysql ? {} : { problem: "on MySQL, use @prisma/adapter-mariadb" };
     return provider === "postgres" ? {} : { problem: otherDatabase(provider) };

@@ -7,6 +7,7 @@ const { mysqlError, serverError } = require("../shared/failures.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Value } from "../index.cjs" */
+/** @import { PrivateHooks } from "../shared/stores/private_hooks.cjs" */
 
 /** @typedef {{ mysql?: MysqlTransaction | undefined }} Receiver gets the transaction that Prisma starts */
 
@@ -54,11 +55,13 @@ function watchTransactions(shared) {
 }
 
 /** Returns a function that connects as the pool does. The pool hides its settings, a connection has them. */
-async function connectorLike(/** @type {any} */ pool) {
+async function connectorLike(/** @type {any} */ pool, /** @type {PrivateHooks} */ hooks) {
   const acquired = new Promise((resolve) => pool.once("acquire", resolve));
   const sample = await pool.getConnection();
   await sample.release();
-  const { constructor: Session, opts } = await acquired;
+  const mariadbSession = await acquired;
+  if (!hooks.inspect({ mariadbSession })) await hooks.demand();
+  const { constructor: Session, opts } = mariadbSession;
   return async () => {
     const session = new Session(opts);
     await session.connect();
@@ -71,23 +74,39 @@ class PrismaMysql {
   #connector;
   #client;
   #adapter;
+  #hooks;
 
-  /** @param {any} client @param {any} adapter */
-  constructor(client, adapter) {
+  /** @param {any} client @param {any} adapter @param {PrivateHooks} hooks */
+  constructor(client, adapter, hooks) {
     this.#client = client;
     this.#adapter = adapter;
+    this.#hooks = hooks;
   }
 
   async #inspect() {
     try {
       await this.#client.$connect(); // with disposeExternalPool only the first connect() succeeds
       const driver = await this.#adapter.connect();
-      watchTransactions(Object.getPrototypeOf(driver));
-      return await connectorLike(driver.underlyingDriver()).finally(() => driver.dispose().catch(ignore));
+      return await this.#hookInto(driver).finally(() => driver.dispose().catch(ignore));
     } catch (error) {
       this.#connector = undefined;
       throw error;
     }
+  }
+
+  /** Only an open transaction shows its members. @param {any} mariadbDriver */
+  async #hookInto(mariadbDriver) {
+    if (!this.#hooks.inspect({ mariadbDriver })) await this.#hooks.demand();
+    const connector = await connectorLike(mariadbDriver.underlyingDriver(), this.#hooks);
+    const mariadbTransaction = await mariadbDriver.startTransaction();
+    if (this.#hooks.inspect({ mariadbTransaction })) watchTransactions(Object.getPrototypeOf(mariadbDriver));
+    try {
+      // Without this option the adapter's rollback() only releases the connection.
+      if (!mariadbTransaction.options?.usePhantomQuery) await mariadbTransaction.conn?.query("ROLLBACK");
+    } finally {
+      await mariadbTransaction.rollback();
+    }
+    return connector;
   }
 
   openConnection = async () => (await (this.#connector ??= this.#inspect()))();
@@ -95,6 +114,7 @@ class PrismaMysql {
   /** @template T @param {Receiver} receiver @param {() => Promise<T>} transaction calls $transaction() */
   async watch(receiver, transaction) {
     await (this.#connector ??= this.#inspect());
+    await this.#hooks.demand();
     return receivers.run(receiver, transaction);
   }
 

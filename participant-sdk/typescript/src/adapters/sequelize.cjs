@@ -5,10 +5,21 @@ const { currentContext, outsideBranch, runInContext } = require("../shared/conte
 const { otherDatabase } = require("../shared/errors.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
+
+const HOOKS = {
+  tested: "sequelize 6.37",
+  members: {
+    connectionManager: ["_connect()", "getConnection()", "releaseConnection()", "destroyConnection()", "config.pool"],
+    queryInterface: ["insert()"],
+    transaction: ["begin()", "prepareEnvironment()", "id", "name", "parent", "savepoints", "sequelize"],
+  },
+  probes: { "transaction.connection": inheritsConnection },
+};
 
 const WRITES = ["Create", "Update", "Destroy", "Restore", "Upsert", "BulkCreate", "BulkUpdate", "BulkDestroy"];
 const NO_CONNECTION = /^Sequelize(Connection|HostNot|InvalidConnection|AccessDenied)/;
@@ -20,6 +31,15 @@ const controls = new WeakMap();
 
 /** @param {any} sequelize */
 const driverOf = (sequelize) => (["mysql", "mariadb"].includes(sequelize.getDialect()) ? MYSQL : PG);
+
+/** Tells whether a savepoint uses the connection that its parent was given. @param {any} sequelize */
+async function inheritsConnection(sequelize) {
+  const [{ Transaction }, connection] = [sequelize.Sequelize, {}];
+  const transaction = Object.assign(new Transaction(sequelize, {}), { connection });
+  const savepoint = Object.assign(new Transaction(sequelize, { transaction }), { begin: async () => {} });
+  await savepoint.prepareEnvironment(false);
+  return savepoint.connection === connection;
+}
 
 /** Returns the transaction that the running code has on this instance. @param {any} sequelize */
 function ambient(sequelize) {
@@ -144,13 +164,19 @@ class SequelizeStore extends DriverStore {
 
   /** @param {any} sequelize */
   constructor(sequelize) {
+    const hooks = new PrivateHooks(HOOKS);
     super(driverOf(sequelize), {
+      hooks,
       lease: () => lease(sequelize),
       begin: (control) => begin(sequelize, control),
       queryIn,
     });
     this.#sequelize = sequelize;
-    this.connections = sequelize.connectionManager.config.pool.max;
+    const { connectionManager } = sequelize;
+    const transaction = new sequelize.Sequelize.Transaction(sequelize, {});
+    if (!hooks.inspect({ connectionManager, queryInterface: sequelize.getQueryInterface(), transaction })) return;
+    hooks.probe(sequelize);
+    this.connections = connectionManager.config.pool.max;
     joinBranches(sequelize);
   }
 

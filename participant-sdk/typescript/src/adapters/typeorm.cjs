@@ -5,12 +5,23 @@ const { withRecovery } = require("../recovery/with_recovery.cjs");
 const { currentContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
+const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { ParticipantOptions, Store, Value } from "../index.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
 
 /** @typedef {Lease & { runner: any }} RunnerLease */
+
+const HOOKS = {
+  tested: "typeorm 0.3 and 1.1",
+  members: {
+    queryRunner: ["broadcaster.broadcast()", "driver", "isReleased", "isTransactionActive", "transactionDepth"],
+    postgresDriver: ["connectedQueryRunners", "createPool()"],
+    mysqlDriver: ["createConnectionOptions()", "mysql.createPool()"],
+  },
+  probes: { "queryRunner.databaseConnection": usesGivenConnection },
+};
 
 // A savepoint commits nothing, so subscribers do not hear these events of it.
 const OUTERMOST_EVENTS = /^(Before|After)Transaction(Start|Commit)$/;
@@ -26,6 +37,12 @@ const controls = new WeakMap();
 
 /** @param {any} dataSource */
 const isMysql = (dataSource) => ["mysql", "mariadb"].includes(dataSource.options.type);
+
+/** Without its driver the runner cannot take a real connection instead. @param {any} runner is spoilt afterwards */
+async function usesGivenConnection(runner) {
+  const databaseConnection = {};
+  return (await Object.assign(runner, { databaseConnection, driver: {} }).connect()) === databaseConnection;
+}
 
 /** Returns the runner that the running code has on this data source. @param {any} dataSource */
 function ambient(dataSource) {
@@ -136,7 +153,9 @@ class TypeOrmStore extends DriverStore {
 
   /** @param {any} dataSource */
   constructor(dataSource) {
+    const hooks = new PrivateHooks(HOOKS);
     super(isMysql(dataSource) ? MYSQL : PG, {
+      hooks,
       lease: () => lease(dataSource),
       begin: (control, { runner }) => begin(dataSource, control, runner),
       queryIn: isMysql(dataSource) ? queryInMysql : queryIn,
@@ -146,6 +165,11 @@ class TypeOrmStore extends DriverStore {
     this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);
     this.connections = extra?.max ?? (extra?.connectionLimit || undefined) ?? poolSize ?? 10;
     joinBranches(dataSource);
+    const { driver, options } = dataSource;
+    if (options.type !== "postgres" && !isMysql(dataSource)) return; // other drivers may share one runner
+    const queryRunner = driver.createQueryRunner("master");
+    const kind = isMysql(dataSource) ? "mysqlDriver" : "postgresDriver";
+    if (hooks.inspect({ queryRunner, [kind]: driver })) hooks.probe(queryRunner);
   }
 
   /** Also works before the data source is initialized. */

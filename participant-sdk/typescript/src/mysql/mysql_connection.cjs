@@ -86,6 +86,9 @@ async function asConnection(client, owner = client) {
 /** Returns the pool of mysql2 that takes callbacks, or undefined for anything else. @param {any} pool */
 const corePool = (pool) => [pool?.pool, pool].find((one) => one?.config?.connectionConfig);
 
+/** Recognises a pool of mysql2 by its documented methods, if corePool() does not. @param {any} pool */
+const changedPool = (pool) => (pool?.getConnection && pool.releaseConnection ? (pool.pool ?? pool) : undefined);
+
 /** @param {any} pool of mysql2 @returns {Promise<Lease>} */
 async function leaseFrom(pool) {
   const client = await promisify(pool.getConnection).call(pool);
@@ -104,6 +107,7 @@ async function openBeside(pool) {
 
 exports.MysqlConnection = MysqlConnection;
 exports.asConnection = asConnection;
+exports.changedPool = changedPool;
 exports.corePool = corePool;
 exports.leaseFrom = leaseFrom;
 exports.openBeside = openBeside;

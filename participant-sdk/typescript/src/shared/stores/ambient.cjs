@@ -11,12 +11,12 @@ const storesOn = new WeakMap();
  * Makes a method that takes a connection from the pool fail in joined work on this store.
  * @param {object} store
  * @param {any} pool
- * @param {string} method returns a promise, or takes a callback
+ * @param {string} method returns a promise, or takes a callback. The store has checked that it exists.
  * @param {(receiver: any, tx: any) => boolean} [isOwn] tells whether the call uses the transaction after all
  */
 function forbidInParts(store, pool, method, isOwn) {
   const original = pool[method];
-  if (typeof original !== "function" || storesOn.get(pool)?.add(store)) return;
+  if (storesOn.get(pool)?.add(store)) return;
   const stores = new WeakSet([store]);
   storesOn.set(pool, stores);
   pool[method] = function (/** @type {any[]} */ ...args) {

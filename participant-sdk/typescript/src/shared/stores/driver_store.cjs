@@ -3,10 +3,12 @@ const { serverError, showsLoss } = require("../failures.cjs");
 const { deferred, ignore } = require("../waiting.cjs");
 const { Guard } = require("./guard.cjs");
 const { Nesting } = require("./nesting.cjs");
+const { PRIVATE_HOOKS } = require("./private_hooks.cjs");
 
 /** @import { Connection, Dialect, Hooks, TransactionControl, Value } from "../../index.cjs" */
 /** @import { MysqlControl } from "../../mysql/mysql_driver.cjs" */
 /** @import { PgControl } from "../../postgres/pg_driver.cjs" */
+/** @import { PrivateHooks } from "./private_hooks.cjs" */
 
 /** @typedef {{ client: any, release(isUnusable: boolean): unknown }} Lease a client of the application's pool */
 /** @typedef {PgControl | MysqlControl} DriverControl */
@@ -62,10 +64,13 @@ class DriverStore {
   #controls = new WeakMap();
   #driver;
   #orm;
+  /** @type {PrivateHooks} */
+  [PRIVATE_HOOKS];
 
   /**
    * @param {Driver} driver
    * @param {object} orm
+   * @param {PrivateHooks} orm.hooks
    * @param {() => Promise<Leased>} orm.lease
    * @param {(control: DriverControl, lease: Leased) => Promise<Tx>} orm.begin returns a handle on `control.guarded`
    * @param {(tx: Tx, sql: string, values: Value[]) => Promise<unknown>} orm.queryIn for any of the ORM's handles
@@ -74,10 +79,12 @@ class DriverStore {
     this.dialect = driver.dialect;
     this.#driver = driver;
     this.#orm = orm;
+    this[PRIVATE_HOOKS] = orm.hooks;
   }
 
   /** @param {(tx: Tx) => Promise<void>} work */
   async transaction(work) {
+    await this.#orm.hooks.demand();
     const lease = await this.#orm.lease();
     const control = new this.#driver.Control(lease.client);
     /** @type {{ error: unknown } | undefined} */

@@ -1,0 +1,118 @@
+// A store whose library lacks a private hook takes no work. on_mysql.ts has the cases of MySQL.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { PrismaPg } from "@prisma/adapter-pg";
+import { Participants } from "concordat-sdk";
+import { DrizzleStore } from "concordat-sdk/drizzle";
+import { KnexStore } from "concordat-sdk/knex";
+import { PgStore } from "concordat-sdk/pg";
+import { PostgresStore } from "concordat-sdk/postgres";
+import { PrismaStore } from "concordat-sdk/prisma";
+import { SequelizeStore } from "concordat-sdk/sequelize";
+import { Rehearsal } from "concordat-sdk/testing";
+import { TypeOrmStore } from "concordat-sdk/typeorm";
+import { drizzle } from "drizzle-orm/node-postgres";
+import knexOf from "knex";
+import { Pool } from "pg";
+import postgres from "postgres";
+import { Sequelize, Transaction } from "sequelize";
+import { DataSource } from "typeorm";
+import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { PrismaClient } from "./generated/client.js";
+import { assertRefuses, without } from "./lost_hooks.js";
+import { transactionOptions } from "./scene_stores.js";
+
+const newPool = () => new Pool({ connectionString: url, allowExitOnIdle: true });
+const newPrisma = () => new PrismaClient({ adapter: new PrismaPg(newPool()), transactionOptions });
+
+for (const hook of ["_request", "_extensions", "_originalClient", "_engineConfig.adapter", "$extends"])
+  test(`Prisma without ${hook}`, (t) => {
+    const prisma: any = newPrisma();
+    t.after(() => prisma.$disconnect());
+    return assertRefuses(new PrismaStore(without(prisma._originalClient, hook)), hook, "prisma");
+  });
+
+test("Prisma's adapter without externalPool", () =>
+  assertRefuses(new PrismaStore(without(newPrisma(), "_engineConfig.adapter.externalPool")), "externalPool", "prisma"));
+
+test("an extended client of Prisma works, and so does an object with only the declared methods", async (t) => {
+  const prisma = newPrisma();
+  t.after(() => prisma.$disconnect());
+  await prisma.$connect();
+  const methods = ["$transaction", "$queryRawUnsafe", "$executeRawUnsafe"] as const;
+  const facade: any = Object.fromEntries(methods.map((name) => [name, prisma[name].bind(prisma)]));
+  for (const client of [prisma.$extends({}), facade]) {
+    const log = recorder();
+    const service = new Participants(new PrismaStore(client, { timeout: 60_000 }), { log }).on("orders", () => 1);
+    t.after(() => service.stop());
+    service.start();
+    assert.equal(await service.problem(), undefined);
+    assert.equal((await new Rehearsal(service).step("orders", null)).result, 1);
+    assert.equal(log.lines.join().includes("cannot guard"), client === facade);
+  }
+});
+
+test("pg without Client", async () => {
+  await assertRefuses(new PgStore(without(newPool(), "Client")), "Client", "pg");
+  await assertRefuses(new DrizzleStore(drizzle(without(newPool(), "Client"))), "Client", "pg");
+});
+
+for (const hook of ["session", "session.client"])
+  test(`Drizzle without ${hook}`, () =>
+    assertRefuses(new DrizzleStore(without(drizzle(newPool()), hook)), hook, "drizzle-orm"));
+
+for (const hook of ["client.acquireConnection", "client.getPoolSettings"])
+  test(`Knex without ${hook}`, (t) => {
+    const knex = knexOf({ client: "pg", connection: url });
+    t.after(() => knex.destroy());
+    return assertRefuses(new KnexStore(without(knex, hook)), hook, "knex");
+  });
+
+for (const hook of ["connectionManager._connect", "connectionManager.config"])
+  test(`Sequelize without ${hook}`, () =>
+    assertRefuses(new SequelizeStore(without(new Sequelize(url), hook)), hook, "sequelize"));
+
+const UNUSED = { get: () => undefined, set() {}, configurable: true };
+
+test("Sequelize that keeps the connection of a transaction elsewhere", (t) => {
+  const sequelize = new Sequelize(url);
+  Object.defineProperty(Transaction.prototype, "connection", UNUSED);
+  t.after(() => (without(Transaction.prototype, "connection"), sequelize.close()));
+  return assertRefuses(new SequelizeStore(sequelize), "connection", "sequelize");
+});
+
+for (const hook of ["transactionDepth", "broadcaster.broadcast", "databaseConnection"])
+  test(`TypeORM without ${hook}`, () => {
+    const source = new DataSource({ type: "postgres", url });
+    const create = source.driver.createQueryRunner.bind(source.driver);
+    source.driver.createQueryRunner = (mode) =>
+      hook === "databaseConnection" ? Object.defineProperty(create(mode), hook, UNUSED) : without(create(mode), hook);
+    return assertRefuses(new TypeOrmStore(source), hook, "typeorm");
+  });
+
+for (const [method, hook] of [
+  ["unsafe", "handler"],
+  ["unsafe", "strings"],
+  ["batch", "parts"],
+] as const)
+  test(`postgres.js without ${hook}`, (t) => {
+    const sql: any = postgres(url);
+    t.after(() => sql.end());
+    const create = sql[method];
+    const changed = t.mock.method(sql, method, (...args: unknown[]) => without(create(...args), hook));
+    const store = new PostgresStore(sql);
+    changed.mock.restore(); // this version of the driver needs the member itself
+    return assertRefuses(store, hook, "postgres");
+  });
+
+test("a service that lacks a hook still ends the branches of its predecessor", (t) =>
+  withOrders(async () => {
+    const before = new Participants(new PgStore(pool), { log: recorder(), stopTimeout: 0 });
+    before.on("orders", (client) => client.query("INSERT INTO orders VALUES ('a', 1)"));
+    const { xid } = await new Rehearsal(before).prepare("orders", null);
+    await before.stop();
+    const after = new Participants(new PrismaStore(without(newPrisma(), "_request")));
+    t.after(() => after.stop());
+    await after.serve("POST", `/v1/branches/${xid}/0/commit`, {}, '{"operation": "commit", "epoch": 1}');
+    assert.deepEqual(await rows(), [["a", 1]]);
+  }));
