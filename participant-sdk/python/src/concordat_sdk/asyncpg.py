@@ -11,9 +11,12 @@ from typing import Any
 import asyncpg  # type: ignore[import-untyped]
 from asyncpg.prepared_stmt import PreparedStatement  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, Proxy
 from concordat_sdk.store import Value, is_connection_lost, numbered
+
+_HOOKS = Hooks("asyncpg 0.30", Pool=("_get_new_connection", "_setup"))
 
 
 class AsyncpgStore:
@@ -34,6 +37,7 @@ class AsyncpgStore:
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[asyncpg.Connection]:
         """Borrows a connection, and begins a transaction on it."""
+        raise_if(_HOOKS.problem(Pool=asyncpg.Pool))
         async with self._borrow() as connection, connection.transaction():
             yield connection
 
@@ -70,6 +74,10 @@ class AsyncpgStore:
             connection.terminate()
             raise
         return _DecisionConnection(connection)
+
+    def configuration_problem(self) -> str | None:
+        """Returns the private hooks that asyncpg lacks, or None."""
+        return _HOOKS.problem(Pool=asyncpg.Pool)
 
     def pool_limit(self) -> int | None:
         """Returns the size of the pool."""

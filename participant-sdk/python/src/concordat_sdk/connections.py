@@ -74,7 +74,7 @@ class DecisionConnections:
             await self.close_idle()
         connection = await self._open(failure)
         if connection is None:
-            if self._store.optional("is_mysql"):
+            if self._store.is_mysql():
                 raise Unavailable(NO_CONNECTIONS)
             self._uses_pool = True
             return await job(_OnPool(self._store))
@@ -82,10 +82,9 @@ class DecisionConnections:
 
     async def _open(self, failure: type[Exception]) -> DecisionConnection | None:
         try:
-            connection: DecisionConnection | None = await resolved(self._store.optional("open_decision_connection"))
+            return await self._store.open_decision_connection()
         except Exception as error:
             raise failure(message(error) or type(error).__name__) from error
-        return connection
 
     async def _run(self, connection: DecisionConnection, job: Job) -> Any:
         is_usable = False

@@ -98,7 +98,7 @@ class Database(ABC):
         problem = await self._read_info()
         if problem:
             await self._connections.close_idle()  # a corrected setting or a fail-over needs new sessions
-        return self.store.optional("configuration_problem") or problem
+        return self.store.configuration_problem() or problem
 
     @property
     def is_current(self) -> bool:

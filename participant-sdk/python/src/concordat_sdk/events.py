@@ -67,18 +67,18 @@ class _Events:
     async def _publish(self, tx: Any, values: list[Value]) -> str:
         if tx is None:
             raise TypeError("publish() needs the connection or the session of the open transaction")
-        if self._store.optional("is_mysql"):
+        if self._store.is_mysql():
             return await mysql.publish(self._store, tx, values)
         return str(await self._store.query(sql.PUBLISH.format(""), values, tx))
 
     async def _is_seen(self, tx: Any, values: list[Value]) -> bool:
-        if self._store.optional("is_mysql"):
+        if self._store.is_mysql():
             return await mysql.is_seen(self._store, tx, values)
         return bool(await self._store.query(sql.SEEN, values, tx))
 
     async def _require_transaction(self, tx: Any) -> None:
         """Fails if the function has swallowed an error that has ended the transaction."""
-        if self._store.optional("is_mysql"):
+        if self._store.is_mysql():
             await mysql.require_transaction(self._store, tx)
         else:
             await self._store.query(PING, (), tx)
@@ -100,7 +100,7 @@ class _Events:
             return is_new
         finally:
             self.metrics.record(metrics.RECORDS, consumer, result)
-            self._store.optional("release_thread")
+            self._store.release_thread()
 
 
 class Events(_Events, Generic[Tx]):

@@ -8,18 +8,21 @@ from typing import Any, TypeVar
 
 import httpx
 
+from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk.joining.scope import outgoing_call
 
 Client = TypeVar("Client", bound=httpx.Client | httpx.AsyncClient)
 ORIGIN = "concordat.origin"  # httpx copies the extensions of a request to its redirects
+_HOOKS = Hooks("httpx 0.29", Client=("_send_single_request",))
 
 
 def instrument(client: Client) -> Client:
     """Makes the calls of a Client or an AsyncClient part of the running transaction, and returns the client.
 
     Without a transaction its methods other than GET and HEAD raise NoTransaction, except in `outside()` and in a listed
-    endpoint. The client keeps its transports and all other settings.
+    endpoint. The client keeps its transports and all other settings. Raises RuntimeError if httpx lacks the hook.
     """
+    raise_if(_HOOKS.problem(Client=client))
     send: Callable[..., Any] = client._send_single_request  # event hooks do not hear of a request that fails
 
     def send_blocking(request: httpx.Request) -> Any:

@@ -150,4 +150,4 @@ class OpenBranches:
                 await resolved(hook())
             except Exception:
                 log.exception("%s: a hook failed", name)
-        self._store.optional("release_thread")
+        self._store.release_thread()

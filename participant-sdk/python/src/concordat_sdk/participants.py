@@ -56,7 +56,7 @@ class Participants(Service[Tx]):
         """
         if self._start():
             run(self._log_problems())
-            self._store.optional("release_thread")
+            self._store.release_thread()
 
     def stop(self) -> None:
         """Puts new work off, and waits up to `stop_timeout` for prepared branches and hooks. Then ends recovery.

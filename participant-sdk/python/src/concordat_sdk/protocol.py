@@ -65,7 +65,7 @@ class Protocol:
             reservation = self._reservation(call)
             reply = await (self._serve_reservation(call, reservation) if reservation else self._work(call))
         finally:
-            self._database.store.optional("release_thread")
+            self._database.store.release_thread()
         return self._count_vote(reply) if call.operation == "prepare" else reply
 
     async def _vote(self, call: Call) -> Reply:

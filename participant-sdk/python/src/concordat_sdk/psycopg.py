@@ -13,6 +13,7 @@ from psycopg.rows import tuple_row
 from psycopg.transaction import OutOfOrderTransactionNesting
 
 from concordat_sdk import sql as statements
+from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk.branch import Branch
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.gate import ENDED, Gate, Proxy, is_in_transaction
@@ -20,6 +21,7 @@ from concordat_sdk.store import Value, is_connection_lost
 
 Connection = psycopg.Connection[Any]
 Connect = Callable[[], AbstractContextManager[Connection]]
+_HOOKS = Hooks("psycopg 3.3, psycopg-pool 3.3", Connection=("wait",), ConnectionPool=("_configure",))
 
 
 class PsycopgStore:
@@ -38,6 +40,7 @@ class PsycopgStore:
     @contextmanager
     def transaction(self) -> Iterator[Connection]:
         """Borrows a connection, and begins a transaction on it."""
+        raise_if(_hook_problem(self._pool))
         with self._connect() as connection:
             try:
                 with connection.transaction():
@@ -68,6 +71,7 @@ class PsycopgStore:
     @contextmanager
     def guard_work(self, tx: Connection, _branch: Branch) -> Iterator[Connection]:
         """Yields a twin of the connection that stops working with the function, and so do its cursors."""
+        raise_if(_HOOKS.problem(Connection=psycopg.Connection))  # a subclass may make the transactions
         gate = Gate(lambda: is_in_transaction(tx), lambda: tx.closed)
         with gate.function(), closing(gate):
             yield _handle(tx, gate)
@@ -80,6 +84,10 @@ class PsycopgStore:
         except Exception:
             self._connect_outside = None  # `connect` may have another server or password by now
             raise
+
+    def configuration_problem(self) -> str | None:
+        """Returns the private hooks that psycopg or its pool lacks, or None."""
+        return _hook_problem(self._pool)
 
     def pool_limit(self) -> int | None:
         """Returns the size of the pool, if `connect` belongs to one."""
@@ -111,12 +119,19 @@ class _DecisionConnection:
         return _run(self._connection, sql, values)
 
 
+def _hook_problem(pool: object) -> str | None:
+    """A pool of another package has no `configure` that decisions could miss."""
+    is_of_psycopg = any(base.__module__.startswith("psycopg_pool") for base in type(pool).__mro__)
+    return _HOOKS.problem(Connection=psycopg.Connection, **({"ConnectionPool": pool} if is_of_psycopg else {}))
+
+
 def _is_pool(owner: object) -> bool:
     return all(hasattr(owner, name) for name in ("conninfo", "kwargs", "connection_class"))
 
 
 @contextmanager
 def _connect_like_pool(pool: Any) -> Iterator[Connection]:
+    raise_if(_hook_problem(pool))
     conninfo, options = (one() if callable(one) else one for one in (pool.conninfo, pool.kwargs))
     with closing(pool.connection_class.connect(conninfo or "", **(options or {}))) as connection:
         if configure := getattr(pool, "_configure", None):

@@ -79,7 +79,7 @@ class Recovery:
     async def _repeat(self, poll: Callable[[], Awaitable[None]]) -> None:
         while not self._stopped.is_set():
             await poll()
-            self._runtime.database.store.optional("release_thread")
+            self._runtime.database.store.release_thread()
             pause = PAUSE_WHILE_STOPPING if self._runtime.branches.is_stopping else PAUSE
             await self._runtime.scheduler.wait(self._stopped, pause)
 

@@ -43,7 +43,7 @@ class Runtime:
     @functools.cached_property
     def database(self) -> Database:
         """It is chosen at its first use, because Django may load its settings after the service is made."""
-        kind = Mysql if self._store.optional("is_mysql") else Postgres
+        kind = Mysql if self._store.is_mysql() else Postgres
         database: Database = vars(self).setdefault("database", kind(self._store, self.connections, self.settings))
         return database  # the same object for threads that race
 

@@ -62,7 +62,7 @@ class Service(Generic[Tx]):
             settings.groups,
         )
         if settings.name:
-            store.optional("enable_joining")
+            store.enable_joining()
         self._was_started = False
         self._reset()
         _services.add(self)
@@ -123,7 +123,7 @@ class Service(Generic[Tx]):
 
     def has_outer_transaction(self) -> bool:
         """Tells whether this thread is inside a transaction that the work would join, such as Django's `atomic`."""
-        return bool(self._store.optional("has_outer_transaction"))
+        return self._store.has_outer_transaction()
 
     def _decorator(self, functions: dict[str, Function], name: str) -> Callable[[Decorated], Decorated]:
         def keep(function: Decorated) -> Decorated:
@@ -151,7 +151,7 @@ class Service(Generic[Tx]):
             log.error("%s", problem)
         if self._settings.secret_file is None:
             log.warning("the service has no secret_file, so any client that reaches it can commit and abort")
-        limit, prepares = self._store.optional("pool_limit"), self._settings.max_prepares
+        limit, prepares = self._store.pool_limit(), self._settings.max_prepares
         if limit is not None and limit <= prepares:
             remedy = "enlarge the pool, or lower max_prepares"
             log.warning("%s branches at a time can take all %s connections of the pool: %s", prepares, limit, remedy)

@@ -11,6 +11,8 @@ from typing import Any, NoReturn
 import sqlalchemy as sa
 from sqlalchemy.orm import Session, sessionmaker
 
+from concordat_sdk._internal.hooks import raise_if
+from concordat_sdk._internal.sqlalchemy_hooks import hook_problem
 from concordat_sdk.branch import Branch
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.gate import Gate, is_closed, is_in_transaction
@@ -173,7 +175,7 @@ class Engine:
 
     def problem(self) -> str | None:
         """Returns what is wrong with the engine, or None."""
-        if problem := self._dialect_problem():
+        if problem := self._dialect_problem() or self._hook_problem:
             return problem
         level = self._session_bind.get_execution_options().get("isolation_level")
         inherits = level is None and getattr(self._session_bind, "pool", None) is self._engine.pool
@@ -184,9 +186,13 @@ class Engine:
     def pool_limit(self) -> int | None:
         """Returns the most connections of the pool, or None if it has no limit."""
         pool = self._engine.pool
-        if not isinstance(pool, sa.QueuePool) or pool._max_overflow < 0:
+        if not isinstance(pool, sa.QueuePool) or self._hook_problem or pool._max_overflow < 0:
             return None
         return pool.size() + pool._max_overflow
+
+    @functools.cached_property
+    def _hook_problem(self) -> str | None:
+        return hook_problem(self._engine)
 
     def _dialect_problem(self) -> str | None:
         dialect = self._engine.dialect
@@ -239,6 +245,7 @@ class SQLAlchemyStore:
     @contextlib.contextmanager
     def transaction(self) -> Iterator[Session]:
         """Makes a session, and begins its transaction."""
+        raise_if(self._engine._hook_problem)
         session = self._sessions()
         work = SessionWork(session)
         try:

@@ -9,6 +9,7 @@ from typing import Any
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.util import greenlet_spawn
 
+from concordat_sdk._internal.hooks import raise_if
 from concordat_sdk.branch import Branch
 from concordat_sdk.sqlalchemy import (
     TRANSACTION,
@@ -38,6 +39,7 @@ class AsyncSQLAlchemyStore:
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[AsyncSession]:
         """Makes a session, and begins its transaction."""
+        raise_if(self._engine._hook_problem)
         session = self._sessions()
         work = await greenlet_spawn(SessionWork, session.sync_session)
         try:

@@ -36,7 +36,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, asynccontextmanager
-from typing import Any, Protocol, TypeAlias, TypeVar
+from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import first_line, is_connection_lost, message, sqlstate
@@ -134,8 +134,36 @@ class Adapter:
         """Tells whether the connection broke."""
         return is_connection_lost(error, without_state=False) or self._store.is_lost(error)
 
+    async def open_decision_connection(self) -> DecisionConnection | None:
+        """Opens a connection outside the application's pool, if the store can."""
+        return cast("DecisionConnection | None", await resolved(self.optional("open_decision_connection")))
+
+    def configuration_problem(self) -> str | None:
+        """Returns what is wrong with the store's settings or its library, or None."""
+        return cast("str | None", self.optional("configuration_problem"))
+
+    def pool_limit(self) -> int | None:
+        """Returns the most connections of the application's pool, if that is known."""
+        return cast("int | None", self.optional("pool_limit"))
+
+    def has_outer_transaction(self) -> bool:
+        """Tells whether `transaction` would only join one that this thread has open."""
+        return bool(self.optional("has_outer_transaction"))
+
+    def is_mysql(self) -> bool:
+        """Tells whether the database is MySQL or MariaDB."""
+        return bool(self.optional("is_mysql"))
+
+    def enable_joining(self) -> None:
+        """Makes the application's ordinary queries part of joined work, if the store can."""
+        self.optional("enable_joining")
+
+    def release_thread(self) -> None:
+        """Returns this thread's connections to their pool."""
+        self.optional("release_thread")
+
     def optional(self, name: str, *arguments: Any) -> Any:
-        """Calls an optional method. Returns None if the store lacks it."""
+        """Calls an optional method. Returns None if the store lacks it. Other modules use the typed methods."""
         method = getattr(self._store, name, None)
         return None if method is None else method(*arguments)
 

@@ -10,6 +10,7 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk.branch import Branch
 from concordat_sdk.django.rollbacks import forbid_silent_rollback
 from concordat_sdk.errors import MYSQL_DRIVERS, WorkEnded
@@ -90,7 +91,7 @@ class DjangoStore:
         return _DecisionConnection(connection)
 
     def configuration_problem(self) -> str | None:
-        """Returns what is wrong with the database's settings, or None."""
+        """Returns what is wrong with the database's settings or with Django's private hooks, or None."""
         connection = connections[self._using]
         if connection.vendor not in ("postgresql", "mysql"):
             needed = "PostgreSQL, MySQL or MariaDB"
@@ -99,7 +100,7 @@ class DjangoStore:
             return f"the database '{self._using}' uses {driver}, but this library needs mysqlclient or PyMySQL"
         if not connection.settings_dict["AUTOCOMMIT"]:
             return f"atomic() does not commit in the database '{self._using}': remove its setting AUTOCOMMIT"
-        return None
+        return self._hook_problem
 
     def pool_limit(self) -> int | None:
         """Returns the size of the database's pool, or None if it has none."""
@@ -114,8 +115,12 @@ class DjangoStore:
     def release_thread(self) -> None:
         """Closes this thread's old connections, as Django does after a request."""
         for connection in connections.all(initialized_only=True):
-            if not connection.in_atomic_block:
+            if not self._hook_problem and not connection.in_atomic_block:
                 connection.close_if_unusable_or_obsolete()
+
+    @functools.cached_property
+    def _hook_problem(self) -> str | None:
+        return hook_problem(self._using)
 
     def _connection(self) -> Any:
         if problem := self.configuration_problem():

@@ -50,7 +50,7 @@ class Member:
         runtime = self.runtime()
         if self.name is None:
             raise PartFailed("unavailable", NO_NAME)
-        if runtime.database.store.optional("has_outer_transaction"):
+        if runtime.database.store.has_outer_transaction():
             raise PartFailed("unavailable", OUTER_TRANSACTION)
         return DatabasePart(entry, self.name, runtime, self._interactive(entry.xid))
 

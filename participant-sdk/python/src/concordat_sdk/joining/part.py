@@ -125,7 +125,7 @@ class DatabasePart(Part):
             raise
         finally:
             branches.end_work()
-            self._database.store.optional("release_thread")
+            self._database.store.release_thread()
 
     def _busy(self, option: str) -> PartFailed:
         is_stopping = self._runtime.branches.is_stopping

@@ -26,7 +26,7 @@ class MysqlAttempt(Attempt):
 
     def __init__(self, store: Adapter, info: SchemaInfo) -> None:
         super().__init__(store, info)
-        self._is_nested = bool(store.optional("has_outer_transaction"))  # a test's transaction, which must go on
+        self._is_nested = store.has_outer_transaction()  # a test's transaction, which must go on
         self._xa_id: str | None = None  # set once XA START has succeeded
         self._part: str | None = None  # of joined work that may write
         self._has_ended = False

@@ -40,7 +40,7 @@ class Mysql(Database):
     async def enter(self, call: Call, release_when_begun: bool | None = None) -> Reply | None:
         await self.schema_info()
         # The procedure commits, which would end the transaction of a test.
-        if release_when_begun and not self.store.optional("has_outer_transaction"):
+        if release_when_begun and not self.store.has_outer_transaction():
             values = (call.xid, call.branch, call.context, call.work, json.dumps(call.payload))
             is_free = await self.store.query(call_sql("enter_reservation", values), values, None)
             return None if is_free else await self.answer(call)

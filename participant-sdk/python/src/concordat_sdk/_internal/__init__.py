@@ -1,0 +1,1 @@
+"""Private modules. Programs must not import them."""

@@ -1,0 +1,40 @@
+"""The undocumented members of Django that the store, the middleware and `release_connection` use."""
+
+from __future__ import annotations
+
+from django.db import connections, transaction  # type: ignore[import-untyped]
+from django.db.backends.utils import CursorWrapper  # type: ignore[import-untyped]
+from django.http import HttpResponse  # type: ignore[import-untyped]
+
+from concordat_sdk._internal.hooks import Hooks
+
+HOOKS = Hooks(
+    "Django 5.0 to 5.2",
+    connection=(
+        "atomic_blocks",
+        "close_if_unusable_or_obsolete",
+        "closed_in_transaction",
+        "connection",
+        "ensure_connection",
+        "errors_occurred",
+        "get_connection_params",
+        "in_atomic_block",
+        "inc_thread_sharing",
+        "needs_rollback",
+        "run_on_commit",
+    ),
+    Atomic=("_from_testcase",),
+    CursorWrapper=("db",),
+    HttpResponse=("_resource_closers",),
+)
+
+
+def hook_problem(using: str) -> str | None:
+    """Inspects this thread's connection and sample objects, and does not connect."""
+    connection = connections[using]
+    return HOOKS.problem(
+        connection=connection,
+        Atomic=transaction.atomic(using),
+        CursorWrapper=CursorWrapper(None, connection),
+        HttpResponse=HttpResponse(),
+    )
