@@ -16,9 +16,26 @@ const schemaSql = () => read("participant.sql");
 /** @type {typeof import("./index.cjs").mysqlSchemaStatements} */
 const mysqlSchemaStatements = () => read("participant-mysql.sql").split(/^-- statement-breakpoint\r?\n/m);
 
+/**
+ * Leaves out what exists. Even IF NOT EXISTS waits for prepared branches, and stalls all claims meanwhile.
+ * @param {Pick<import("./index.cjs").Store<any>, "query">} store
+ */
+async function neededOnMysql(store) {
+  let names = "";
+  for (const kind of ["table", "routine"]) {
+    const sql = `SELECT CAST(JSON_ARRAYAGG(${kind}_name) AS CHAR) FROM information_schema.${kind}s
+      WHERE ${kind}_schema = DATABASE() AND LEFT(${kind}_name, 10) = 'concordat_'`;
+    names += await store.query(sql, []);
+  }
+  return mysqlSchemaStatements().filter((sql) => {
+    const created = /^CREATE (?:TABLE|PROCEDURE) IF NOT EXISTS (\w+)/m.exec(sql);
+    return !created || !names.includes(`"${created[1]}"`);
+  });
+}
+
 /** @type {typeof import("./index.cjs").installSchema} */
 async function installSchema(store) {
-  for (const sql of store.dialect === "mysql" ? mysqlSchemaStatements() : [schemaSql()]) await store.query(sql, []);
+  for (const sql of store.dialect === "mysql" ? await neededOnMysql(store) : [schemaSql()]) await store.query(sql, []);
 }
 
 /** @type {typeof import("./index.cjs").tableNames} */

@@ -9,9 +9,11 @@ import { test } from "node:test";
 import {
   Participants,
   Refused,
+  currentBranch,
   installSchema,
   mysqlSchemaStatements,
   mysqlTableNames,
+  once as consume,
   publish,
   withRecovery,
   withTransaction,
@@ -29,7 +31,7 @@ import knexOf, { type Knex } from "knex";
 import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/promise";
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource, type MigrationInterface, type QueryRunner } from "typeorm";
-import { recorder } from "./database.js";
+import { recorder, until } from "./database.js";
 import { assertRefuses, without } from "./lost_hooks.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, prismaOnMysql } from "./scene_stores.js";
 
@@ -73,6 +75,46 @@ async function assertInstalls(install: () => Promise<unknown>) {
   await install();
   assert.equal(await serviceOn(store).problem(), undefined);
 }
+
+await test("an installation does not wait for a prepared branch", async (t) => {
+  const service = serviceOn(store).on("items", (tx) => tx.query(insert(randomUUID())).then(() => {}));
+  const branch = await new Rehearsal(service).prepare("items", {});
+  t.after(() => branch.abort());
+  const query: typeof store.query = (sql, values) => {
+    assert.doesNotMatch(sql, /^CREATE \w+ IF NOT EXISTS (?!concordat_ready_1)/m);
+    return store.query(sql, values);
+  };
+  await assertInstalls(() => installSchema({ dialect: "mysql", query } as any));
+});
+
+await test("a consumer, and a service without probes, find the highest revision within a minute", async (t) => {
+  const [ofConsumer, ofService] = [new Mysql2Store(pool), new Mysql2Store(pool)];
+  const isNew = (store: Store<any>) =>
+    consume(store, "shop", { topic: randomUUID(), partition: 0, offset: 0, timestamp: Date.now() }, () => {});
+  const service = serviceOn(ofService, LOCAL).on("items", () => currentBranch()!.fence("lock", 1));
+  const isFenced = () =>
+    new Rehearsal(service).step("items", {}).then(
+      () => false,
+      (error) => /corrected/.test(error.message),
+    );
+  service.start();
+  assert.deepEqual([await isNew(ofConsumer), await isFenced()], [true, false]);
+  const nine = [..."abcdefghi"].map((name) => `${name} text`).join();
+  const corrections = {
+    seen_99: `(${nine}) SELECT 0`,
+    seen_100: `(${nine}) SELECT 1`,
+    fenced_99: "(a text, b text) SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'corrected'",
+  };
+  t.after(() => service.stop());
+  for (const [name, body] of Object.entries(corrections)) {
+    await pool.query(`CREATE PROCEDURE concordat_${name}${body}`);
+    t.after(() => pool.query(`DROP PROCEDURE concordat_${name}`));
+  }
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + 59_000);
+  assert.equal(await isNew(ofConsumer), false);
+  await until(isFenced);
+});
 
 await test("migrations of TypeORM and Knex complete an installation", async () => {
   class Concordat1767225600000 implements MigrationInterface {

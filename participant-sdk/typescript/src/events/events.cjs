@@ -1,6 +1,8 @@
 // The outbox and the inbox, in a transaction of the application.
-const { insertEvent, procedureCall } = require("../mysql/mysql_statements.cjs");
+const { insertEvent } = require("../mysql/mysql_statements.cjs");
+const { revisionsOf } = require("../mysql/revisions.cjs");
 const { functionCall } = require("../postgres/statements.cjs");
+const { currentTransaction } = require("../shared/context.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { withTransaction } = require("../shared/stores/ambient.cjs");
@@ -58,17 +60,18 @@ async function once(store, consumer, record, effect, { logAppendTime = false, ke
   const values = [...recordValues(consumer, record), keepDays];
   if (logAppendTime) values[7] ??= "0";
   const metrics = metricsOf(store);
+  const revisions = store.dialect === "mysql" ? revisionsOf(store) : undefined;
   /** @param {any} tx */
   const handle = async (tx) => {
-    const isSeen =
-      store.dialect === "mysql"
-        ? Number(await store.query(procedureCall("seen", values), [], tx))
-        : await store.query(functionCall("seen", values), values, tx);
+    const isSeen = revisions
+      ? Number(await store.query(revisions.call("seen", values), [], tx))
+      : await store.query(functionCall("seen", values), values, tx);
     if (isSeen) return false;
     await awaitQueries(effect(tx));
     return true;
   };
   try {
+    if (revisions?.isStale) await revisions.read((sql) => store.query(sql, [], currentTransaction(store)));
     const isNew = await withTransaction(store, handle);
     metrics.count("records", consumer, isNew ? "handled" : "duplicate");
     metrics.count("batches", consumer);

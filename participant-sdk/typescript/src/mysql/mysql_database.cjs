@@ -5,14 +5,16 @@ const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
-const { insertEvent, procedureCall } = require("./mysql_statements.cjs");
+const { insertEvent } = require("./mysql_statements.cjs");
 const { MysqlWork } = require("./mysql_work.cjs");
+const { revisionsOf } = require("./revisions.cjs");
 
 /** @import { Entry, Settings } from "../participant/database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
 /** @import { Store, TransactionControl, Value } from "../index.cjs" */
 /** @import { MysqlConnection } from "./mysql_connection.cjs" */
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
+/** @import { Revisions } from "./revisions.cjs" */
 
 /** @typedef {{ tag: string, xa: boolean } & Record<"refusal" | "problem" | "warning", string | null>} Readiness */
 
@@ -39,16 +41,17 @@ async function hear(connection, sql) {
 /**
  * Calls a procedure until it answers. `isEnded`: it has had a prepared branch committed or rolled back.
  * @param {MysqlConnection} connection
+ * @param {Revisions} revisions
  * @param {string} name
  * @param {Value[]} values without `heard`
  * @returns {Promise<{ answer: any, isEnded: boolean }>}
  */
-async function converse(connection, name, values) {
+async function converse(connection, revisions, name, values) {
   /** @type {Value[]} */
   let reply = WITH_HEARD.includes(name) ? [null] : [];
   let isEnded = false;
   for (let calls = 0; calls < MOST_CALLS; calls += 1) {
-    const answer = await connection.query(procedureCall(name, [...values, ...reply]), []);
+    const answer = await connection.query(revisions.call(name, [...values, ...reply]), []);
     if (!answer?.startsWith('{"send"')) return { answer, isEnded };
     const request = JSON.parse(answer);
     const result = await hear(connection, request.send);
@@ -68,6 +71,7 @@ class MysqlDatabase {
   /** A fence may wait for a prepared branch, so it must not take a connection for decisions. */
   #fences;
   #settings;
+  #revisions;
 
   /** @param {Store<any>} store @param {Settings} settings */
   constructor(store, settings) {
@@ -77,6 +81,7 @@ class MysqlDatabase {
     if (!open) throw new TypeError("on MySQL and MariaDB, use one of the package's stores, and leave `decisions` out");
     this.store = store;
     this.#settings = settings;
+    this.#revisions = revisionsOf(store);
     this.#decisions = new DecisionPool(open, serverError);
     this.#fences = new DecisionPool(open, serverError);
   }
@@ -84,7 +89,7 @@ class MysqlDatabase {
   /** @param {string} name @param {Value[]} values */
   async #decide(name, values) {
     try {
-      return await this.#decisions.use((connection) => converse(connection, name, values));
+      return await this.#decisions.use((connection) => converse(connection, this.#revisions, name, values));
     } catch (error) {
       if (isReadOnly(serverError(error))) await this.#decisions.closeIdle(); // the address may lead to a new primary
       throw error;
@@ -96,10 +101,15 @@ class MysqlDatabase {
     return (await this.#decide(name, values)).answer;
   }
 
+  #readRevisions() {
+    return this.#revisions.read((sql) => this.#decisions.query(sql, []));
+  }
+
   async #refresh() {
     const { preparedTransactions = true, ignoredTables = [], log } = this.#settings;
     const problem = this.store.check?.().problem;
     if (problem) throw new Error(problem);
+    await this.#readRevisions();
     /** @type {Readiness} */
     const info = JSON.parse(await this.call("ready", [Number(preparedTransactions), JSON.stringify(ignoredTables)]));
     if (info.warning && info.warning !== this.#info?.warning) log.warn(`concordat: ${info.warning}`);
@@ -168,7 +178,7 @@ class MysqlDatabase {
   async enterReservation(entry, countsAsBegun) {
     if (!countsAsBegun) return null;
     const { xid, branch, body, work, payload } = entry;
-    const sql = procedureCall("enter_reservation", [xid, branch, body, work, payload]);
+    const sql = this.#revisions.call("enter_reservation", [xid, branch, body, work, payload]);
     const entered = await this.waits
       .run(() => this.store.query(sql, []))
       .catch((cause) => {
@@ -180,7 +190,7 @@ class MysqlDatabase {
   /** @param {TransactionControl & { mysql?: MysqlTransaction }} control */
   workIn({ mysql }) {
     if (!mysql || !this.#info) throw new TypeError("the store must hand the work its own transaction, unchanged");
-    return new MysqlWork(mysql, this.#info);
+    return new MysqlWork(mysql, this.#info, this.#revisions);
   }
 
   /** @param {Entry} entry */
@@ -198,19 +208,20 @@ class MysqlDatabase {
     return this.#decide("answer", [decision, xid, branch, "{}", null, null, null]);
   }
 
-  /** Also notices that a missing right for XA has been granted. @param {number} milliseconds */
+  /** Also notices corrections, and that a missing right for XA has been granted. @param {number} milliseconds */
   async inDoubt(milliseconds) {
     const info = await this.info();
+    if (this.#revisions.isStale) await this.#readRevisions();
     const { xa } = info.problem && info.problem === info.refusal ? await this.#refresh() : info;
     return xa ? this.call("in_doubt", [milliseconds]) : "[]";
   }
 
   /** @param {unknown} tx @param {string} lock @param {string} token */
   async fence(tx, lock, token) {
-    await outsideBranch(() => this.#fences.query(procedureCall("fence", [lock, token]), [])).catch((error) => {
+    await outsideBranch(() => this.#fences.query(this.#revisions.call("fence", [lock, token]), [])).catch((error) => {
       throw error instanceof Unavailable || showsLoss(serverError(error)) ? unavailable(this.store, error) : error;
     });
-    await this.store.query(procedureCall("fenced", [lock, token]), [], tx);
+    await this.store.query(this.#revisions.call("fenced", [lock, token]), [], tx);
   }
 
   /** @param {unknown} tx @param {Value[]} values of an event */

@@ -26,9 +26,6 @@ function literal(value) {
   return `CONVERT(X'${Buffer.from(String(value)).toString("hex")}' USING utf8mb4)`;
 }
 
-/** @param {string} name without the prefix and the version @param {Value[]} values */
-const procedureCall = (name, values) => `CALL concordat_${name}_1(${values.map(literal).join(", ")})`;
-
 /** Adds an event, and returns its id. @param {Store<any>} store @param {unknown} tx @param {Value[]} values */
 async function insertEvent(store, tx, [topic, payload = null, key = null, type = "", headers = null]) {
   if (typeof topic !== "string" || !TOPIC.test(topic))
@@ -66,6 +63,6 @@ function mysqlEnding(sql) {
 const mayWrite = (sql) => bareStatements(sql).some((statement) => !/^(begin|start|set|select|show)\b/i.test(statement));
 
 exports.insertEvent = insertEvent;
+exports.literal = literal;
 exports.mayWrite = mayWrite;
 exports.mysqlEnding = mysqlEnding;
-exports.procedureCall = procedureCall;

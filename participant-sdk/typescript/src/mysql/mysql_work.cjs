@@ -1,12 +1,12 @@
 // The library's calls in one transaction of the work, on MySQL and MariaDB. PgWork describes the methods.
 const { serverError } = require("../shared/failures.cjs");
 const { XID } = require("../shared/outcomes.cjs");
-const { procedureCall } = require("./mysql_statements.cjs");
 
 /** @import { Entry } from "../participant/database.cjs" */
 /** @import { Value } from "../index.cjs" */
 /** @import { Readiness } from "./mysql_database.cjs" */
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
+/** @import { Revisions } from "./revisions.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
 
 const DUPLICATE_KEY = 1062;
@@ -23,16 +23,18 @@ class MysqlWork {
   #part = "";
   #transaction;
   #readiness;
+  #revisions;
 
-  /** @param {MysqlTransaction} transaction @param {Readiness} readiness */
-  constructor(transaction, readiness) {
+  /** @param {MysqlTransaction} transaction @param {Readiness} readiness @param {Revisions} revisions */
+  constructor(transaction, readiness, revisions) {
     this.#transaction = transaction;
     this.#readiness = readiness;
+    this.#revisions = revisions;
   }
 
   /** @param {string} name @param {Value[]} values */
   async #call(name, values) {
-    return JSON.parse(await this.#transaction.query(procedureCall(name, values)));
+    return JSON.parse(await this.#transaction.query(this.#revisions.call(name, values)));
   }
 
   /** Returns false if another call has the XA id. @param {string} xid @param {number} branch */

@@ -1,0 +1,45 @@
+// Builds each CALL, with the highest revision of the procedure that the database has.
+const { literal } = require("./mysql_statements.cjs");
+
+/** @import { Value } from "../index.cjs" */
+
+const LONGEST_AGE = 30_000;
+const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
+ WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
+   AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'`;
+
+class Revisions {
+  /** @type {Map<string, number>} */
+  #highest = new Map();
+  #readAt = -Infinity;
+
+  get isStale() {
+    return performance.now() - this.#readAt >= LONGEST_AGE;
+  }
+
+  /** A slow answer does not replace a later one. @param {(sql: string) => Promise<unknown>} query */
+  async read(query) {
+    const [begunAt, highest] = [performance.now(), new Map()];
+    for (const [, name, revision] of String(await query(LATER_REVISIONS)).matchAll(/"concordat_(\w+)_(\d+)"/g))
+      highest.set(name, Math.max(Number(revision), highest.get(name) ?? 1));
+    if (begunAt >= this.#readAt) [this.#highest, this.#readAt] = [highest, begunAt];
+  }
+
+  /** @param {string} name without the prefix and the revision @param {Value[]} values */
+  call(name, values) {
+    return `CALL concordat_${name}_${this.#highest.get(name) ?? 1}(${values.map(literal).join(", ")})`;
+  }
+}
+
+/** @type {WeakMap<object, Revisions>} */
+const byStore = new WeakMap();
+
+/** The participants and the consumers of one store share its revisions. @param {object} store */
+function revisionsOf(store) {
+  const revisions = byStore.get(store) ?? new Revisions();
+  byStore.set(store, revisions);
+  return revisions;
+}
+
+exports.Revisions = Revisions;
+exports.revisionsOf = revisionsOf;
