@@ -6,6 +6,7 @@ import functools
 import os
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import flask
@@ -14,6 +15,8 @@ import needs
 import pymysql
 import pytest
 import sqlalchemy as sa
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
 from concordat_sdk import (
     Aborted,
     AsyncParticipants,
@@ -25,6 +28,7 @@ from concordat_sdk import (
     TryLater,
     WorkEnded,
 )
+from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
@@ -312,6 +316,39 @@ def test_alembic_installs_the_procedures(server, tmp_path):
     command = ["mariadb", "--no-defaults", "--skip-ssl", f"--socket={server.socket}", "--user=root", "offline"]
     subprocess.run(command, input=script, text=True, check=True, timeout=300)
     assert Participants(MySQLStore(connector(server, database="offline"))).problem() is None
+
+
+def test_an_installation_does_not_wait_for_a_prepared_branch(server, lamps):
+    engine, sent = sa.create_engine(url_of(server, "pymysql"), poolclass=sa.NullPool), []
+    service = service_on(MySQLStore(connector(server)))
+    branch = Rehearsal(service).prepare("orders", ORDER)
+    server.execute("stock", "DROP PROCEDURE concordat_ready_1")
+
+    @sa.event.listens_for(engine, "before_cursor_execute")
+    def note(_connection, _cursor, sql, *_):
+        sent.extend(line for line in sql.splitlines() if line.startswith("CREATE"))
+        assert all("concordat_ready_1" in line for line in sent)
+
+    with engine.begin() as connection, Operations.context(MigrationContext.configure(connection)):
+        upgrade()
+    branch.commit()
+    assert (len(sent), service.problem(), lamps()) == (1, None, 9)
+
+
+def test_a_consumer_and_a_service_without_probes_find_the_highest_revision(server, monkeypatch):
+    events, service = Events(MySQLStore(connector(server))), service_on(MySQLStore(connector(server)))
+    record = {"topic": "corrected", "partition": 0, "offset": 0, "time_ms": int(time.time() * 1000)}
+    assert events.once("shop", record, lambda *_: None)
+    service.start()
+    with contextlib.ExitStack() as stack:
+        stack.callback(service.stop)
+        nine = ", ".join(f"{name} text" for name in "abcdefghi")
+        for revision in (99, 100):
+            server.execute("stock", f"CREATE PROCEDURE concordat_seen_{revision}({nine}) SELECT {revision} = 100")
+            stack.callback(server.execute, "stock", f"DROP PROCEDURE concordat_seen_{revision}")
+        monkeypatch.setattr("concordat_sdk._internal.revisions.LONGEST_AGE", 0)
+        assert not events.once("shop", record | {"offset": 1}, lambda *_: None)
+        wait_until(lambda: "seen_100" in service._store._revisions.call("seen", ()), "recovery reads the revisions")
 
 
 def environment_of(server, coordinator):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from concordat_sdk._internal.mysql_install import needed_statements
 from concordat_sdk.mysql.schema import mysql_schema_statements
 from concordat_sdk.sql import schema_sql
 
@@ -26,6 +27,8 @@ def upgrade() -> None:
     statements = mysql_schema_statements() if is_mysql else [schema_sql()]
     if context.as_sql and is_mysql:  # the command mysql would split a procedure at its semicolons
         statements = ["DELIMITER //", *(f"{one} //" for one in statements), "DELIMITER ;"]
+    elif is_mysql:
+        statements = needed_statements(lambda sql: op.get_bind().exec_driver_sql(sql).scalar())
     for statement in statements:
         if context.as_sql:
             context.impl.static_output(statement)

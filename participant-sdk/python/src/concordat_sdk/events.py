@@ -71,6 +71,12 @@ class _Events:
             return await mysql.publish(self._store, tx, values)
         return str(await self._store.query(sql.PUBLISH.format(""), values, tx))
 
+    async def _read_revisions(self) -> None:
+        """Uses a transaction of its own, so that the snapshot of the function does not begin early."""
+        if self._store.is_mysql() and self._store._revisions.is_stale:
+            async with self._store.transaction() as tx:
+                await self._store._revisions.read(lambda text, values: self._store.query(text, values, tx))
+
     async def _is_seen(self, tx: Any, values: list[Value]) -> bool:
         if self._store.is_mysql():
             return await mysql.is_seen(self._store, tx, values)
@@ -90,6 +96,7 @@ class _Events:
         values = [consumer, *_record_values(record, headers), self._keep_days]
         try:
             with tracing.span(f"process {values[1]}", {"messaging.consumer.group.name": consumer}, headers):
+                await self._read_revisions()
                 async with self._store.transaction() as tx:
                     is_new = not await self._is_seen(tx, values)
                     if is_new:

@@ -38,6 +38,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, asynccontextmanager
 from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
+from concordat_sdk._internal.revisions import revisions_of
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import first_line, is_connection_lost, message, sqlstate
 
@@ -109,6 +110,7 @@ class Adapter:
 
     def __init__(self, store: Store[Any] | AsyncStore[Any], is_async: bool) -> None:
         self._store = store
+        self._revisions = revisions_of(store)
         self.is_async = is_async
         self.has_guard = hasattr(store, "guard_work")
         self.is_bound_to_thread = hasattr(store, "has_outer_transaction")

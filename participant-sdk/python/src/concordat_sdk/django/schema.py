@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from contextlib import ExitStack
 from typing import Any
 
@@ -9,6 +10,7 @@ from django.conf import settings  # type: ignore[import-untyped]
 from django.db import router  # type: ignore[import-untyped]
 
 from concordat_sdk import sql
+from concordat_sdk._internal.mysql_install import needed_statements
 from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.mysql import schema as mysql
 from concordat_sdk.participants import Participants
@@ -32,8 +34,9 @@ def install(alias: str) -> None:
     """Installs or upgrades the tables and functions, if the database gets them."""
     if has_tables(alias):
         store = DjangoStore(alias)
-        for statement in mysql.mysql_schema_statements() if store.is_mysql() else [sql.schema_sql()]:
-            store.query(statement, (), None)
+        run = functools.partial(store.query, values=(), tx=None)
+        for statement in needed_statements(run) if store.is_mysql() else [sql.schema_sql()]:
+            run(statement)
 
 
 def before_migrate(using: str, **_: Any) -> None:

@@ -11,7 +11,7 @@ from concordat_sdk.calls import Call
 from concordat_sdk.database import Attempt, SchemaInfo
 from concordat_sdk.errors import EffectUnknown, error_number, is_connection_lost, message
 from concordat_sdk.exchange import XID
-from concordat_sdk.mysql.driver import Link, call_sql
+from concordat_sdk.mysql.driver import Link
 from concordat_sdk.store import Adapter, Value, resolved
 
 DUPLICATE_KEY = 1062
@@ -146,4 +146,5 @@ class MysqlAttempt(Attempt):
         return True
 
     async def _call(self, procedure: str, *values: Value) -> Any:
-        return json.loads(await resolved(self._link.query(call_sql(procedure, values), values)) or "null")
+        sql = self._store._revisions.call(procedure, values)
+        return json.loads(await resolved(self._link.query(sql, values)) or "null")

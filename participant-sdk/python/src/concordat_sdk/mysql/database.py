@@ -7,12 +7,13 @@ import logging
 from collections.abc import Sequence
 from typing import Any
 
+from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.calls import Call, Reply, reply_of
 from concordat_sdk.database import Attempt, Database, SchemaInfo
 from concordat_sdk.errors import as_conflict, error_number, is_conflict, is_connection_lost, message
 from concordat_sdk.mysql import events
 from concordat_sdk.mysql.attempt import MysqlAttempt
-from concordat_sdk.mysql.driver import Link, call_sql
+from concordat_sdk.mysql.driver import Link
 from concordat_sdk.store import Value, resolved
 
 log = logging.getLogger("concordat")
@@ -34,6 +35,10 @@ class Mysql(Database):
     sees_writes = False
     _has_warned = False
 
+    @property
+    def _revisions(self) -> Revisions:
+        return self.store._revisions
+
     async def attempt(self) -> Attempt:
         return MysqlAttempt(self.store, await self.schema_info())
 
@@ -42,7 +47,7 @@ class Mysql(Database):
         # The procedure commits, which would end the transaction of a test.
         if release_when_begun and not self.store.has_outer_transaction():
             values = (call.xid, call.branch, call.context, call.work, json.dumps(call.payload))
-            is_free = await self.store.query(call_sql("enter_reservation", values), values, None)
+            is_free = await self.store.query(self._revisions.call("enter_reservation", values), values, None)
             return None if is_free else await self.answer(call)
         is_repeated = release_when_begun is None and call.body.get("attempt", 1) != 1
         return await self.earlier_vote(call) if is_repeated else None
@@ -64,15 +69,18 @@ class Mysql(Database):
         return await self._answer(call, None, None)
 
     async def in_doubt(self, older_than_ms: int) -> Any:
-        return [] if (await self.schema_info()).refusal else await super().in_doubt(older_than_ms)
+        info = await self.schema_info()
+        if self._revisions.is_stale:
+            await self._revisions.read(self._connections.query)
+        return [] if info.refusal else await super().in_doubt(older_than_ms)
 
     async def publish(self, tx: Any, values: Sequence[Value]) -> str:
         return await events.publish(self.store, tx, values)
 
     async def fence(self, tx: Any, lock: str, token: int) -> None:
         values = (lock, token)
-        await self._connections.query_apart(call_sql("fence", values), values, self.store)
-        await self.store.query(call_sql("fenced", values), values, tx)
+        await self._connections.query_apart(self._revisions.call("fence", values), values, self.store)
+        await self.store.query(self._revisions.call("fenced", values), values, tx)
 
     async def forget(self) -> bool:
         return int(await self._decide("forget", KEEP_DAYS)) >= 1000
@@ -80,7 +88,8 @@ class Mysql(Database):
     async def _read_info(self) -> str | None:
         values = (int(self._settings.prepared_transactions), json.dumps(list(self._settings.ignored_tables)))
         try:
-            ready = json.loads(await self._connections.use(_Dialogue("ready", values).run))
+            await self._revisions.read(self._connections.query)
+            ready = json.loads(await self._connections.use(_Dialogue(self._revisions, "ready", values).run))
         except Exception as error:  # noqa: BLE001 - each driver has its own errors
             return PROBLEMS.get(error_number(error)) or f"the database does not answer: {message(error)}"
         if ready["warning"] and not self._has_warned:
@@ -92,22 +101,25 @@ class Mysql(Database):
 
     async def _answer(self, call: Call, reason: str | None, number: int | None) -> tuple[bool, Reply]:
         await self.schema_info()
-        dialogue = _Dialogue("answer", (call.operation, call.xid, call.branch, call.context, call.work, reason, number))
+        dialogue = _Dialogue(
+            self._revisions, "answer", (call.operation, call.xid, call.branch, call.context, call.work, reason, number)
+        )
         reply = reply_of(await self._connections.use(dialogue.run))
         return dialogue.has_ended_branch, reply
 
     async def _decide(self, name: str, *values: Value) -> Any:
         await self.schema_info()
         if name in WITHOUT_HEARD:
-            return await self._connections.query(call_sql(name, values), values)
-        return await self._connections.use(_Dialogue(name, values).run)
+            return await self._connections.query(self._revisions.call(name, values), values)
+        return await self._connections.use(_Dialogue(self._revisions, name, values).run)
 
 
 class _Dialogue:
     """Calls a procedure, and sends the XA statements that it asks for."""
 
-    def __init__(self, procedure: str, values: Sequence[Value]) -> None:
+    def __init__(self, revisions: Revisions, procedure: str, values: Sequence[Value]) -> None:
         self.has_ended_branch = False
+        self._revisions = revisions
         self._procedure = procedure
         self._values = values
 
@@ -115,12 +127,12 @@ class _Dialogue:
         reply = None
         for _ in range(MAX_CALLS):
             values = (*self._values, reply)
-            text: str = await resolved(link.query(call_sql(self._procedure, values), values))
+            text: str = await resolved(link.query(self._revisions.call(self._procedure, values), values))
             if not text.startswith('{"send"'):
                 return text
             request = json.loads(text)
             reply = json.dumps(request | await self._send(link, request["send"]))
-        raise RuntimeError(f"concordat_{self._procedure}_1 has no answer after {MAX_CALLS} calls")
+        raise RuntimeError(f"concordat_{self._procedure} has no answer after {MAX_CALLS} calls")
 
     async def _send(self, link: Link, statement: str) -> dict[str, Any]:
         try:

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
+from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.store import DecisionConnection, Value
 
 Rows = list[list[Any]]
@@ -46,8 +47,8 @@ class DriverLink:
 
 
 def call_sql(procedure: str, values: Sequence[Value]) -> str:
-    """Returns the statement that calls one of Concordat's procedures."""
-    return f"CALL concordat_{procedure}_1({', '.join(['%s'] * len(values))})"
+    """Returns the statement that calls the first revision of one of Concordat's procedures."""
+    return Revisions().call(procedure, values)
 
 
 def _decoded(cell: Any) -> Any:

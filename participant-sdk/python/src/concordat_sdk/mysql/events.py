@@ -9,7 +9,6 @@ from typing import Any
 
 from concordat_sdk.errors import WorkEnded, error_number
 from concordat_sdk.gate import ENDED
-from concordat_sdk.mysql.driver import call_sql
 from concordat_sdk.store import Adapter, Value
 
 TOPIC = re.compile(r"[A-Za-z0-9._-]{1,249}")
@@ -30,7 +29,7 @@ async def publish(store: Adapter, tx: Any, values: Sequence[Value]) -> str:
 
 async def is_seen(store: Adapter, tx: Any, values: Sequence[Value]) -> bool:
     """Notes a record in the inbox. Returns whether it was there before."""
-    if await store.query(call_sql("seen", values), values, tx):
+    if await store.query(store._revisions.call("seen", values), values, tx):
         return True
     await store.query("SAVEPOINT concordat_inbox", (), tx)
     return False
