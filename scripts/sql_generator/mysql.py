@@ -12,6 +12,8 @@ from .files import GENERATED, Migration, Refusal, read_definitions
 _BREAKPOINT = "-- statement-breakpoint\n\n"
 _SOURCE = re.compile(r"^CREATE PROCEDURE (?P<name>concordat_[a-z_]+)\(.*?^END;", re.MULTILINE | re.DOTALL)
 _INSTALLED = re.compile(r"^CREATE PROCEDURE IF NOT EXISTS (\w+)_(\d+)\(.*?^END;", re.MULTILINE | re.DOTALL)
+_CREATION = re.compile(r"^CREATE (TABLE|PROCEDURE) IF NOT EXISTS ", re.MULTILINE)
+_LAST_WITH_INSERT = 5
 _CALL = re.compile(r"\b(?:CALL|(?<!')(?i:call))\s+(concordat_\w+)")  # a message may begin with 'call
 
 
@@ -58,4 +60,9 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
 
 
 def bundle(_folder: Path, migrations: Sequence[Migration]) -> str:
+    for migration in migrations[_LAST_WITH_INSERT:]:
+        if not all(map(_CREATION.search, migration.up.split(_BREAKPOINT))):
+            raise Refusal(
+                f"{migration.stem}: installers know only CREATE TABLE and CREATE PROCEDURE with IF NOT EXISTS"
+            )
     return f"{GENERATED}\n" + _BREAKPOINT.join(f"-- {one.stem}\n\n{one.up}" for one in migrations)

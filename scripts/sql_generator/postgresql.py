@@ -30,6 +30,12 @@ _EARLY_SETTINGS = {
         for name in names.split()
     },
 }
+# installed.sql and released libraries recognise early migrations by these texts.
+_MARKS = {"concordat_outcome_answer": "'kind'", **_EARLY_SETTINGS}
+
+_FORGET_VERSION = """IF to_regclass('concordat_schema_version') IS NOT NULL THEN
+    DELETE FROM concordat_schema_version WHERE version = revision;
+END IF;"""
 
 # One statement, so that callers never see half a correction, even if a tool commits each statement.
 _REPLACE = """DO $functions$
@@ -139,10 +145,14 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     changed = {name: text for name, text in new.items() if text != old.get(name)}
     if "concordat_gid_prefix" in changed:
         raise Refusal("concordat_gid_prefix holds a setting of each database, so no migration may replace it")
+    for name, mark in _MARKS.items():
+        if mark not in new[name]:
+            raise Refusal(f"{name} must keep `{mark.strip()}`, or an installer could put its first version back")
     if not changed:
         return None
     undo = _in_order({name: old[name] for name in changed if name in old})
     undo += [f"DROP FUNCTION {name};" for name in changed if name not in old]
+    undo.append(_FORGET_VERSION)
     last = migrations[-1].number
     return Migration(last + 1, title, _replace(last, last + 1, _in_order(changed)), _replace(last + 1, last, undo))
 

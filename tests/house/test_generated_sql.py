@@ -48,6 +48,7 @@ def test_line_ends_and_comments_between_definitions_change_nothing(sources):
         ("postgresql/locks.sql", "FUNCTION concordat_fenced", "FUNCTION concordat_fence", "a second time"),
         ("postgresql/locks.sql", "-- Fencing", "DROP TABLE a; -- Fencing", "outside any definition"),
         ("postgresql/branch.sql", "SELECT 'concordat'", "SELECT 'other'", "a setting of each database"),
+        ("postgresql/inbox.sql", "'100ms'", "'250ms'", "put its first version back"),
         ("mysql/locks.sql", "fenced(lock_name", "fenced(more int, lock_name", "keep its arguments"),
         ("mysql/locks.sql", "END;\n\n", "  END;\n\n", "does not end"),
         ("mysql/ballots.sql", "CALL concordat_turn(", "call concordat_turn_1(", "no file defines concordat_turn_1"),
@@ -59,8 +60,9 @@ def test_an_unsafe_change_is_refused(sources, file, old, new, message):
         sources.edit(file, old, new).generate()
 
 
-def test_a_migration_of_tables_must_store_its_number(sources):
-    number = len(list(sources.folder.glob("participant/*.up.sql"))) + 1
-    (sources.folder / f"participant/{number:06}_table.up.sql").write_text("CREATE TABLE a ();\n", encoding="utf-8")
-    with pytest.raises(Refusal, match=f"must end with: .*SELECT {number}"):
+@pytest.mark.parametrize(("folder", "message"), [("participant", "must end with"), ("participant-mysql", "know only")])
+def test_a_migration_that_installers_cannot_recognise_is_refused(sources, folder, message):
+    number = len(list(sources.folder.glob(f"{folder}/*.up.sql"))) + 1
+    (sources.folder / f"{folder}/{number:06}_table.up.sql").write_text("ALTER TABLE a ADD b int;\n", encoding="utf-8")
+    with pytest.raises(Refusal, match=message):
         sources.generate()

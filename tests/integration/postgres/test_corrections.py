@@ -101,10 +101,11 @@ def test_the_down_migration_restores_every_function(database, tmp_path):
     up, down = sources.generate()
     database.execute(BUNDLE)
     before = catalogue(database)
-    database.execute(up)
-    assert catalogue(database) != before
-    database.execute(down)
-    assert catalogue(database) == before
+    for script in (up, sources.bundle(), sources.bundle()):
+        database.execute(script)
+        assert catalogue(database) != before
+        database.execute(down)
+        assert catalogue(database) == before
 
 
 def test_a_correction_stays_in_its_schema_and_restores_the_search_path(database, tmp_path):
