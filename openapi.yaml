@@ -4764,7 +4764,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The branch is prepared. The coordinator repeats commit-one-phase to learn its outcome.
           content:
             application/json:
               schema:

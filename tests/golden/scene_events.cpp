@@ -377,7 +377,13 @@ void Scene::on_list(const Line& line) {
 }
 
 void Scene::on_inquire(const Line& line) {
-    request(line, InquiryRequest{Xid{line.word(1)}});
+    InquiryRequest inquiry{Xid{line.word(1)}};
+    if (line.options.contains("branch")) {
+        inquiry.branch =
+            BranchNumber{static_cast<std::uint16_t>(std::stoul(line.option("branch")))};
+        inquiry.participant = ParticipantName{line.word(2)};
+    }
+    request(line, std::move(inquiry));
 }
 
 /// `promise t round=1 proposer=2`, `accept t round=1 proposer=2 value=abort`
