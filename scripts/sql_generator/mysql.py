@@ -10,6 +10,7 @@ from pathlib import Path
 from .files import GENERATED, Migration, Refusal, read_definitions
 
 _BREAKPOINT = "-- statement-breakpoint\n\n"
+_STOP_FIRST = "-- Stop the services first, because they call these procedures.\n"
 _SOURCE = re.compile(r"^CREATE PROCEDURE (?P<name>concordat_[a-z_]+)\(.*?^END;", re.MULTILINE | re.DOTALL)
 _INSTALLED = re.compile(r"^CREATE PROCEDURE IF NOT EXISTS (\w+)_(\d+)\(.*?^END;", re.MULTILINE | re.DOTALL)
 _CREATION = re.compile(r"^CREATE (TABLE|PROCEDURE) IF NOT EXISTS ", re.MULTILINE)
@@ -56,7 +57,7 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     if not added:
         return None
     drops = "".join(f"DROP PROCEDURE IF EXISTS {name}_{number};\n" for name in reversed(added))
-    return Migration(number, title, GENERATED + _BREAKPOINT.join(added.values()), GENERATED + drops)
+    return Migration(number, title, GENERATED + _BREAKPOINT.join(added.values()), GENERATED + _STOP_FIRST + drops)
 
 
 def bundle(_folder: Path, migrations: Sequence[Migration]) -> str:
