@@ -14,6 +14,7 @@ concordat_add_library(
         locker.cpp
         modelled_execution.cpp
         modelled_postgres.cpp
+        modelled_reservations.cpp
         modelled_session.cpp
         modelled_statements.cpp
         network.cpp

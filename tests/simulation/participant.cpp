@@ -80,7 +80,10 @@ Participant::Participant(ParticipantHost& host, std::string name)
       name_(std::move(name)),
       fibers_(host.timeline()),
       database_(host.timeline(), fibers_, *this),
-      knows_sagas_(host.timeline().chance(750)) {
+      knows_sagas_(host.timeline().chance(750)),
+      style_(knows_sagas_ && host.timeline().chance(500)
+                 ? static_cast<BranchStyle>(host.timeline().pick(3))
+                 : BranchStyle::prepared) {
     start();
     make_trouble();
 }
@@ -305,14 +308,17 @@ void Participant::fill_prepared() {
     timeline.after(timeline.between(200, 1'500), [this] { database_.set_room_for_prepared(1000); });
 }
 
-// The clock that ages are measured with. Forward without a limit; backward only a little, because
-// recovery waits until a branch is old enough by this clock.
+// The clock that ages are measured with. Forward until it is a month ahead; backward only a little,
+// because recovery waits until a branch is old enough by this clock.
 void Participant::jump_clock() {
     Timeline& timeline = host_.timeline();
     timeline.inject(Fault::database_clock_jump, name_);
     std::int64_t jump = static_cast<std::int64_t>(timeline.pick(8'000)) - 4'000;
-    if (timeline.chance(150)) {
-        jump = 25 * hour; // longer than what is forgotten lives
+    // Rows of branches live for a day, and outcomes for a month.
+    if (constexpr std::int64_t month = hour * 24 * 31;
+        clock_offset_ < month && timeline.chance(150)) {
+        jump = timeline.chance(200) ? month : 25 * hour;
+        clock_offset_ += jump;
     }
     database_.jump_clock(jump);
 }

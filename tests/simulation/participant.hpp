@@ -92,6 +92,7 @@ private:
         return host_.ledger().sagas().knows(xid);
     }
     [[nodiscard]] bool knows_sagas() const override { return knows_sagas_; }
+    [[nodiscard]] BranchStyle style() const override { return style_; }
     void alarm(const Alarm& alarm) override;
 
     void ask_coordinator(const participant::OutboundCall& call, PeerAnswer answer);
@@ -115,6 +116,7 @@ private:
     ModelledPostgres database_;
     std::array<ReplicaPtr, 2> replicas_;
     const bool knows_sagas_;
+    const BranchStyle style_;
     std::set<std::string> one_phase_;
     std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database
     std::map<std::string, core::Outcome> ends_; ///< by xid; at most one branch of each is here
