@@ -1918,7 +1918,8 @@ paths:
       operationId: renewSession
       summary: Renew a session
       description: Every third of its ttl. Whoever hears nothing for the whole ttl, counted from when he sent the
-        last renewal that was answered, has lost his locks.
+        last renewal that was answered, has lost his locks. The leader answers only if a majority has
+        recently confirmed it.
       tags:
       - locks
       x-roles:

@@ -10,6 +10,7 @@ namespace concordat::simulation {
 namespace {
 
 constexpr Milliseconds long_delay = 30;
+constexpr Milliseconds longest_delay = 10'000;
 
 } // namespace
 
@@ -22,6 +23,10 @@ bool World::is_lost() {
 }
 
 Milliseconds World::delay() {
+    if (weather_.long_delay_permille > 0 && timeline_.chance(weather_.long_delay_permille)) {
+        timeline_.count(Fault::long_delay);
+        return timeline_.between(weather_.max_delay, longest_delay);
+    }
     const Milliseconds wait = timeline_.between(1, weather_.max_delay);
     if (wait > long_delay) {
         timeline_.count(Fault::delay);
@@ -47,8 +52,10 @@ void World::send(log::Message message) {
         timeline_.count(Fault::duplication);
         copies = 2;
     }
+    const Milliseconds queued =
+        way.second == slow_link_.to ? 2 * (timeline_.now() - slow_link_.since) : 0;
     for (int i = 0; i < copies; ++i) {
-        const Milliseconds wait = delay();
+        const Milliseconds wait = queued + delay();
         Milliseconds& last = last_arrival_[way];
         if (timeline_.now() + wait < last) {
             timeline_.count(Fault::reordering);

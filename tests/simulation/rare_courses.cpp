@@ -84,4 +84,17 @@ void World::set_back_the_leader() {
     go_without_trouble();
 }
 
+void World::slow_down_leaders() {
+    bring_up();
+    faults_on_ = true;
+    ask_for_locks();
+    for (int round = 0; round < 4; ++round) {
+        timeline_.run_until(timeline_.now() + 3'000);
+        slow_link(leader());
+        timeline_.run_until(timeline_.now() + 12'000);
+    }
+    heal();
+    come_to_rest();
+}
+
 } // namespace concordat::simulation

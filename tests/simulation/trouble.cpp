@@ -3,6 +3,7 @@
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::simulation {
 namespace {
@@ -41,6 +42,9 @@ void World::one_fault() {
         [](World& world) { world.crash_participant(); },
         [](World& world) { world.cut_network(false); },
         [](World& world) { world.cut_network(true); },
+        [](World& world) {
+            world.slow_link(world.timeline_.chance(500) ? world.leader() : world.some_voter());
+        },
         [](World& world) { world.pause_node(); },
         [](World& world) { world.pause_node(); },
         [](World& world) { world.slow_disk(); },
@@ -134,6 +138,31 @@ void World::join_network() {
     for (const auto& one : nodes_) {
         one->hang_up();
     }
+}
+
+void World::isolate(log::NodeName victim) {
+    timeline_.inject(Fault::partition, name_of_node(victim));
+    for (const auto& other : nodes_) {
+        cuts_[{victim, other->id()}] = true;
+        cuts_[{other->id(), victim}] = true;
+    }
+}
+
+/// The delay grows slowly enough that the node misses no heartbeat. If a cut follows, the node goes
+/// on hearing what is in the queue.
+void World::slow_link(log::NodeName victim) {
+    if (victim == 0 || slow_link_.to != 0) {
+        return;
+    }
+    timeline_.inject(Fault::slow_link, name_of_node(victim));
+    slow_link_ = {victim, timeline_.now()};
+    const Milliseconds lasts = timeline_.between(500, 4'000);
+    timeline_.after(lasts, [this, victim, lasts] {
+        if (std::exchange(slow_link_, {}).to == victim && timeline_.chance(700)) {
+            isolate(victim);
+            timeline_.after(2 * lasts, [this] { join_network(); });
+        }
+    });
 }
 
 void World::pause_node() {
@@ -267,10 +296,13 @@ void World::change_weather() {
     weather_.loss_permille = timeline_.chance(500) ? 0 : static_cast<unsigned>(timeline_.pick(150));
     weather_.duplication_permille = static_cast<unsigned>(timeline_.pick(100));
     weather_.max_delay = timeline_.between(2, 120);
+    weather_.long_delay_permille =
+        timeline_.chance(500) ? 0 : static_cast<unsigned>(timeline_.pick(40));
     weather_.max_disk_delay = timeline_.chance(700) ? 4 : timeline_.between(5, 150);
 }
 
 void World::heal_nodes() {
+    slow_link_ = {};
     cuts_.clear();
     for (log::Peer id = 1; id <= nodes_.size(); ++id) {
         node(id).disk().free_space();

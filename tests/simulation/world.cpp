@@ -29,9 +29,13 @@ World::World(std::uint64_t seed, Bug bug, TraceSink sink, Length length)
     for (std::size_t i = 0; i < std::size(lockers_); ++i) {
         lockers_[i] = std::make_unique<Locker>(
             Locker::Means{timeline_, ledger_.locks(),
-                          [this](core::ClientRequest request, Locker::Hear hear) {
-                              const bool knows_leader = leader() != 0 && timeline_.chance(800);
-                              inquire(knows_leader ? leader() : some_voter(), std::move(request),
+                          [this, known = log::Peer{0}](core::ClientRequest request,
+                                                       Locker::Hear hear) mutable {
+                              if (known == 0 || !node(known).is_serving()) {
+                                  known = leader(); // a client stays with a node that serves it
+                              }
+                              const bool stays = known != 0 && timeline_.chance(800);
+                              inquire(stays ? known : some_voter(), std::move(request),
                                       std::move(hear));
                           },
                           [this] { return faults_on_; }},
@@ -64,6 +68,9 @@ Figures World::run(Course course) {
         break;
     case Course::old_leader_disk:
         set_back_the_leader();
+        break;
+    case Course::slow_leader:
+        slow_down_leaders();
         break;
     case Course::restored_everywhere:
         restore_everywhere();

@@ -138,6 +138,7 @@ private:
     void lose_all_and_restore();
     void reuse_a_saga();
     void set_back_the_leader();
+    void slow_down_leaders();
     void restore_everywhere();
     void found_beside_old_disks();
     void expect_standstill();
@@ -206,6 +207,8 @@ private:
     void crash_participant();
     void cut_network(bool one_way);
     void join_network();
+    void isolate(log::NodeName victim);
+    void slow_link(log::NodeName victim);
     void pause_node();
     void slow_disk();
     void fill_disk();
@@ -249,6 +252,12 @@ private:
         log::Index until = 0;
     };
     std::optional<SetBack> set_back_;
+    /// Messages of other nodes to this one queue up: each takes longer than the one before.
+    struct SlowLink {
+        log::NodeName to = 0; ///< 0: none
+        Milliseconds since = 0;
+    };
+    SlowLink slow_link_;
     std::map<log::NodeName, std::uint64_t> remembers_since_; ///< a life, the first after that
     std::deque<MemberChange> changes_;                       ///< the first one is under way
     std::map<std::string, std::unique_ptr<Participant>> participants_;
