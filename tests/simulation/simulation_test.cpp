@@ -243,6 +243,10 @@ TEST(Simulation, extends_no_lease_on_old_acknowledgements) {
     expect_no_violation("slow_leader");
 }
 
+TEST(Simulation, stops_a_node_that_has_decided_alone_with_a_disk_from_before_the_growth) {
+    expect_no_violation("only_voter_disk");
+}
+
 TEST(Simulation, lets_no_two_groups_of_one_name_decide) {
     const std::uint64_t first = from_environment("CONCORDAT_SEED", 1);
     const std::uint64_t count = from_environment("CONCORDAT_SEEDS", is_sanitized() ? 5 : 20);

@@ -100,10 +100,8 @@ void World::cut_all_power() {
 void World::kill_node(log::Peer id) {
     if (node(id).is_up()) {
         timeline_.inject(Fault::kill, name_of_node(id));
-        // A copy from when the node voted alone knows of nobody who could object: it would lead.
-        const bool has_others = voters_.size() > 1;
         node(id).kill();
-        if (has_others && (!node(id).disk().has_copy() || timeline_.chance(300))) {
+        if (!node(id).disk().has_copy() || timeline_.chance(300)) {
             node(id).disk().keep_copy();
         }
         timeline_.after(timeline_.between(50, 1'500), [this, id] { start_node(id); });
@@ -254,6 +252,7 @@ void World::set_back(log::NodeName victim) {
     set_back_ = SetBack{.node = victim, .until = until};
     timeline_.tell("-", "world", "old disk put back", name_of_node(victim));
     node(victim).put_old_disk_back();
+    node(victim).list(addresses());
     remembers_since_[victim] = node(victim).life();
     timeline_.after(timeline_.pick(300), [this, victim] { start_node(victim); });
 }

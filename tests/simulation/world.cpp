@@ -69,6 +69,9 @@ Figures World::run(Course course) {
     case Course::old_leader_disk:
         set_back_the_leader();
         break;
+    case Course::only_voter_disk:
+        set_back_the_only_voter();
+        break;
     case Course::slow_leader:
         slow_down_leaders();
         break;

@@ -138,6 +138,7 @@ private:
     void lose_all_and_restore();
     void reuse_a_saga();
     void set_back_the_leader();
+    void set_back_the_only_voter();
     void slow_down_leaders();
     void restore_everywhere();
     void found_beside_old_disks();

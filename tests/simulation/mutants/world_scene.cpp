@@ -19,7 +19,7 @@ void run_restore(std::uint64_t seed) {
 void run_operators(std::uint64_t seed) {
     using simulation::Course;
     for (const Course course : {Course::old_leader_disk, Course::restored_everywhere,
-                                Course::founded_beside_old_disks}) {
+                                Course::founded_beside_old_disks, Course::only_voter_disk}) {
         static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
     }
 }
