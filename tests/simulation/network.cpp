@@ -125,6 +125,8 @@ void World::dial(log::Peer from, log::Peer to) {
         const log::KnownMembers said = node(from).introduction()->known_members;
         const log::KnownMembers answered = node(to).introduction()->known_members;
         node(from).has_reached(to);
+        node(from).disk().meet(node(to).disk().identity());
+        node(to).disk().meet(node(from).disk().identity());
         node(to).greeted(from, *caller, said);
         node(from).greeted(to, *callee, answered);
     });
