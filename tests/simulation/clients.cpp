@@ -489,7 +489,7 @@ void World::give_up_orders() {
 /// has committed it (docs/operating/members-and-backup.md).
 void World::end_doubts() {
     for (const auto& [name, participant] : participants_) {
-        for (const std::string& xid : participant->in_doubt()) {
+        for (const std::string& xid : participant->listed_in_doubt()) {
             // Sagas are submitted again: their steps may have taken effect.
             if (leader() == 0 || ledger_.is_committed_somewhere(xid) ||
                 (ledger_.sagas().knows(xid) && !ledger_.sagas().is_left_to_people(xid))) {

@@ -151,6 +151,7 @@ public:
     [[nodiscard]] std::set<std::string> committed_branches() const;
     /// With the reservations that have voted in two phases.
     [[nodiscard]] std::vector<std::string> prepared_gids() const;
+    [[nodiscard]] const std::map<std::string, BranchRow>& reserved() const { return reserved_; }
     /// No transaction is open, and nobody but prepared transactions holds a lock.
     [[nodiscard]] bool is_quiet() const;
 

@@ -237,6 +237,16 @@ std::vector<std::string> Participant::in_doubt() const {
     return xids;
 }
 
+std::vector<std::string> Participant::listed_in_doubt() const {
+    std::vector<std::string> xids = in_doubt();
+    for (const auto& [gid, row] : database_.reserved()) {
+        if (!row.has_voted()) {
+            xids.push_back(parts_of(gid).xid);
+        }
+    }
+    return xids;
+}
+
 // ---------------------------------------------------------------- trouble
 
 void Participant::make_trouble() {

@@ -65,6 +65,8 @@ public:
     [[nodiscard]] const ModelledPostgres& server() const noexcept { return database_; }
     /// Transactions with a prepared branch.
     [[nodiscard]] std::vector<std::string> in_doubt() const;
+    /// What recovery shows an operator: those, and reservations that have no vote for commit.
+    [[nodiscard]] std::vector<std::string> listed_in_doubt() const;
     /// Nothing is prepared, no transaction is open, no lock is held.
     [[nodiscard]] bool is_quiet() const { return database_.is_quiet(); }
 
