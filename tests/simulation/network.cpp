@@ -166,15 +166,6 @@ void World::call(log::Peer from, core::ParticipantCall call) {
         answer(timeout, {call.key, core::CallResult::Unknown{"lost"}});
         return;
     }
-    // E.g. a proxy that tries again. None may do so with a one-phase commit: while one copy is on
-    // its way, "later" to the other would be taken for "nothing was done".
-    if (call.key.operation != core::Operation::commit_one_phase &&
-        timeline_.chance(weather_.duplication_permille)) {
-        timeline_.count(Fault::duplication);
-        timeline_.after(delay() * 3, [this, call] {
-            participants_.at(call.participant.value())->serve(call, [](const core::CallResult&) {});
-        });
-    }
     // Whatever comes first, the answer or the end of patience.
     const auto is_open = std::make_shared<bool>(true);
     timeline_.after(timeout, [is_open, answer, key = call.key] {
@@ -182,14 +173,28 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             answer(0, {key, core::CallResult::Unknown{"no answer in time"}});
         }
     });
-    timeline_.after(delay(), [this, call = std::move(call), is_open, answer] {
-        participants_.at(call.participant.value())
-            ->serve(call, [this, is_open, answer](core::CallResult result) {
-                if (!is_lost() && std::exchange(*is_open, false)) {
-                    answer(delay(), std::move(result));
-                }
-            });
-    });
+    // A proxy may repeat any call, and pass on the answer of either copy.
+    const bool is_repeated = timeline_.chance(weather_.duplication_permille);
+    const auto pass_on = [this, is_open, answer, is_repeated](core::CallResult result) {
+        result.was_sent |= is_repeated;
+        if (!is_lost() && std::exchange(*is_open, false)) {
+            answer(delay(), std::move(result));
+        }
+    };
+    const auto serve = [this, call, pass_on] {
+        participants_.at(call.participant.value())->serve(call, pass_on);
+    };
+    timeline_.after(delay(), serve);
+    if (!is_repeated) {
+        return;
+    }
+    timeline_.count(Fault::duplication);
+    if (timeline_.chance(250)) { // the copy meets a busy replica
+        const std::chrono::milliseconds pause{timeline_.between(20, 1'000)};
+        pass_on({call.key, core::CallResult::Later{pause, "busy"}});
+    } else {
+        timeline_.after(timeline_.chance(200) ? timeline_.pick(timeout + 1) : delay() * 3, serve);
+    }
 }
 
 void World::send(const std::string& to, std::function<void(Participant&)> action) {

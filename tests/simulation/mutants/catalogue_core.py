@@ -147,6 +147,13 @@ DECIDING = [
         (expression(DRIVER, "!transaction.decision_proposed && !transaction.one_phase_sent",
                     "!transaction.decision_proposed"),)),
     Mutant(
+        "one_phase_aborted_after_later", "P12", "'later' to one copy of a call lets the deadline abort without a seal",
+        "world", ("I4",),
+        (statement(ANSWERS, "transaction.one_phase_sent = branch.may_have_arrived;", """
+            transaction.one_phase_sent = branch.may_have_arrived &&
+                !(branch.tries == 1 && transaction.begin_ticket != 0 &&
+                  std::holds_alternative<CallResult::Later>(result.answer));"""),)),
+    Mutant(
         "forgotten_early", "C15", "a finished transaction is forgotten as soon as the next one is finished",
         "world", ("I", "assertion"),
         (expression(TABLE, "std::max<std::size_t>(1, limits_.finished_transactions)", "1U"),)),

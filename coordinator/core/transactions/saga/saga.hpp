@@ -16,7 +16,7 @@
 
 namespace concordat::core {
 
-/// Why a saga begins no further step.
+/// Why a saga begins no further step, or a single branch is sealed.
 struct TurnedBack {
     DecisionReason reason = DecisionReason::deadline_passed;
     std::string detail;
