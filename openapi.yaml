@@ -668,6 +668,14 @@ paths:
       - operator
       parameters:
       - $ref: '#/components/parameters/Xid'
+      - name: Idempotency-Key
+        in: header
+        description: Requests with the same key enlist one branch in this transaction. Another body gets 422. Nodes
+          before 0.6.0 ignore the key.
+        schema:
+          type: string
+          minLength: 1
+          maxLength: 255
       requestBody:
         required: true
         content:
@@ -2709,7 +2717,8 @@ paths:
       operationId: pauseParticipant
       summary: Give a participant no new work
       description: New branches and joining parts that name it get 409 participant-paused. Steps and undos of sagas
-        wait. Transactions that have begun run to their end. The pause survives changes of leader and new registrations.
+        wait, and so do their steps on hold elsewhere. An interactive saga that holds already gets 409 for its step.
+        Transactions that have begun run to their end. The pause survives changes of leader and new registrations.
       tags:
       - participants
       x-roles:
@@ -6223,6 +6232,11 @@ components:
         undo:
           type: boolean
           description: It is about the undo of the step.
+        call:
+          type: integer
+          minimum: 0
+          description: The call in doubt, as the step shows it. With done false, an answer for another call gets 409.
+            Without call, so does one that repeats an earlier answer with the same reason.
         done:
           type: boolean
           description: 'Whether the call has happened. false: it is made again if it is still needed.'
@@ -6360,6 +6374,9 @@ components:
         undo:
           type: boolean
           description: true if it is the undo of the step that is in doubt.
+        call:
+          type: integer
+          description: Names the call that is in doubt. Pass it with the answer. A new leader gives another name.
         delayed:
           type: boolean
           description: true while this step of a saga waits for its delay. Only the leader knows that.

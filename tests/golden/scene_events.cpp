@@ -193,10 +193,18 @@ void Scene::on_lose(const Line& line) {
 }
 
 void Scene::on_pause(const Line& line) {
+    if (line.has("participant")) {
+        request(line, PauseRequest{ParticipantName{line.word(2)}, true, "ops", "work"});
+        return;
+    }
     nodes_[std::stoul(line.word(1).substr(1)) - 1].paused = true;
 }
 
 void Scene::on_resume(const Line& line) {
+    if (line.has("participant")) {
+        request(line, PauseRequest{ParticipantName{line.word(2)}, false, "ops", "done"});
+        return;
+    }
     const std::size_t node = std::stoul(line.word(1).substr(1)) - 1;
     nodes_[node].paused = false;
     nodes_[node].coordinator->advance(now_, wall_);
@@ -320,9 +328,10 @@ void Scene::on_begin(const Line& line) {
 }
 
 void Scene::on_enlist(const Line& line) {
-    request(line, EnlistRequest{Xid{line.word(1)},
-                                {ParticipantName{line.word(2)},
-                                 std::make_shared<const std::string>("{}"), std::nullopt}});
+    request(line,
+            EnlistRequest{Xid{line.word(1)},
+                          {ParticipantName{line.word(2)}, std::make_shared<const std::string>("{}"),
+                           std::nullopt, nullptr, std::stoul(line.option("key", "0"))}});
 }
 
 void Scene::on_decide(const Line& line) {

@@ -130,6 +130,17 @@ def test_interactive_transaction(api, make_participant):
     api.problem("POST", f"{path}/abort", 409, "already-decided", {})
 
 
+def test_an_enlistment_with_a_key_counts_once(api, make_participant):
+    """The key names the branch within its transaction."""
+    branch = {"participant": make_participant().name, "payload": 7}
+    path = api("POST", "/v1/transactions", {"mode": "interactive"}).headers["location"]
+    answers = [api("POST", f"{path}/branches", branch, headers={"Idempotency-Key": key}) for key in "aab"]
+    assert [(one.status, len(one.json["branches"])) for one in answers] == [(201, 1), (201, 1), (201, 2)]
+    other = {**branch, "payload": 8}
+    api.problem("POST", f"{path}/branches", 422, "idempotency-key-reused", other, headers={"Idempotency-Key": "a"})
+    api("POST", f"{path}/abort", {})
+
+
 def test_entity_tag(api, make_participant, xid):
     """The ETag is the log index; an unchanged transaction is 304 without a body."""
     one, two = make_participant(), make_participant()

@@ -245,6 +245,12 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
     } else if (refusal = check_branch(step); !refusal) {
         refusal = sagas_.check_step(step, calls_.metadata_of(transaction));
     }
+    if (!refusal && registry_.latest(step.participant)->paused &&
+        (transaction.saga->plan.on_hold() & ~progress_of(transaction).closed) != 0) {
+        refusal = rejected(RejectCode::participant_paused,
+                           "an operator has paused participant '" + step.participant.value() +
+                               "', and the saga's steps on hold would keep their locks");
+    }
     if (!refusal) {
         refusal = budget_.check(weight::of(step));
     }

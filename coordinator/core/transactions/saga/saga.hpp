@@ -21,6 +21,7 @@ struct TurnedBack {
     DecisionReason reason = DecisionReason::deadline_passed;
     std::string detail;
     std::vector<ParticipantName> because_of;
+    Instant gives_up_at{}; ///< sagas: from then on the abort waits for no step but the pivot
 };
 
 /// What an operator says of a step.

@@ -5,6 +5,7 @@
 #include "coordinator/core/transactions/saga/view.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace concordat::core {
@@ -23,6 +24,13 @@ VolatileBranch* awaited_branch(VolatileTransaction& transaction, std::uint16_t s
     default:
         return undo.step == StepState::undoing ? &undo : nullptr;
     }
+}
+
+bool was_answered(const ReplicatedState& state, const Xid& xid, const std::string& words) {
+    return std::ranges::any_of(state.registry().audit(), [&](const auto& entry) {
+        const OperatorAction& done = entry.second;
+        return done.object == xid.value() && done.action == "answer" && done.why == words;
+    });
 }
 
 } // namespace
@@ -84,12 +92,20 @@ std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequ
         }
         return std::nullopt; // by the same request, or another person
     }
+    const std::string description = std::string(request.undo ? "undo " : "") +
+                                    (request.is_done ? "done: " : "not done: ") + request.why;
+    if (request.call && !request.is_done && *request.call != name_of_call(*branch.plain)) {
+        return what + ": the answer names another call than the latest one; look again";
+    }
+    if (!request.call && !request.is_done &&
+        was_answered(state_, request.xid, request.step + ": " + description)) {
+        return what + ": an earlier call got the same answer; if this is no repetition, name the "
+                      "\"call\" or give another reason";
+    }
     auto finding = plain_.answered(branch, request);
     if (!finding) {
         return what + ": " + finding.error();
     }
-    const std::string description = std::string(request.undo ? "undo " : "") +
-                                    (request.is_done ? "done: " : "not done: ") + request.why;
     live_.note(*branch.transaction, EventKind::step_answered, &branch, description);
     registry_.audit(std::move(request.who), "answer", request.xid.value(),
                     request.step + ": " + description);
