@@ -6,6 +6,7 @@ concordat_add_library(
         clients.cpp
         cut_courses.cpp
         cutter.cpp
+        deadline_watch.cpp
         disk.cpp
         fiber.cpp
         group.cpp

@@ -87,10 +87,13 @@ World::Order World::make_order(const std::string& name) {
         timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
     order.begin.timeout = std::chrono::milliseconds{timeline_.between(500, 8'000)};
     order.begin.wait_for = static_cast<core::WaitFor>(timeline_.pick(3));
-    if (timeline_.chance(plain_ ? 900 : 200)) {
+    if (timeline_.chance(plain_ ? 900 : 250)) {
         make_saga(order.begin);
         if (plain_) {
             make_plain(order.begin);
+        }
+        if (!group_may_be_restored_ && timeline_.chance(200)) {
+            make_interactive(order);
         }
         return order;
     }
@@ -139,20 +142,26 @@ void World::proceed(const std::string& name) {
         return;
     case Order::Step::begin:
         if (const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-            plain_ && xid && ledger_.sagas().knows(xid->value()) && !plain_->was_restored() &&
-            ledger_.is_forgotten(*xid)) {
+            (order.receipts || (plain_ && !plain_->was_restored())) && xid &&
+            ledger_.sagas().knows(xid->value()) && ledger_.is_forgotten(*xid)) {
             order.step = Order::Step::done; // plain services would do it again, as the manual says
             return;
         }
         request = order.begin;
         break;
     case Order::Step::enlist:
-        request = core::EnlistRequest{*order.xid, order.to_enlist[order.enlisted]};
+        if (core::BranchSpec branch = order.to_enlist[order.enlisted]; branch.step) {
+            request = core::StepRequest{*order.xid, std::move(branch), std::nullopt};
+        } else {
+            branch.enlist_key = order.enlisted + 1;
+            request = core::EnlistRequest{*order.xid, std::move(branch)};
+        }
         break;
     case Order::Step::decide: {
         core::DecideRequest decide;
         decide.xid = *order.xid;
         decide.wanted = order.wanted;
+        decide.steps = order.receipts;
         decide.wait_for = order.begin.wait_for;
         pending.wanted = order.wanted;
         if (order.wanted == core::Outcome::aborted) {
@@ -195,6 +204,8 @@ void World::interfere(const std::string& name) {
     decide.by_operator = !group_may_be_restored_ && timeline_.chance(500);
     // A second commit is only wanted of what was going to be committed as it is.
     decide.wanted = order.step == Order::Step::decide ? order.wanted : core::Outcome::aborted;
+    decide.steps = order.receipts;
+    decide.wait_for = timeline_.chance(500) ? core::WaitFor::begun : core::WaitFor::decision;
     decide.who = "operator";
     decide.why = "test";
     pending.wanted = decide.wanted;
@@ -230,7 +241,7 @@ void World::repeat_something() {
     }
     const std::string& name = finished_orders_[timeline_.pick(finished_orders_.size())];
     const Order& order = orders_.at(name);
-    if (!order.xid || core::parse_server_xid(*order.xid)) {
+    if (!order.xid || core::parse_server_xid(*order.xid) || order.receipts) {
         return;
     }
     timeline_.inject(Fault::request_repeated, "client", order.xid->value());
@@ -299,7 +310,6 @@ void World::ask(log::Peer id, PendingRequest pending, core::ClientRequest reques
         if (pending_.erase(token) > 0) {
             node(id).forget_request(core::RequestToken{token});
             if (is_order) {
-                give_up_enlisting(orders_.at(name));
                 try_again(name);
             }
         }
@@ -334,6 +344,8 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
         ledger_.told_begun(xid);
         if (transaction->view.outcome) {
             ledger_.told(xid, *transaction->view.outcome);
+        } else if (pending.wanted == core::Outcome::aborted) {
+            deadlines_.abort_accepted(node(pending.node), transaction->view.xid, timeline_.now());
         }
         if (pending.is_read) {
             ledger_.read(xid, pending.known, transaction->view.outcome);
@@ -409,6 +421,11 @@ void World::answered_transaction(Order& order, const core::TransactionReply& rep
     }
     switch (order.step) {
     case Order::Step::enlist:
+        if (reply.step && reply.view.branches[*reply.step].phase == core::BranchPhase::refused) {
+            order.wanted = core::Outcome::aborted;
+            order.step = Order::Step::decide;
+            return;
+        }
         ++order.enlisted;
         [[fallthrough]];
     case Order::Step::begin:
@@ -448,9 +465,6 @@ void World::rejected(Order& order, const PendingRequest& pending, const core::Re
         return;
     case core::RejectCode::registration_closed:
         order.step = Order::Step::poll; // its time ran out, or somebody else decided it
-        return;
-    case core::RejectCode::outcome_unknown:
-        give_up_enlisting(order);
         return;
     case core::RejectCode::lock_lost: // from now on it waits like the others
         for (core::LockWish& lock : order.begin.locks) {
@@ -509,14 +523,6 @@ void World::end_doubts() {
             abort.why = "restored";
             ask(leader(), std::move(pending), std::move(abort));
         }
-    }
-}
-
-/// Enlisted or not? The client cannot know, and a second branch would move the money twice.
-void World::give_up_enlisting(Order& order) {
-    if (order.step == Order::Step::enlist) {
-        order.wanted = core::Outcome::aborted;
-        order.step = Order::Step::decide;
     }
 }
 

@@ -123,6 +123,10 @@ void Ledger::begun(const core::Begin& begin) {
 }
 
 void Ledger::add_branch(const std::string& xid, const core::BranchSpec& branch) {
+    if (branch.step) {
+        sagas_.add_step(xid, branch);
+        return;
+    }
     std::int64_t amount = 0;
     if (branch.payload) {
         std::from_chars(branch.payload->data(), branch.payload->data() + branch.payload->size(),

@@ -173,6 +173,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             answer(0, {key, core::CallResult::Unknown{"no answer in time"}});
         }
     });
+    call.joined = false; // endpoints are not modelled: the request for the vote brings the work
     // A proxy may repeat any call, and pass on the answer of either copy.
     const bool is_repeated = timeline_.chance(weather_.duplication_permille);
     const auto pass_on = [this, is_open, answer, is_repeated](core::CallResult result) {

@@ -46,6 +46,15 @@ std::uint64_t number_of(std::string_view text) {
     return number;
 }
 
+core::Duration age_in(const participant::OutboundCall& call) {
+    for (const auto& [name, value] : call.headers) {
+        if (name == wire::branch_age_header) {
+            return std::chrono::seconds{std::stol(value)};
+        }
+    }
+    return {};
+}
+
 // What a node answers to a question of a participant.
 participant::OutboundReply rendered(const core::Reply& reply) {
     transport::Response response;
@@ -151,6 +160,7 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     const std::string_view target = call.target;
     if (target.starts_with(inquiry)) {
         core::InquiryRequest request{core::Xid{std::string(target.substr(inquiry.size()))}};
+        request.age = age_in(call);
         for (const auto& [name, value] : call.headers) {
             if (const auto branch = wire::decode_branch_name(value);
                 branch && name == wire::branch_header) {
@@ -180,13 +190,15 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
         throw Violation("a ballot that the API does not allow: " + call.body);
     }
     if (accepts) {
+        host_.ask_coordinator(call.base_url,
+                              core::AcceptRequest{xid, body->ballot, body->value,
+                                                  std::move(body->capability), age_in(call)},
+                              hear);
+    } else {
         host_.ask_coordinator(
             call.base_url,
-            core::AcceptRequest{xid, body->ballot, body->value, std::move(body->capability)}, hear);
-    } else {
-        host_.ask_coordinator(call.base_url,
-                              core::PromiseRequest{xid, body->ballot, std::move(body->capability)},
-                              hear);
+            core::PromiseRequest{xid, body->ballot, std::move(body->capability), age_in(call)},
+            hear);
     }
 }
 

@@ -102,10 +102,19 @@ void World::look_after(const core::TransactionView& saga) {
             continue; // the next call would have a key that the restored group does not know
         }
         ++questions_;
-        tell_leader(core::AnswerRequest{
-            saga.xid, saga.branches[i].step, undo, result.has_value(),
-            result && !undo ? std::make_shared<const std::string>(*result) : nullptr, "operator",
-            "books"});
+        const core::AnswerRequest answer{
+            saga.xid,
+            saga.branches[i].step,
+            undo,
+            result.has_value(),
+            result && !undo ? std::make_shared<const std::string>(*result) : nullptr,
+            "operator",
+            "books at " + std::to_string(timeline_.now()),
+            saga.branches[i].call};
+        tell_leader(answer);
+        if (answer.call && !answer.is_done) { // a copy may arrive when the next call is in doubt
+            timeline_.after(timeline_.pick(8'000), [this, answer] { tell_leader(answer); });
+        }
     }
 }
 

@@ -41,20 +41,23 @@ void SagaLedger::begun(const core::Begin& begin) {
     if (!saga.steps.empty()) {
         return; // the same request: what participants have done stays done
     }
-    core::StepSet all = 0;
-    core::StepSet pivot = 0;
     for (const core::BranchSpec& spec : begin.branches) {
-        Step& step = saga.steps.emplace_back();
-        step.spec = spec;
-        step.amount = amount_in(*spec.payload);
-        const core::StepSet waits_for = spec.step->pivot ? all : spec.step->after | pivot;
-        step.before = waits_for;
-        for_each(waits_for,
-                 [&](std::size_t earlier) { step.before |= saga.steps[earlier].before; });
-        const core::StepSet own = core::step_bit(saga.steps.size() - 1);
-        all |= own;
-        pivot |= spec.step->pivot ? own : 0;
+        add_step(begin.xid.value(), spec);
     }
+}
+
+void SagaLedger::add_step(const std::string& xid, const core::BranchSpec& spec) {
+    std::vector<Step>& steps = sagas_.at(xid).steps;
+    Step step;
+    step.spec = spec;
+    step.amount = amount_in(*spec.payload);
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        if (spec.step->pivot || steps[i].spec.step->pivot ||
+            (spec.step->after & core::step_bit(i)) != 0) {
+            step.before |= core::step_bit(i) | steps[i].before;
+        }
+    }
+    steps.push_back(std::move(step));
 }
 
 void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
@@ -82,7 +85,8 @@ void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
 
 void SagaLedger::announced(const core::StepBegun& begun) const {
     const auto found = sagas_.find(begun.xid.value());
-    if (found == sagas_.end() || begun.undo || begun.stage != core::CallStage::announced) {
+    if (found == sagas_.end() || begun.undo || begun.stage != core::CallStage::announced ||
+        !found->second.decision) {
         return;
     }
     const Saga& saga = found->second;
@@ -128,9 +132,10 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
     }
 }
 
-void SagaLedger::settling(const std::string& xid, const std::string& step) {
+void SagaLedger::settling(const std::string& xid, const std::string& step, bool by_force) {
     for (Step& one : sagas_.at(xid).steps) {
         one.may_be_settled |= one.spec.step->name == step;
+        one.is_forced |= by_force && one.spec.step->name == step;
     }
 }
 
@@ -190,7 +195,9 @@ bool SagaLedger::may_be_aborted(const std::string& xid) const {
 
 std::string SagaLedger::name_of_step(const std::string& xid, std::size_t step) const {
     const auto found = sagas_.find(xid);
-    return found == sagas_.end() ? "" : found->second.steps.at(step).spec.step->name;
+    return found == sagas_.end() || step >= found->second.steps.size()
+               ? ""
+               : found->second.steps[step].spec.step->name;
 }
 
 bool SagaLedger::has_no_trace_of_abort(const std::string& xid) const {
@@ -220,13 +227,15 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     }
     const std::string what =
         call.key.xid.value() + ", " + (run.undo ? "undo of " : "") + step.spec.step->name;
-    if (call.target->paused) {
+    if (call.target->paused && !call.joined) {
         throw Violation("a paused participant is called: " + what);
     }
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    if (first != sent && !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
+    const bool may_get_late_result = std::ranges::any_of(saga.steps, &Step::is_forced);
+    if (first != sent && !may_get_late_result &&
+        !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
     if (saga.uses > 1) {
@@ -419,13 +428,13 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
     if (step.is_done) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled) {
+    if (step.is_settled && !step.is_forced) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     const bool is_given_up =
         step.may_be_given_up() && !saga.was_committed &&
         (saga.decision || saga.has_ended); // a restored group may have lost the decision
-    if (saga.has_ended && !is_given_up) {
+    if (saga.has_ended && !is_given_up && !step.is_forced) {
         throw Violation("S3: it takes effect after the end: " + what);
     }
     if (step.spec.step->pivot && saga.decision == core::Outcome::aborted) {
@@ -450,7 +459,7 @@ void SagaLedger::undone(Saga& saga, std::size_t number, const std::string& what)
     if (step.is_undone) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled) {
+    if (step.is_settled && !step.is_forced) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     step.is_undone = true;

@@ -210,6 +210,7 @@ void World::bring_up() {
         timeline_.after(moment, [this] { cut_power_of(some_voter()); });
     }
     tend_group();
+    watch_deadlines();
     const Milliseconds deadline = timeline_.now() + longest_recovery;
     while (!are_all_registered()) {
         if (timeline_.now() >= deadline) {
@@ -217,6 +218,24 @@ void World::bring_up() {
         }
         register_participants();
         timeline_.run_until(timeline_.now() + 200);
+    }
+}
+
+/// A read is answered only after the log has taken an entry, so the log is no excuse either.
+void World::watch_deadlines() {
+    timeline_.after(250, [this] { watch_deadlines(); });
+    const log::Peer id = leader();
+    for (const core::Xid& xid :
+         deadlines_.overdue(id == 0 ? nullptr : &node(id), timeline_.now())) {
+        inquire(id, core::GetRequest{xid, false, {}, {}},
+                [this, id, xid](const core::Reply& reply) {
+                    const auto* read = std::get_if<core::TransactionReply>(&reply);
+                    if (read != nullptr && read->view.state == core::TransactionState::active &&
+                        deadlines_.is_overdue(node(id), xid, timeline_.now())) {
+                        throw Violation("overdue: " + xid.value() +
+                                        " is undecided long after its deadline or an abort");
+                    }
+                });
     }
 }
 

@@ -12,6 +12,7 @@
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks.
 
 #include "tests/simulation/cutter.hpp"
+#include "tests/simulation/deadline_watch.hpp"
 #include "tests/simulation/faults.hpp"
 #include "tests/simulation/ledger.hpp"
 #include "tests/simulation/locker.hpp"
@@ -75,6 +76,7 @@ private:
         std::optional<core::Xid> xid; ///< nothing until the server has named it
         std::vector<core::BranchSpec> to_enlist;
         std::size_t enlisted = 0;
+        std::optional<std::vector<std::string>> receipts; ///< the steps that its commit names
         core::Outcome wanted = core::Outcome::committed;
         std::size_t reads_left = 0;
         log::Peer asked = 0; ///< the node that was asked last
@@ -154,7 +156,9 @@ private:
     void make_saga(core::BeginRequest& begin);
     void add_locks(core::BeginRequest& begin);
     void ask_for_locks();
+    void make_interactive(Order& order);
     void help_sagas();
+    void watch_deadlines();
     void use_plain_services();
     void make_plain(core::BeginRequest& begin);
     void look_into_books();
@@ -174,13 +178,13 @@ private:
     void answered_transaction(Order& order, const core::TransactionReply& reply);
     void told(Order& order, core::Outcome outcome);
     void rejected(Order& order, const PendingRequest& pending, const core::Rejected& reply);
-    static void give_up_enlisting(Order& order);
     void try_again(const std::string& name);
     // Cuts, pauses and rechecks.
     void go_with_cuts(Course course);
     void ask_for_cuts();
     void depose(log::Peer id);
     void maintain_participants();
+    void pause_beyond_deadlines();
     void recheck_to_the_end(const core::ParticipantName& name);
     // The group.
     void new_node(std::vector<log::VotingMember> list);
@@ -268,6 +272,8 @@ private:
     std::size_t questions_ = 0;
     std::unique_ptr<Cutter> cutter_; ///< in its courses only
     std::size_t resumptions_ = 0;
+    Milliseconds pauses_last_until_ = 0;
+    DeadlineWatch deadlines_;
     std::size_t rechecked_ = 0;
     bool has_had_faults_ = false;
     bool clocks_jump_ = true;
