@@ -1,6 +1,7 @@
 // Clients that move money and never give up, those who interfere with them, and the inquiries of
 // participants.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
@@ -22,11 +23,12 @@ core::SharedBytes payload_of(std::int64_t amount, std::size_t blanks) {
 
 void World::place_orders() {
     place_order();
-    if (!group_may_be_restored_ && timeline_.chance(40)) {
+    if (!exempt::repetition_after_restore.covers(group_may_be_restored_) && timeline_.chance(40)) {
         reuse_something();
     }
     // A plain service does again what the group has forgotten.
-    if (!group_may_be_restored_ && !plain_ && timeline_.chance(100)) {
+    if (!exempt::repetition_after_restore.covers(group_may_be_restored_) &&
+        !exempt::forgotten_plain_saga.covers(plain_ != nullptr) && timeline_.chance(100)) {
         repeat_something();
     }
     timeline_.after(timeline_.between(50, 400), [this] {
@@ -92,7 +94,8 @@ World::Order World::make_order(const std::string& name) {
         if (plain_) {
             make_plain(order.begin);
         }
-        if (!group_may_be_restored_ && timeline_.chance(200)) {
+        if (!exempt::repetition_after_restore.covers(group_may_be_restored_) &&
+            timeline_.chance(200)) {
             make_interactive(order);
         }
         return order;
@@ -142,9 +145,10 @@ void World::proceed(const std::string& name) {
         return;
     case Order::Step::begin:
         if (const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-            (order.receipts || (plain_ && !plain_->was_restored())) && xid &&
-            ledger_.sagas().knows(xid->value()) && ledger_.is_forgotten(*xid)) {
-            order.step = Order::Step::done; // plain services would do it again, as the manual says
+            (exempt::other_body.covers(order.receipts.has_value()) ||
+             exempt::forgotten_plain_saga.covers(plain_ && !plain_->was_restored())) &&
+            xid && ledger_.sagas().knows(xid->value()) && ledger_.is_forgotten(*xid)) {
+            order.step = Order::Step::done;
             return;
         }
         request = order.begin;
@@ -241,7 +245,8 @@ void World::repeat_something() {
     }
     const std::string& name = finished_orders_[timeline_.pick(finished_orders_.size())];
     const Order& order = orders_.at(name);
-    if (!order.xid || core::parse_server_xid(*order.xid) || order.receipts) {
+    if (!order.xid || core::parse_server_xid(*order.xid) ||
+        exempt::other_body.covers(order.receipts.has_value())) {
         return;
     }
     timeline_.inject(Fault::request_repeated, "client", order.xid->value());
@@ -267,7 +272,7 @@ std::vector<std::string> World::coordinators() const {
 void World::ask_coordinator(const std::string& url, core::ClientRequest request,
                             std::function<void(const core::Reply&)> answer) {
     auto id = static_cast<log::Peer>(std::stoul(url.substr(node_url.size())));
-    if (gone_.contains(id)) {
+    if (exempt::foreign_group.covers(gone_.contains(id))) {
         id = some_voter(); // an address outlives the node that it was given to
     }
     if (id != leader()) {
@@ -490,7 +495,8 @@ void World::give_up_orders() {
     pending_.clear();
     for (auto& [name, order] : orders_) {
         const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-        if (xid && !plain_ && ledger_.sagas().is_lost(xid->value())) {
+        if (xid && !exempt::repetition_after_restore.covers(
+                       plain_ || !ledger_.sagas().is_lost(xid->value()))) {
             order.step = Order::Step::begin;
             try_again(name);
         } else {

@@ -1,6 +1,7 @@
 #include "tests/simulation/deadline_watch.hpp"
 
 #include "coordinator/core/transactions/two_phase/plan.hpp"
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 
 #include <algorithm>
@@ -13,9 +14,11 @@ constexpr Milliseconds grace_of_deadline = silence_holds_up + 4'000;
 
 bool may_outlast_deadline(const core::Begin& begin, bool is_restored) {
     if (begin.protocol != core::Protocol::saga) {
-        return core::is_one_phase(begin.mode, begin.branches.size());
+        return exempt::waiting_single_branch.covers(
+            core::is_one_phase(begin.mode, begin.branches.size()));
     }
-    return is_restored || core::SagaPlan(begin.branches).pivot() != 0;
+    return exempt::restored_work.covers(is_restored) ||
+           exempt::waiting_pivot.covers(core::SagaPlan(begin.branches).pivot() != 0);
 }
 
 } // namespace

@@ -62,7 +62,7 @@ void World::send(log::Message message) {
         }
         last = std::max(last, timeline_.now() + wait);
         timeline_.after(wait, [this, message, life = node(message.from).life()] {
-            // What a disk has promised before it went back arrives before it does.
+            // What a disk has promised before it went back arrives first: exempt::old_disk.
             if (life >= remembers_since_[log::node_of(message.from)]) {
                 node(message.to).receive(message);
             }
@@ -156,7 +156,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             }
         });
     };
-    if (call.plain) {
+    if (call.plain) { // exempt::repeated_plain_call
         plain_->call(call, [answer](core::CallResult result) { answer(0, std::move(result)); });
         return;
     }

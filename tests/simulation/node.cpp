@@ -418,7 +418,7 @@ void Node::send(std::vector<core::ParticipantCall> calls) {
     }
 }
 
-/// No database of a run goes back behind a commit that it has acknowledged.
+/// See exempt::database_goes_back.
 void Node::commit_lost(const core::LostCommit& lost) {
     throw Violation("a commit is reported as lost: " + lost.commit.xid.value() + "/" +
                     std::to_string(lost.commit.branch.value()) + " at " + lost.participant.value());

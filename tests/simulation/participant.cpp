@@ -4,6 +4,7 @@
 #include "coordinator/http/transactions/transaction_replies.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -116,9 +117,10 @@ void Participant::serve(const core::ParticipantCall& call,
         replica->serve(call, std::move(answer));
     } else {
         // A leader closes a step that it never reached, although an earlier use of the xid may
-        // have done it (docs/guarantees.md). That breaks S3 without an alarm, so here the call
+        // have done it. That breaks S3 without an alarm, so here the call
         // counts as sent. The transcript saga_reused_never_reached shows the other case.
-        const bool may_be_known = host_.ledger().sagas().is_used_again(call.key.xid.value());
+        const bool may_be_known = exempt::refused_connection.covers(
+            host_.ledger().sagas().is_used_again(call.key.xid.value()));
         answer({call.key, core::CallResult::Unknown{"connection refused"}, may_be_known});
     }
 }
@@ -332,6 +334,7 @@ void Participant::fill_prepared() {
 
 // The clock that ages are measured with. Forward until it is a month ahead; backward only a little,
 // because recovery waits until a branch is old enough by this clock.
+// See exempt::database_clock.
 void Participant::jump_clock() {
     Timeline& timeline = host_.timeline();
     timeline.inject(Fault::database_clock_jump, name_);
@@ -486,7 +489,8 @@ void Participant::alarm(const Alarm& alarm) {
         return; // told to abort a step that it has just done; the saga counts it as done
     }
     if (alarm.kind == Alarm::Kind::prepared_branch_lost ||
-        (alarm.kind == Alarm::Kind::heuristic_outcome && !host_.ledger().has_begun_again(xid))) {
+        (alarm.kind == Alarm::Kind::heuristic_outcome &&
+         !exempt::second_use.covers(host_.ledger().has_begun_again(xid)))) {
         guarded([&] { throw Violation("I1: alarm at " + name_ + ": " + alarm.detail); });
     }
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/http/calls/call_payloads.hpp"
+#include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -91,7 +92,8 @@ void SagaLedger::announced(const core::StepBegun& begun) const {
     }
     const Saga& saga = found->second;
     const Step& step = saga.steps.at(begun.step);
-    if (saga.decision == core::Outcome::aborted && !saga.was_restored &&
+    if (saga.decision == core::Outcome::aborted &&
+        !exempt::restored_work.covers(saga.was_restored) &&
         (step.may_be_given_up() || step.has_sealing_undo())) {
         throw Violation("E6: it is called after the abort, which needs no answer: " +
                         begun.xid.value() + ", " + step.spec.step->name);
@@ -233,17 +235,19 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    const bool may_get_late_result = std::ranges::any_of(saga.steps, &Step::is_forced);
+    const bool may_get_late_result =
+        exempt::forced_settlement.covers(std::ranges::any_of(saga.steps, &Step::is_forced));
     if (first != sent && !may_get_late_result &&
         !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
-    if (saga.uses > 1) {
+    if (exempt::second_use.covers(saga.uses > 1)) {
         return; // a leader that was replaced long ago may still speak of the earlier one
     }
     if (run.undo) {
         check_undo(saga, run.step, what);
-    } else if (!saga.was_restored || saga.decision != core::Outcome::aborted) {
+    } else if (!exempt::restored_work.covers(saga.was_restored) ||
+               saga.decision != core::Outcome::aborted) {
         check_step(saga, run.step, what);
     }
 }
@@ -254,7 +258,7 @@ void SagaLedger::check_ending_of_hold(const Saga& saga, const core::ParticipantC
     const bool ends_it =
         step.spec.step->hold && (commits || call.key.operation == core::Operation::abort);
     const core::Outcome needed = commits ? core::Outcome::committed : core::Outcome::aborted;
-    if (ends_it && saga.uses == 1 && saga.decision != needed) {
+    if (ends_it && !exempt::second_use.covers(saga.uses != 1) && saga.decision != needed) {
         throw Violation("S4: a step on hold is ended before the log decides: " +
                         call.key.xid.value() + ", " + step.spec.step->name);
     }
@@ -267,7 +271,7 @@ void SagaLedger::check_step(const Saga& saga, std::size_t step, const std::strin
             throw Violation("S5: it is begun before " + one.spec.step->name + " is done: " + what);
         }
         if (one.spec.step->is_plain() && !one.is_logged_as_done && !one.may_be_settled &&
-            !saga.was_restored) {
+            !exempt::restored_work.covers(saga.was_restored)) {
             throw Violation("E2: it is begun before the log has the result of " +
                             one.spec.step->name + ": " + what);
         }
@@ -292,7 +296,7 @@ void SagaLedger::check_undo(const Saga& saga, std::size_t step, const std::strin
         const Step& later = saga.steps[i];
         const core::StepSet waits_for = is_held_up(saga, i) ? later.spec.step->uses : later.before;
         if ((waits_for & core::step_bit(step)) != 0 && later.is_left() && !later.may_be_settled &&
-            !saga.was_restored) {
+            !exempt::restored_work.covers(saga.was_restored)) {
             throw Violation("S4: before " + later.spec.step->name + " is undone: " + what);
         }
     }
@@ -312,7 +316,7 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
     }
-    return held_up;
+    return exempt::stuck_step.covers(held_up);
 }
 
 void SagaLedger::asked(std::uint64_t node, const core::CallKey& call, Milliseconds now) {
@@ -343,8 +347,7 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
 }
 
 /// A forgotten saga is submitted again, and a participant is silent until the deadline. A step that
-/// the first use has confirmed there cannot be released, and the leader raises an alarm. The
-/// guarantees name this limit (docs/guarantees.md).
+/// the first use has confirmed there cannot be released, and the leader raises an alarm.
 void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result) {
     if (!step.spec.step->hold) {
         return;
@@ -354,7 +357,8 @@ void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResu
     if (result.key.operation == core::Operation::prepare) {
         step.was_refused |= is_refusal || (vote != nullptr && vote->vote == core::Vote::no);
     } else if (result.key.operation == core::Operation::abort) {
-        step.stays |= is_refusal && saga.uses > 1 && step.is_done && !step.was_refused;
+        step.stays |= is_refusal && exempt::confirmed_hold.covers(saga.uses > 1) && step.is_done &&
+                      !step.was_refused;
     }
 }
 
@@ -428,13 +432,13 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
     if (step.is_done) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled && !step.is_forced) {
+    if (step.is_settled && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     const bool is_given_up =
         step.may_be_given_up() && !saga.was_committed &&
         (saga.decision || saga.has_ended); // a restored group may have lost the decision
-    if (saga.has_ended && !is_given_up && !step.is_forced) {
+    if (saga.has_ended && !is_given_up && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S3: it takes effect after the end: " + what);
     }
     if (step.spec.step->pivot && saga.decision == core::Outcome::aborted) {
@@ -444,8 +448,8 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
         throw Violation("S2: it is confirmed, and the saga was never committed: " + what);
     }
     for_each(step.before, [&](std::size_t earlier) {
-        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) && !saga.was_restored &&
-            !is_given_up) {
+        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) &&
+            !exempt::restored_work.covers(saga.was_restored) && !is_given_up) {
             throw Violation("S4: it takes effect after " + saga.steps[earlier].spec.step->name +
                             " was undone: " + what);
         }
@@ -459,7 +463,7 @@ void SagaLedger::undone(Saga& saga, std::size_t number, const std::string& what)
     if (step.is_undone) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled && !step.is_forced) {
+    if (step.is_settled && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     step.is_undone = true;

@@ -1,5 +1,6 @@
 // Clients that submit sagas, and the operator who looks after those that cannot go on.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <iterator>
@@ -87,10 +88,13 @@ void World::help_sagas() {
     pending.kind = PendingRequest::Kind::interference;
     pending.xid = xid;
     // Only the log knows what is settled at a plain service, and a restored group has lost that.
-    if (timeline_.chance(500) || (plain_ && group_may_be_restored_)) {
+    if (timeline_.chance(500) ||
+        exempt::restored_plain_calls.covers(plain_ && group_may_be_restored_)) {
         ask(leader(), std::move(pending), core::RetryRequest{core::Xid{xid}, "operator", "test"});
     } else {
-        const bool force = !plain_ && !cutter_ && !group_may_be_restored_ && timeline_.chance(300);
+        const bool force =
+            !exempt::forced_settlement.covers(plain_ || cutter_ || group_may_be_restored_) &&
+            timeline_.chance(300);
         ledger_.sagas().settling(xid, step, force);
         ask(leader(), std::move(pending),
             core::SettleRequest{core::Xid{xid}, step, force, "operator", "test", std::nullopt});

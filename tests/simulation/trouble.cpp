@@ -1,5 +1,6 @@
 // The schedule of faults, and their end.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
@@ -28,7 +29,7 @@ void World::make_trouble() {
 }
 
 void World::one_fault() {
-    if (set_back_) { // with another node away at this time, decisions may be lost (log-format.md)
+    if (exempt::old_disk.covers(set_back_.has_value())) {
         return;
     }
     using Action = void (*)(World&);
@@ -200,7 +201,7 @@ void World::fail_disk(Fault kind) {
     }
 }
 
-/// For good: it will be replaced.
+/// For good: it will be replaced. See exempt::several_lost_disks.
 bool World::can_do_without_a_disk() const {
     return may_change_group() && std::ranges::all_of(voters_, [this](const auto& voter) {
                return knows_that_it_is_voter(voter.id);

@@ -155,7 +155,7 @@ void World::lose_a_majority() {
 void World::lose_all_and_restore() {
     group_may_be_restored_ = true;
     if (plain_) {
-        plain_->keep_answers();
+        plain_->keep_answers(); // exempt::restored_plain_calls
     }
     bring_up();
     faults_on_ = true;
@@ -174,7 +174,7 @@ void World::lose_all_and_restore() {
     const log::SnapshotMetadata saved = source.saved_as();
     core::SnapshotContent content = source.state().capture();
     timeline_.run_until(timeline_.now() + timeline_.pick(4'000));
-    restore_group(saved, std::move(content));
+    restore_group(saved, std::move(content)); // exempt::lost_group_returns
     timeline_.run_until(timeline_.now() + timeline_.between(1'000, 15'000));
     heal();
     timeline_.run_until(timeline_.now() + 20'000); // most is settled by then
@@ -251,6 +251,7 @@ bool World::are_all_registered() const {
            std::size(participant_names) + (plain_ ? std::size(plain_names) : 0);
 }
 
+/// Once for each: see exempt::moved_participant.
 void World::register_participants() {
     std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
     if (plain_) {
