@@ -175,7 +175,11 @@ void World::call(log::Peer from, core::ParticipantCall call) {
     });
     call.joined = false; // endpoints are not modelled: the request for the vote brings the work
     // A proxy may repeat any call, and pass on the answer of either copy.
-    const bool is_repeated = timeline_.chance(weather_.duplication_permille);
+    // Calls that decide a transaction are few, so it repeats more of them.
+    const bool decides = call.key.operation == core::Operation::commit_one_phase &&
+                         call.protocol != core::Protocol::saga;
+    const bool is_repeated =
+        timeline_.chance(decides && faults_on_ ? 300 : weather_.duplication_permille);
     const auto pass_on = [this, is_open, answer, is_repeated](core::CallResult result) {
         result.was_sent |= is_repeated;
         if (!is_lost() && std::exchange(*is_open, false)) {
@@ -191,7 +195,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
     }
     timeline_.count(Fault::duplication);
     if (timeline_.chance(250)) { // the copy meets a busy replica
-        const std::chrono::milliseconds pause{timeline_.between(20, 1'000)};
+        const std::chrono::milliseconds pause{timeline_.between(20, decides ? 3'000 : 1'000)};
         pass_on({call.key, core::CallResult::Later{pause, "busy"}});
     } else {
         timeline_.after(timeline_.chance(200) ? timeline_.pick(timeout + 1) : delay() * 3, serve);
