@@ -670,7 +670,7 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - name: Idempotency-Key
         in: header
-        description: Requests with the same key enlist one branch in this transaction. Another body gets 422. Nodes
+        description: Requests with the same key, participant and payload enlist one branch in this transaction. Nodes
           before 0.6.0 ignore the key.
         schema:
           type: string
@@ -1215,6 +1215,7 @@ paths:
     post:
       operationId: settleStep
       summary: Say that a step of a saga, or its undo, was seen to by hand
+      description: With the step "0" and force, it aborts a submitted transaction of one branch without a seal.
       tags:
       - transactions
       x-roles:

@@ -36,11 +36,6 @@ const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std:
     return nullptr;
 }
 
-bool is_same_work(const BranchSpec& one, const BranchSpec& other) {
-    return one.participant == other.participant && one.call_timeout == other.call_timeout &&
-           *one.payload == *other.payload;
-}
-
 } // namespace
 
 /// Once what was proposed for it is applied.
@@ -84,10 +79,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
         return;
     }
     if (const VolatileBranch* known = enlisted_with(*transaction, request.branch.enlist_key)) {
-        if (!is_same_work(known->spec, request.branch)) {
-            turn_.reject(token, RejectCode::idempotency_key_reused,
-                         "used before with another request body", request.xid);
-        } else if (turn_.has_room(token, true)) {
+        if (turn_.has_room(token, true)) {
             turn_.propose(ReadBarrier{}); // the first copy may not be committed yet
             answer_later(token, transaction->xid, known->branch);
         }

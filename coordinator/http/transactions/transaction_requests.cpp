@@ -307,12 +307,16 @@ core::Digest digest_of(const core::BeginRequest& request) {
                         [](const std::string& payload) { return wire::canonical_value(payload); })};
 }
 
-std::uint64_t enlist_key_of(std::string_view key) {
+std::uint64_t enlist_key_of(std::string_view key, const core::BranchSpec& branch) {
     if (key.empty()) {
         return 0;
     }
+    std::string content;
+    append_field(content, key);
+    append_field(content, branch.participant.value());
+    append_field(content, wire::canonical_value(*branch.payload));
     std::uint64_t hash = 0;
-    for (const char byte : transport::sha256(key).substr(0, sizeof hash)) {
+    for (const char byte : transport::sha256(content).substr(0, sizeof hash)) {
         hash = hash << 8U | static_cast<unsigned char>(byte);
     }
     return hash | 1U;

@@ -54,8 +54,9 @@ struct BallotBody {
 /// of it.
 [[nodiscard]] core::Digest digest_of(const core::BeginRequest& request);
 
-/// See BranchSpec::enlist_key. It is 0 only for an empty key.
-[[nodiscard]] std::uint64_t enlist_key_of(std::string_view key);
+/// See BranchSpec::enlist_key. It is 0 only for an empty key. It covers the work too, because
+/// clients may send one key with all branches.
+[[nodiscard]] std::uint64_t enlist_key_of(std::string_view key, const core::BranchSpec& branch);
 
 /// Names the transaction of a request that has an Idempotency-Key and no xid: the same for the same
 /// request of the same caller, whoever answers it. Without a caller's name there is one for all.

@@ -263,7 +263,7 @@ void handle_enlist(Api& api, const ExchangePtr& exchange) {
         api.refuse(*exchange, std::move(complaints));
         return;
     }
-    branch->enlist_key = enlist_key_of(key);
+    branch->enlist_key = enlist_key_of(key, *branch);
     api.ask<render_enlisted>(exchange, core::EnlistRequest{std::move(*xid), std::move(*branch)});
 }
 

@@ -278,6 +278,19 @@ void Transactions::serve(RequestToken token, SettleRequest&& request, bool confi
         }
         return;
     }
+    if (transaction->stage == Stage::one_phase && !transaction->decision_proposed &&
+        request.force && request.step == "0") {
+        if (turn_.has_room(token)) { // the operator's word stands in for the seal
+            transaction->one_phase_sent = false;
+            transaction->branches.front().may_be_prepared = false;
+            registry_.audit(std::move(request.who), "settle", request.xid.value(),
+                            "0: " + request.why);
+            transaction->driver->abort(*transaction, DecisionReason::operator_aborted,
+                                       std::move(request.why));
+            answer_later(token, request.xid);
+        }
+        return;
+    }
     const auto step = find_step(*transaction, request.step);
     if (!step) {
         turn_.reject(token, RejectCode::nothing_to_settle,

@@ -10,6 +10,8 @@ namespace concordat::core {
 namespace {
 
 constexpr Duration contention_lasts = std::chrono::hours{1};
+/// A participant that serves no sagas may fail every seal. One try in so many is the call itself.
+constexpr std::uint32_t tries_per_repeated_call = 8;
 
 /// With them participants find out the outcome among themselves.
 std::vector<Peer> peers_of(const VolatileBranch& branch, const ReplicatedState& state) {
@@ -154,11 +156,11 @@ void TwoPhaseDriver::seal_answered(VolatileBranch& branch, CallResult& result) {
     VolatileTransaction& transaction = *branch.transaction;
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     if (decided == nullptr) {
-        const bool is_put_off =
-            std::holds_alternative<CallResult::Later>(result.answer) ||
-            (std::holds_alternative<CallResult::Unknown>(result.answer) && !result.has_response);
+        const bool has_failed = std::holds_alternative<CallResult::Later>(result.answer) ||
+                                std::holds_alternative<CallResult::Unknown>(result.answer);
         calls_.again_later(branch, result);
-        if (!is_put_off) { // it cannot seal, so only the call itself tells the outcome
+        // If the participant cannot seal, only the call itself tells the outcome.
+        if (!has_failed || (result.was_sent && branch.tries % tries_per_repeated_call == 0)) {
             branch.operation = Operation::commit_one_phase;
         }
     } else if (decided->outcome == Outcome::committed) {

@@ -203,6 +203,7 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
         transaction.wanted_abort =
             std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
         VolatileBranch& branch = transaction.branches.front();
+        branch.tries = 0;
         if (!branch.in_flight) { // otherwise its answer may make the seal needless
             branch.operation = Operation::seal;
             if (branch.retry != 0) {
