@@ -351,6 +351,20 @@ def test_a_consumer_and_a_service_without_probes_find_the_highest_revision(serve
         wait_until(lambda: "seen_100" in service._store._revisions.call("seen", ()), "recovery reads the revisions")
 
 
+def test_reading_the_revisions_takes_no_snapshot_in_the_callers_transaction(server, lamps):
+    store = MySQLStore(connector(server))
+
+    def effect(tx, _):
+        server.execute("stock", TAKE)
+        assert store.query("SELECT quantity FROM stock WHERE sku = 'lamp'", (), tx) == 9
+
+    with store.transaction() as outer:  # as Django's atomic
+        store.transaction, store.has_outer_transaction = lambda: contextlib.nullcontext(outer), lambda: True
+        events = Events(store)
+        assert events.once("shop", {"topic": "nested", "partition": 0, "offset": 0, "time_ms": 1}, effect)
+    assert not events._store._revisions.is_stale
+
+
 def environment_of(server, coordinator):
     login = {"MYSQL_HOST": "127.0.0.1", "MYSQL_TCP_PORT": str(server.port), "MYSQL_PWD": PASSWORD}
     return os.environ | login | {"CONCORDAT_COORDINATORS": coordinator, "PGDATABASE": ""}

@@ -116,6 +116,16 @@ await test("a consumer, and a service without probes, find the highest revision 
   await until(isFenced);
 });
 
+await test("reading the revisions takes no snapshot in the caller's transaction", async () => {
+  const [fresh, id] = [new Mysql2Store(pool), randomUUID()];
+  await withTransaction(fresh, () =>
+    consume(fresh, "shop", { topic: id, partition: 0, offset: 0, timestamp: Date.now() }, async (tx) => {
+      await pool.query(insert(id));
+      assert.equal(await fresh.query(`SELECT id FROM item WHERE id = '${id}'`, [], tx), id);
+    }),
+  );
+});
+
 await test("migrations of TypeORM and Knex complete an installation", async () => {
   class Concordat1767225600000 implements MigrationInterface {
     async up(runner: QueryRunner) {

@@ -72,7 +72,7 @@ class _Events:
         return str(await self._store.query(sql.PUBLISH.format(""), values, tx))
 
     async def _read_revisions(self) -> None:
-        """Uses a transaction of its own, so that the snapshot of the function does not begin early."""
+        """The query fixes the snapshot of its transaction, so it must come last in the caller's."""
         if self._store.is_mysql() and self._store._revisions.is_stale:
             async with self._store.transaction() as tx:
                 await self._store._revisions.read(lambda text, values: self._store.query(text, values, tx))
@@ -96,12 +96,15 @@ class _Events:
         values = [consumer, *_record_values(record, headers), self._keep_days]
         try:
             with tracing.span(f"process {values[1]}", {"messaging.consumer.group.name": consumer}, headers):
-                await self._read_revisions()
+                if not (is_nested := self._store.has_outer_transaction()):
+                    await self._read_revisions()
                 async with self._store.transaction() as tx:
                     is_new = not await self._is_seen(tx, values)
                     if is_new:
                         await resolved(function(tx, record))
                         await self._require_transaction(tx)
+                if is_nested:
+                    await self._read_revisions()
             result = "handled" if is_new else "duplicate"
             self.metrics.record(metrics.BATCHES, consumer)
             return is_new

@@ -70,9 +70,13 @@ async function once(store, consumer, record, effect, { logAppendTime = false, ke
     await awaitQueries(effect(tx));
     return true;
   };
+  const outer = currentTransaction(store);
+  const refresh = () => (revisions?.isStale ? revisions.read((sql) => store.query(sql, [], outer)) : undefined);
   try {
-    if (revisions?.isStale) await revisions.read((sql) => store.query(sql, [], currentTransaction(store)));
+    // The query fixes the snapshot of its transaction, so it comes last in the caller's.
+    if (!outer) await refresh();
     const isNew = await withTransaction(store, handle);
+    if (outer) await refresh();
     metrics.count("records", consumer, isNew ? "handled" : "duplicate");
     metrics.count("batches", consumer);
     return isNew;

@@ -20,6 +20,7 @@ import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.spring.ParticipantsAutoConfiguration;
+import concordat.spring.SpringTransactions;
 
 import liquibase.integration.spring.SpringLiquibase;
 
@@ -36,6 +37,8 @@ import org.springframework.core.io.DefaultResourceLoader;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.support.TransactionTemplate;
 
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -97,15 +100,19 @@ class OnMysql {
         }
     }
 
+    private static void runLiquibase(DataSource database) throws Exception {
+        SpringLiquibase liquibase = new SpringLiquibase();
+        liquibase.setDataSource(database);
+        liquibase.setResourceLoader(new DefaultResourceLoader());
+        liquibase.setChangeLog("classpath:concordat/liquibase.yaml");
+        liquibase.afterPropertiesSet();
+    }
+
     @Test
     void migrationToolsInstallTheProcedures() throws Exception {
         DataSource first = new DriverManagerDataSource(url("flyway", "owner"));
         DataSource second = new DriverManagerDataSource(url("liquibase", "owner"));
         assertThat(problem(first)).contains("lacks Concordat's procedures");
-        SpringLiquibase liquibase = new SpringLiquibase();
-        liquibase.setDataSource(second);
-        liquibase.setResourceLoader(new DefaultResourceLoader());
-        liquibase.setChangeLog("classpath:concordat/liquibase.yaml");
         for (int run = 0; run < 2; run++) {
             Flyway.configure()
                     .dataSource(first)
@@ -113,7 +120,7 @@ class OnMysql {
                     .javaMigrations(new ConcordatMigration())
                     .load()
                     .migrate();
-            liquibase.afterPropertiesSet();
+            runLiquibase(second);
             assertThat(problem(first) + problem(second)).isEmpty();
         }
     }
@@ -251,7 +258,7 @@ class OnMysql {
     }
 
     @Test
-    void anInstallationDoesNotWaitForPreparedBranches() throws SQLException {
+    void anInstallationDoesNotWaitForPreparedBranches() throws Exception {
         DataSource impatient =
                 new DriverManagerDataSource(
                         url("shop", "owner") + "&sessionVariables=lock_wait_timeout=20");
@@ -259,6 +266,14 @@ class OnMysql {
             Rehearsal.Branch branch = new Rehearsal(service).prepare("notes", "installed");
             new JdbcTemplate(SHOP).execute("DROP PROCEDURE concordat_inbox_maintain_1");
             ConcordatSchema.apply(impatient);
+            runLiquibase(impatient);
+            // The history of 0.5.0 has this row.
+            new JdbcTemplate(SHOP)
+                    .execute("UPDATE DATABASECHANGELOG SET id = 'concordat-mysql', md5sum = '9:0'");
+            for (int upgrade = 0; upgrade < 2; upgrade++) {
+                new JdbcTemplate(SHOP).execute("DROP PROCEDURE concordat_inbox_maintain_1");
+                runLiquibase(impatient);
+            }
             branch.commit();
             new JdbcTemplate(SHOP).execute("CALL concordat_inbox_maintain_1(NULL)");
         }
@@ -321,5 +336,24 @@ class OnMysql {
                 };
         assertThat(events.once("shop", new KafkaRecord("snapshot", 0, 1, 1, Map.of()), effect))
                 .isTrue();
+    }
+
+    @Test
+    void readingTheRevisionsTakesNoSnapshotInTheCallersTransaction() {
+        var events =
+                Participants.builder(SHOP)
+                        .transactions(
+                                new SpringTransactions(new JdbcTransactionManager(SHOP), SHOP))
+                        .build()
+                        .events();
+        Events.Effect effect =
+                connection -> {
+                    new JdbcTemplate(MODEST).execute("INSERT INTO note VALUES ('nested')");
+                    assertThat(count(SHOP, "nested")).isOne();
+                };
+        KafkaRecord record = new KafkaRecord("nested", 0, 1, 1, Map.of());
+        new TransactionTemplate(new JdbcTransactionManager(SHOP))
+                .executeWithoutResult(
+                        status -> assertThat(events.once("shop", record, effect)).isTrue());
     }
 }

@@ -111,8 +111,13 @@ public final class Events {
                 };
         String result = "failed";
         try {
-            // The query for the revisions would fix the effect's snapshot too early, so the effect
-            // gets a new transaction after it.
+            // The query for the revisions would fix the effect's snapshot too early. So it comes
+            // last in the caller's transaction, and otherwise gets a transaction of its own.
+            Transactions.Body joined =
+                    (connection, flush) -> {
+                        body.run(connection, flush);
+                        dialects.of(connection).readRevisionsIfDue(connection);
+                    };
             Transactions.Body first =
                     (connection, flush) -> {
                         hasReadRevisions.set(
@@ -121,7 +126,9 @@ public final class Events {
                             body.run(connection, flush);
                         }
                     };
-            unchecked(() -> joinOrBegin(first));
+            if (!unchecked(() -> join(joined))) {
+                unchecked(() -> joinOrBegin(first));
+            }
             if (hasReadRevisions.get()) {
                 unchecked(() -> joinOrBegin(body));
             }

@@ -12,15 +12,13 @@ databaseChangeLog:
             encoding: UTF-8
             splitStatements: false
             stripComments: false
+  # Version 0.5.0 uses the id concordat-mysql. It would send its whole bundle again if that checksum changed.
   - changeSet:
-      id: concordat-mysql
+      id: concordat-mysql-missing
       author: concordat
       dbms: mysql,mariadb
+      runAlways: true
       runOnChange: true
       changes:
-        - sqlFile:
-            path: participant-mysql.sql
-            relativeToChangelogFile: true
-            encoding: UTF-8
-            endDelimiter: '-- statement-breakpoint\s*'
-            stripComments: false
+        - customChange:
+            class: concordat.internal.mysql.LiquibaseChange

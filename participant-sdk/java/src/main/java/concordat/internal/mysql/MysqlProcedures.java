@@ -61,10 +61,10 @@ final class MysqlProcedures {
         return null;
     }
 
-    /** Returns the procedure's text, or null. The revisions must have been read. */
+    /** Returns the procedure's text, or null. Until the revisions are read, it calls the first. */
     String call(Connection connection, String name, Object... values) throws SQLException {
         String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
-        int revision = revisions.byName.getOrDefault(name, 1);
+        int revision = revisions == null ? 1 : revisions.byName.getOrDefault(name, 1);
         String sql = "CALL concordat_" + name + "_" + revision + "(" + parameters + ")";
         return text(Database.query(connection, sql, values));
     }

@@ -26,8 +26,8 @@ public interface Dialect {
     default void pollRevisions() throws Exception {}
 
     /**
-     * Does the same before {@link #seen}, because a consumer may have no recovery. Returns true if
-     * it has sent a query.
+     * Does the same for {@link #seen}, because a consumer may have no recovery. Returns true if it
+     * has sent a query.
      */
     default boolean readRevisionsIfDue(Connection connection) throws SQLException {
         return false;
