@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 import uuid
+from types import SimpleNamespace
 
 import psycopg
 import pytest
@@ -121,6 +123,29 @@ def test_the_child_of_a_fork_recovers_on_connections_of_its_own(url: str) -> Non
             os._exit(status)
     assert os.waitpid(child, 0)[1] == 0
     assert service.problem() is None
+    service.stop()
+
+
+def test_a_worker_of_uwsgi_starts_anew_and_its_master_ends_no_reservation(url, monkeypatch):
+    """uWSGI runs only its own hook after a fork."""
+    uwsgi = SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
+    monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
+    polled, service = [], orders_on(url)
+
+    async def poll(recovery):
+        polled.append(recovery)
+
+    monkeypatch.setattr(Recovery, "_end_reservations", poll)
+    service.reservation("seats", reserve=print, confirm=print, release=print)
+    service.start()
+    of_master = service._recovery
+    run(of_master.poll_reservations())
+    run(of_master.stop())
+    assert polled == []
+    uwsgi.worker_id, service._process = lambda: 1, 0
+    uwsgi.post_fork_hook()
+    wait_until(lambda: set(polled) - {of_master}, "the worker polls")
+    assert service._runtime is not of_master._runtime
     service.stop()
 
 

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from concordat_sdk import metrics
+from concordat_sdk._internal import forks
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
 from concordat_sdk.inquiry import Inquiry
@@ -72,8 +73,8 @@ class Recovery:
         await self._attempt("tasks", "branches in doubt", self._end_prepared(inquiry))
 
     async def poll_reservations(self) -> None:
-        """Confirms or releases the reservations in doubt."""
-        if self._runtime.functions.reservations and self._runtime.database.is_current:
+        """Confirms or releases the reservations in doubt. That opens the pool, which workers must not inherit."""
+        if self._runtime.functions.reservations and self._runtime.database.is_current and not forks.is_master():
             await self._attempt("tasks", "reservations in doubt", self._end_reservations())
 
     async def _repeat(self, poll: Callable[[], Awaitable[None]]) -> None:
