@@ -113,8 +113,7 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 	if d.Outcome != shared.Aborted {
 		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
-	isForgotten := d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.IsConflict()
-	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), isForgotten}
+	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), d.IsReasonForgotten()}
 }
 
 func statusOf(d *client.Document, xid string) *Status {

@@ -44,6 +44,9 @@ type Saga struct {
 func (c *Client) Saga(
 	ctx context.Context, xid string, options TransactionOptions, run func(ctx context.Context, saga *Saga) error,
 ) error {
+	if err := c.checkNew(xid, 0); err != nil {
+		return err
+	}
 	opened, err := c.openSaga(ctx, xid, options, false)
 	if err == nil {
 		_, err = resultOf(opened, xid)

@@ -417,6 +417,8 @@ export interface ClientOptions {
   tls?: SecureContextOptions | undefined;
   /** Milliseconds that a call may take, beyond the timeout of a saga. Default: 30,000. */
   deadline?: number | undefined;
+  /** For `conflictRetries`: no new xid may end like `.2`, and `status` and `abort` follow runs. */
+  reserveRetryXids?: boolean | undefined;
   /** Writes payloads and reads results. Default: `JSON`, with a BigInt as a string. */
   json?: Json | undefined;
 }

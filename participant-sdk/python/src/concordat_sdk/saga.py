@@ -199,6 +199,7 @@ async def run_saga(
 ) -> Any:
     """Opens the saga, and runs the function once with an object of this kind."""
     check_xid(xid)
+    exchange._check_new(xid)
     transaction = Interactive(exchange, xid)
     with tracing.span("run saga", {"concordat.xid": xid}):
         opened = await transaction.open(timeout, metadata)

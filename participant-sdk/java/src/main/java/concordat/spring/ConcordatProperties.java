@@ -31,6 +31,7 @@ record ConcordatProperties(
         @DefaultValue("8") int maxPrepares,
         @DefaultValue("64") int maxQueued,
         boolean batches,
+        boolean reserveRetryXids,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
@@ -58,12 +59,19 @@ record ConcordatProperties(
         return Client.builder(coordinators.toArray(String[]::new))
                 .token(token)
                 .tls(tls())
+                .reserveRetryXids(reserveRetryXids)
                 .deadline(deadline);
     }
 
     Groups newGroups(PayloadCodec codec) {
         return new Groups(
-                groups, client -> client.token(token).tls(tls()).deadline(deadline).codec(codec));
+                groups,
+                client ->
+                        client.token(token)
+                                .tls(tls())
+                                .deadline(deadline)
+                                .reserveRetryXids(reserveRetryXids)
+                                .codec(codec));
     }
 
     /** Returns null where Java's own authorities are trusted. */
