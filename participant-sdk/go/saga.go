@@ -137,7 +137,7 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	case result == nil || found.Result == nil:
 		return nil
 	}
-	if err := json.Unmarshal(found.Result, result); err != nil {
+	if err := shared.UnmarshalExactly(found.Result, result); err != nil {
 		return s.stopped(fmt.Errorf("the result of %s cannot be decoded: %w", subject, err))
 	}
 	return nil

@@ -3,6 +3,8 @@ package concordat
 import (
 	"context"
 	"encoding/json"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Func holds the functions of a participant. [Work], [Step] and [Reserve] return one.
@@ -69,13 +71,13 @@ func Reserve[Tx, Payload any](reservation Reservation[Tx, Payload]) Func[Tx] {
 	if reservation.Reserve == nil {
 		panic("concordat: a reservation needs the function Reserve")
 	}
-	release := decoding(reservation.Release)
+	release := decodingReserved(reservation.Release)
 	if reservation.ReleaseWhenBegun {
 		release = skippingInvalid(reservation.Release)
 	}
 	return Func[Tx]{reservation: &Reservation[Tx, json.RawMessage]{
 		Reserve:          decoding(reservation.Reserve),
-		Confirm:          decoding(reservation.Confirm),
+		Confirm:          decodingReserved(reservation.Confirm),
 		Release:          release,
 		ReleaseWhenBegun: reservation.ReleaseWhenBegun,
 	}}
@@ -91,6 +93,19 @@ func decoding[Tx, Payload any](
 			return err
 		}
 		return do(ctx, tx, payload)
+	}
+}
+
+// decodingReserved is like decoding, but accepts a rounded integer, with which an earlier version may have reserved.
+func decodingReserved[Tx, Payload any](
+	do func(context.Context, Tx, Payload) error,
+) func(context.Context, Tx, json.RawMessage) error {
+	return func(ctx context.Context, tx Tx, text json.RawMessage) error {
+		var payload Payload
+		if do != nil && json.Unmarshal(text, &payload) == nil {
+			return do(ctx, tx, payload)
+		}
+		return decoding(do)(ctx, tx, text)
 	}
 }
 
@@ -111,7 +126,7 @@ func decode[Value any](what string, text json.RawMessage) (value Value, err erro
 	if len(text) == 0 {
 		return value, nil
 	}
-	if err := json.Unmarshal(text, &value); err != nil {
+	if err := shared.UnmarshalExactly(text, &value); err != nil {
 		return value, Refuse("invalid " + what + ": " + err.Error())
 	}
 	return value, nil

@@ -69,7 +69,7 @@ export interface ParticipantOptions {
   grace?: number | undefined;
   /** Milliseconds for which `stop()` waits for prepared branches. Default: 10,000. */
   stopTimeout?: number | undefined;
-  /** Reads payloads, and writes results and events. Default: `JSON`, with a BigInt as a string. */
+  /** Reads payloads, and writes results and events. By default a BigInt is written as a string. */
   json?: Json | undefined;
   /** A store on a second pool, for commits, aborts and recovery. Only a store without `openConnection` needs it. */
   decisions?: Pick<Store<any>, "query"> | undefined;
@@ -419,7 +419,7 @@ export interface ClientOptions {
   deadline?: number | undefined;
   /** For `conflictRetries`: no new xid may end like `.2`, and `status` and `abort` follow runs. */
   reserveRetryXids?: boolean | undefined;
-  /** Writes payloads and reads results. Default: `JSON`, with a BigInt as a string. */
+  /** Writes payloads and reads results. By default a BigInt is written as a string. */
   json?: Json | undefined;
 }
 

@@ -45,8 +45,10 @@ function typed(first, second) {
   if (typeof first === "function" && second === undefined) return first;
   if (typeof first !== "object" || "~standard" in first || typeof second !== "function")
     throw new TypeError("pass a function, or { payload: schema } and a function");
-  return async (tx, payload, result) =>
+  /** @type {Work} */
+  const work = async (tx, payload, result) =>
     second(tx, await validate(first.payload, payload, "payload"), await validate(first.result, result, "result"));
+  return Object.assign(work, { schemas: first });
 }
 
 /** @template Tx @implements {Declared<Tx>} */

@@ -95,6 +95,30 @@ test("decisions run with the settings that the application gives its connections
   await own.end();
 });
 
+test("a long integer arrives exactly, or is refused before the work", async () => {
+  const seen: unknown[] = [];
+  const note = (_: unknown, payload: unknown) => void seen.push(payload);
+  const functions = { reserve: note, confirm: note, release: note, releaseWhenBegun: true };
+  const service = serviceWith(note)
+    .on("exact", { payload: z.bigint() }, note)
+    .on("float", { payload: z.number() }, note);
+  service.reservation("seats", { payload: z.bigint(), ...functions }).reservation("untyped", functions);
+  async function send(participant: string, payload: string, parse = (text: string) => text) {
+    const body = `{"operation": "commit-one-phase", "epoch": 1, "participant": "${participant}", "payload": ${payload}}`;
+    const path = `/${randomUUID()}/0/commit-one-phase`;
+    let reply = { status: 0, body: "" };
+    await until(async () => (reply = await service.serve("POST", path, {}, parse(body))).status !== 503);
+    return reply.body;
+  }
+  const id = 9007199254740993n;
+  for (const name of ["orders", "float", "untyped"]) assert.match(await send(name, `${id}`), /invalid payload/);
+  assert.match(await send("orders", `${id}`, JSON.parse), /has rounded/);
+  for (const name of ["exact", "seats"]) await send(name, `${id}`);
+  const ordinary = [0.1 + 0.2, 1e20, 6.02e23, 2 ** 53 - 1, `"${id}`];
+  await send("orders", JSON.stringify(ordinary));
+  assert.deepEqual(seen, [id, id, id, ordinary]);
+});
+
 test("a function has a typed payload, an event and hooks", () =>
   withOrders(async () => {
     const [log, sent] = [recorder(), [] as string[]];

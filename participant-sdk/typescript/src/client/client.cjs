@@ -2,6 +2,7 @@
 const { Joining } = require("../joining/joining.cjs");
 const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
+const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, hasConflictMark } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
@@ -221,7 +222,8 @@ class Client {
     const { state, reason, detail, conflict } = answer;
     const outcome = answer.outcome === "committed" || answer.outcome === "aborted" ? answer.outcome : "undecided";
     /** @type {Record<string, any>[]} */
-    const branches = (this.#json === DEFAULT_JSON ? answer : this.#json.parse(text)).branches ?? [];
+    const branches =
+      (this.#json === DEFAULT_JSON && !mayHaveLongInteger(text) ? answer : this.#json.parse(text)).branches ?? [];
     const steps = branches.filter((one) => "step" in one && "result" in one);
     return {
       xid,

@@ -2,7 +2,9 @@
 
 /** @import { Reservation } from "../index.cjs" */
 
-/** @typedef {(tx: any, payload: any, result?: any) => unknown} Work */
+/**
+ * @typedef {((tx: any, payload: any, result?: any) => unknown) & { schemas?: { payload?: unknown } }} Work
+ */
 
 class Functions {
   /** @type {Map<string, Work>} */

@@ -5,13 +5,19 @@ const { validate } = require("../shared/json.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { isUndo } = require("./branch.cjs");
 const { nameOf } = require("./prepared_branches.cjs");
-const { isVote } = require("./routes.cjs");
+const { checkIntegers, isVote } = require("./routes.cjs");
 
 /** @import { Reservation } from "../index.cjs" */
 /** @import { Protocol } from "./protocol.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
 const OPERATIONS = ["prepare", "commit", "abort", "commit-one-phase"];
+
+/** @param {Call} call @param {Reservation<any, any>} reservation */
+async function payloadOf(call, { payload: schema }) {
+  checkIntegers(call, call.payload, schema);
+  return validate(schema, call.payload, "payload");
+}
 
 class Reservations {
   #protocol;
@@ -48,7 +54,7 @@ class Reservations {
     const { releaseWhenBegun = false } = reservation;
     if (!(await protocol.database.isCurrent())) throw new TryLater(1000, await protocol.database.problem(true));
     // A payload that does not fit could never be released, so it does not count as begun.
-    const fits = await validate(reservation.payload, call.payload, "payload").then(
+    const fits = await payloadOf(call, reservation).then(
       () => true,
       () => false,
     );
@@ -91,8 +97,11 @@ class Reservations {
         return claim !== null;
       },
       work: async (tx) => {
-        const payload = name === "reserve" ? call.payload : json.parse(text);
-        await awaitQueries(reservation[name](tx, await validate(reservation.payload, payload, "payload")));
+        const payload =
+          name === "reserve"
+            ? payloadOf(call, reservation)
+            : validate(reservation.payload, json.parse(text), "payload");
+        await awaitQueries(reservation[name](tx, await payload));
       },
       leave: (calls) => calls.leaveReservation(entry),
     });

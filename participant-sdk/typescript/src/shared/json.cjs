@@ -1,11 +1,12 @@
 // Payloads and results between JSON text and the application's types.
 const { Refused, describe, describeIssues } = require("./errors.cjs");
+const { parseExactly } = require("./integers.cjs");
 
 /** @import { Json, Schema } from "../index.cjs" */
 
-/** A BigInt travels as a string, because JSON.parse would round the number. @type {Json} */
+/** A BigInt is sent as a string, because its receiver might round the number. @type {Json} */
 const DEFAULT_JSON = {
-  parse: (text) => JSON.parse(text),
+  parse: parseExactly,
   stringify: (value) => JSON.stringify(value, (_key, one) => (typeof one === "bigint" ? one.toString() : one)),
 };
 
