@@ -85,6 +85,20 @@ def test_a_branch_that_cannot_be_ended_holds_up_no_other(url: str, database, nod
     assert rows(database) == [("a", 1), ("b", 1)]
 
 
+def test_an_alarm_is_not_repeated_when_its_branch_returns_to_a_full_list(url, monkeypatch, caplog):
+    service, starts = orders_on(url), [0, 1, 0]
+
+    async def in_doubt(_age):
+        first = starts.pop()
+        return [{"xid": "x", "branch": first + one, "age_ms": 61_000, "context": None} for one in range(100)]
+
+    monkeypatch.setattr(service._runtime.database, "in_doubt", in_doubt)
+    recovery = Recovery(service._runtime)
+    while starts:
+        run(recovery.poll())
+    assert caplog.text.count("in_doubt_too_long") == 101
+
+
 def test_a_stop_asks_for_its_branches_and_closes_its_connections(url: str, database, node: Node) -> None:
     service = orders_on(f"{url}?application_name=stopping", grace=3600, stop_timeout=60)
     node.answers = [(200, {"outcome": "committed"})]

@@ -22,6 +22,9 @@ PAUSE_WHILE_STOPPING = 0.2
 JOIN_SECONDS = 1.0
 HOUR = 3600
 REPORT_AFTER_MS = 60_000
+_TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute"
+_FULL_LIST = 100  # such a list may leave out branches that are still in doubt
+_MOST_TROUBLES = 100_000
 OPERATIONS = {"committed": "commit", "aborted": "abort"}
 
 
@@ -103,7 +106,9 @@ class Recovery:
             troubles.pop(subject, None)
         except Exception as error:  # noqa: BLE001 - the next poll may succeed
             if troubles.get(subject) != message(error):
-                log.warning("%s: %s", subject, message(error))
+                if is_alarm := message(error) == _TOO_LONG:
+                    self._runtime.metrics.record(metrics.ALARMS)
+                log.log(logging.ERROR if is_alarm else logging.WARNING, "%s: %s", subject, message(error))
             troubles[subject] = message(error)
 
     async def _end_prepared(self, inquiry: Inquiry) -> None:
@@ -142,7 +147,9 @@ class Recovery:
         self._runtime.metrics.record(metrics.IN_DOUBT, value=len(ages))
         self._runtime.metrics.record(metrics.OLDEST, value=max(ages, default=0) / 1000)
         by_name = {f"{branch['xid']}/{branch['branch']}": branch for branch in branches}
-        self._troubles[kind] = {name: text for name, text in self._troubles.get(kind, {}).items() if name in by_name}
+        troubles = self._troubles.get(kind, {})
+        if len(branches) < _FULL_LIST or len(troubles) > _MOST_TROUBLES:
+            self._troubles[kind] = {name: text for name, text in troubles.items() if name in by_name}
         for name, branch in by_name.items():
             if not self._stopped.is_set():
                 await self._attempt(kind, name, self._end(branch, inquiry, end))
@@ -159,6 +166,4 @@ class Recovery:
             if reply.status == 200 and source:
                 self._runtime.metrics.record(metrics.RECOVERED, source)
         elif branch["age_ms"] > REPORT_AFTER_MS:
-            raise TimeoutError(
-                "prepared for more than a minute, and neither coordinators nor participants know the outcome"
-            )
+            raise TimeoutError(_TOO_LONG)
