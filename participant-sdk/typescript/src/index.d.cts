@@ -71,7 +71,7 @@ export interface ParticipantOptions {
   stopTimeout?: number | undefined;
   /** Reads payloads, and writes results and events. By default a BigInt is written as a string. */
   json?: Json | undefined;
-  /** A store on a second pool, for commits, aborts and recovery. Only a store without `openConnection` needs it. */
+  /** A store on a second pool, for decisions. It is needed behind a pooler, or without `openConnection`. */
   decisions?: Pick<Store<any>, "query"> | undefined;
   /** False for a service that has only sagas and reservations, and so needs no XA or PREPARE. Default: true. */
   preparedTransactions?: boolean | undefined;

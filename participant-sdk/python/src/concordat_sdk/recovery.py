@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from concordat_sdk import metrics
-from concordat_sdk._internal import forks
+from concordat_sdk._internal import forks, poolers
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
 from concordat_sdk.inquiry import Inquiry
@@ -51,7 +51,12 @@ class Recovery:
         self._runtime.connections.keeps_idle = True
         self._jobs = [self._runtime.scheduler.spawn(lambda: self._repeat(self.poll))]
         if self._serves:
-            self._jobs.append(self._runtime.scheduler.spawn(lambda: self._repeat(self.poll_reservations)))
+            self._jobs.append(self._runtime.scheduler.spawn(self._run_beside_requests))
+
+    async def _run_beside_requests(self) -> None:
+        if not forks.is_master():
+            await poolers.warn_if_shared(self._runtime.database.store, self._runtime.connections)
+        await self._repeat(self.poll_reservations)
 
     async def stop(self) -> None:
         """Ends the loops, and closes the connections for decisions."""
