@@ -6,7 +6,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/client"
@@ -29,6 +31,8 @@ type ClientOptions struct {
 	// ReserveRetryXIDs is needed if any client uses ConflictRetries. Then no new xid may end like ".2", and Status
 	// and Abort follow the runs.
 	ReserveRetryXIDs bool
+	// RequireOutside makes a submission or saga inside joined work fail. By default the client warns once.
+	RequireOutside bool
 }
 
 // Client starts transactions. Any goroutine may use it.
@@ -54,7 +58,7 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 // The error is a [*TransactionError] of the kind [ErrAborted], [ErrOutcomeUnknown] or [ErrNotBegun], or the error of
 // encoding/json for a payload.
 func (c *Client) Submit(ctx context.Context, xid string, submission Submission) (*Committed, error) {
-	handle, err := c.newHandle(xid, submission, submission.WaitFor)
+	handle, err := c.newHandle(ctx, xid, submission, submission.WaitFor)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +72,7 @@ func (c *Client) Start(ctx context.Context, xid string, submission Submission) (
 	if waitFor == WaitForBegun {
 		waitFor = ""
 	}
-	handle, err := c.newHandle(xid, submission, waitFor)
+	handle, err := c.newHandle(ctx, xid, submission, waitFor)
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +115,18 @@ func (c *Client) read(ctx context.Context, xid string) (*client.Document, error)
 	return answerOf(ctx, exchange, client.HasState)
 }
 
-// checkNew refuses a reserved xid, or warns that none is reserved.
-func (c *Client) checkNew(xid string, conflictRetries int) error {
+const nested = "this transaction would stay if the joined transaction around it aborts: begin it with Outside(ctx)"
+
+var warnOfNested sync.Once
+
+// checkNew applies RequireOutside and ReserveRetryXIDs, or warns where they are missing.
+func (c *Client) checkNew(ctx context.Context, xid string, conflictRetries int) error {
+	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
+		if c.options.RequireOutside {
+			return notBegun(xid, nested)
+		}
+		warnOfNested.Do(func() { slog.Warn("concordat: " + xid + ": " + nested) })
+	}
 	if c.options.ReserveRetryXIDs && client.RunNumber.MatchString(xid) {
 		return notBegun(xid, client.ReservedXID)
 	}
@@ -157,13 +171,13 @@ type Handle struct {
 	hasBegun bool
 }
 
-func (c *Client) newHandle(xid string, submission Submission, waitFor string) (*Handle, error) {
+func (c *Client) newHandle(ctx context.Context, xid string, submission Submission, waitFor string) (*Handle, error) {
 	handle := &Handle{XID: xid, client: c, waitFor: waitFor, timeout: c.options.Deadline}
 	handle.runs = 1 + max(0, submission.ConflictRetries)
 	if !shared.ValidXID.MatchString(xid) || !shared.ValidXID.MatchString(handle.xidOfRun(handle.runs)) {
 		return nil, notBegun(xid, shared.InvalidXID)
 	}
-	if err := c.checkNew(xid, submission.ConflictRetries); err != nil {
+	if err := c.checkNew(ctx, xid, submission.ConflictRetries); err != nil {
 		return nil, err
 	}
 	if submission.Steps != nil {

@@ -419,6 +419,8 @@ export interface ClientOptions {
   deadline?: number | undefined;
   /** For `conflictRetries`: no new xid may end like `.2`, and `status` and `abort` follow runs. */
   reserveRetryXids?: boolean | undefined;
+  /** A submission or saga inside joined work rejects with `NotBegun`. By default the client warns once. */
+  requireOutside?: boolean | undefined;
   /** Writes payloads and reads results. By default a BigInt is written as a string. */
   json?: Json | undefined;
 }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import logging
 import random
 import re
 import ssl
@@ -15,6 +16,7 @@ from typing import Any, TypedDict
 from concordat_sdk import codec, tracing
 from concordat_sdk._internal import runs
 from concordat_sdk.http_calls import Response, base_urls, bearer
+from concordat_sdk.joining.scope import current_xid
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
 LONGEST_PAUSE = 2.0
@@ -24,6 +26,7 @@ HOLD_SECONDS = 2  # a node that works answers 202 after this time
 LAST_HOLD_SECONDS = 1  # for the one request after a commit that is not complete
 LAST_ATTEMPT = 3.0
 BUSY = (408, 425, 429)  # the only statuses from 400 to 499 that another attempt can change
+_NESTED = "this transaction would stay if the joined transaction around it aborts: begin it in concordat_sdk.outside()"
 XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 
 
@@ -150,8 +153,14 @@ class Exchange:
         self._pause = pause
         self._first = 0  # the node that answered last
         self._reserves_runs = False  # the client's reserve_retry_xids
+        self._requires_outside = self._has_warned = False
 
     def _check_new(self, xid: str, conflict_retries: int = 0) -> None:
+        if current_xid() and not self._has_warned:
+            if self._requires_outside:
+                raise NotBegun(xid, _NESTED)
+            self._has_warned = True
+            logging.getLogger("concordat").warning("%s: %s", xid, _NESTED)
         if self._reserves_runs:
             runs.refuse_reserved(xid)
         elif conflict_retries:
@@ -159,7 +168,8 @@ class Exchange:
 
     async def submit(self, transaction: Transaction) -> Committed:
         """Runs the transaction, and runs it again after conflicts."""
-        self._check_new(transaction.xid, transaction.conflict_retries)
+        if not transaction.is_begun:
+            self._check_new(transaction.xid, transaction.conflict_retries)
         end = time.monotonic() + self.deadline + transaction.extra_seconds
         with tracing.span("submit transaction", {"concordat.xid": transaction.xid}):
             status = await self._run(transaction, end)
@@ -186,7 +196,7 @@ class Exchange:
 
     async def start(self, transaction: Transaction) -> Transaction:
         """Begins the transaction, and returns it for a later `submit`."""
-        self._check_new(transaction.xid)
+        self._check_new(transaction.xid, transaction.conflict_retries)
         with tracing.span("begin transaction", {"concordat.xid": transaction.xid}):
             await self._run(replace(transaction, wait_for="begun"), time.monotonic() + self.deadline)
         wait_for = None if transaction.wait_for == "begun" else transaction.wait_for

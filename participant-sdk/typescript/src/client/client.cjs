@@ -1,5 +1,6 @@
 // Starts transactions. An abort is an error, so that no caller takes it for a success.
 const { Joining } = require("../joining/joining.cjs");
+const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
@@ -25,19 +26,28 @@ const { SagaRun } = require("./saga.cjs");
  * @property {boolean} isBegun an earlier call has begun the first run
  */
 
+const NESTED =
+  "this transaction would stay if the joined transaction around it aborts: begin it in outsideTransaction()";
+
 /** @implements {Declared} */
 class Client {
   #exchange;
   #deadline;
   #json;
   #reservesRuns;
+  #requiresOutside;
+  #hasWarned = false;
 
   /** @param {Iterable<string>} coordinators @param {ClientOptions} [options] */
-  constructor(coordinators, { json = DEFAULT_JSON, reserveRetryXids = false, ...options } = {}) {
+  constructor(
+    coordinators,
+    { json = DEFAULT_JSON, reserveRetryXids = false, requireOutside = false, ...options } = {},
+  ) {
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
     this.#reservesRuns = reserveRetryXids;
+    this.#requiresOutside = requireOutside;
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Promise<Result>} */
@@ -62,7 +72,7 @@ class Client {
   /** @template T @param {string} xid @param {(saga: Saga) => T | PromiseLike<T>} work @param {SagaOptions} [options] */
   async saga(xid, work, options = {}) {
     checkXid(xid);
-    checkNewXid(xid, this.#reservesRuns);
+    this.#checkNew(xid);
     const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
     return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
   }
@@ -117,6 +127,15 @@ class Client {
     throw new OutcomeUnknown(xid, why);
   }
 
+  /** @param {string} xid */
+  #checkNew(xid, conflictRetries = 0) {
+    checkNewXid(xid, this.#reservesRuns, conflictRetries);
+    if (currentPart()?.isClosed !== false || this.#hasWarned) return;
+    if (this.#requiresOutside) throw new NotBegun(xid, NESTED);
+    this.#hasWarned = true;
+    process.emitWarning(`${xid}: ${NESTED}`, "ConcordatWarning");
+  }
+
   /** @param {string} xid @param {Submission} submission @returns {Order} */
   #order(xid, submission) {
     // A program in JavaScript may spell `wait_for` as the API does.
@@ -127,7 +146,7 @@ class Client {
       throw new NotBegun(xid, "conflictRetries must be a whole number from 0");
     if (!XID.test(xidOfRun(xid, conflictRetries + 1)))
       throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
-    checkNewXid(xid, this.#reservesRuns, conflictRetries);
+    this.#checkNew(xid, conflictRetries);
     const text = this.#json.stringify({
       ...(submission.steps && { protocol: "saga" }),
       ...rest,

@@ -99,4 +99,17 @@ class SagaTest {
         assertThatThrownBy(() -> client.saga("x", hasty)).hasMessageContaining("still under way");
         assertThat(node.bodies("/commit")).isEmpty();
     }
+
+    @Test
+    void aSagaInsideJoinedWorkNeedsAnOutsideBlock() {
+        client.joining("shop")
+                .transaction(
+                        "checkout",
+                        none -> {
+                            assertThatThrownBy(() -> client.saga("inner", this::trip))
+                                    .isInstanceOf(NotBegun.class);
+                            return TransactionContext.callOutside(
+                                    () -> client.saga("intended", this::trip));
+                        });
+    }
 }

@@ -12,14 +12,17 @@ import concordat.internal.client.Submitter;
 import concordat.internal.client.Submitter.Encoded;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Urls;
 
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
@@ -38,11 +41,16 @@ public final class Client {
                     CutException::new,
                     LockException::new);
 
+    private static final String NESTED =
+            "this transaction would stay if the joined transaction around it aborts: "
+                    + "begin it in TransactionContext.callOutside()";
     private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final Exchange.Group group;
     private final PayloadCodec codec;
     private final boolean reservesRuns;
+    private final boolean requiresOutside;
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
 
     /**
      * Creates a client with the base URLs of all coordinator nodes.
@@ -63,6 +71,7 @@ public final class Client {
                         EXCEPTIONS);
         codec = options.codec;
         reservesRuns = options.reservesRuns;
+        requiresOutside = options.requiresOutside;
     }
 
     /**
@@ -254,6 +263,13 @@ public final class Client {
 
     private void checkNew(String xid, int conflictRetries) {
         checkXid(xid);
+        if (TransactionContext.xid().isPresent()) {
+            if (requiresOutside) {
+                throw new NotBegun(xid, NESTED);
+            } else if (!hasWarned.getAndSet(true)) {
+                Log.LOG.log(Level.WARNING, xid + ": " + NESTED);
+            }
+        }
         if (reservesRuns && Runs.isReserved(xid)) {
             throw new NotBegun(
                     xid,
@@ -319,6 +335,7 @@ public final class Client {
         private final List<String> coordinators;
         private String token;
         private boolean reservesRuns;
+        private boolean requiresOutside;
         private SSLContext tls;
         private Duration deadline = Duration.ofSeconds(30);
         private PayloadCodec codec = JacksonCodec.DEFAULT;
@@ -354,6 +371,15 @@ public final class Client {
          */
         public Builder reserveRetryXids(boolean isOn) {
             reservesRuns = isOn;
+            return this;
+        }
+
+        /**
+         * Makes a submission or saga inside joined work throw {@link NotBegun}. By default the
+         * client warns once.
+         */
+        public Builder requireOutside(boolean isOn) {
+            requiresOutside = isOn;
             return this;
         }
 

@@ -32,6 +32,7 @@ record ConcordatProperties(
         @DefaultValue("64") int maxQueued,
         boolean batches,
         boolean reserveRetryXids,
+        boolean requireOutside,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
@@ -60,6 +61,7 @@ record ConcordatProperties(
                 .token(token)
                 .tls(tls())
                 .reserveRetryXids(reserveRetryXids)
+                .requireOutside(requireOutside)
                 .deadline(deadline);
     }
 
@@ -71,6 +73,7 @@ record ConcordatProperties(
                                 .tls(tls())
                                 .deadline(deadline)
                                 .reserveRetryXids(reserveRetryXids)
+                                .requireOutside(requireOutside)
                                 .codec(codec));
     }
 
