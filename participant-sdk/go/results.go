@@ -21,7 +21,8 @@ var (
 	ErrNotBegun = client.ErrNotBegun
 	// ErrNotFound means that the coordinators do not know the xid.
 	ErrNotFound = client.ErrNotFound
-	// ErrAlreadyCommitted means that an abort came too late.
+	// ErrAlreadyCommitted means that an abort came too late. A stopped saga also matches it if an earlier run has
+	// committed and its results are forgotten.
 	ErrAlreadyCommitted = client.ErrAlreadyCommitted
 	// ErrSagaStopped means that a run of [Client.Saga] could not go on, and has decided nothing. Another run with the
 	// same xid can continue the saga until its timeout.

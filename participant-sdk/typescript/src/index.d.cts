@@ -392,6 +392,8 @@ export interface SagaOptions extends Omit<TransactionOptions, "name"> {
   signal?: AbortSignal | undefined;
 }
 export interface StepOptions<T> {
+  /** Steps whose order can change need a unique name. Default: the next number. */
+  name?: string;
   /** How the participant undoes the step: with the same payload, not at all, or with another payload. */
   compensation: "same" | "none" | { payload: unknown };
   /** Checks and converts the result. One that does not fit stops the run. */
@@ -407,7 +409,7 @@ export interface Saga {
   /** Runs a step, and returns its result. A step that an earlier run has finished gives what it gave then. */
   step<T = any>(participant: string, payload: unknown, options: StepOptions<T>): Promise<T>;
   /** Prepares a step, which commits or rolls back with the saga. */
-  hold(participant: string, payload: unknown, options?: { timeout?: number }): Promise<void>;
+  hold(participant: string, payload: unknown, options?: { timeout?: number; name?: string }): Promise<void>;
 }
 
 export interface ClientOptions {
@@ -475,6 +477,8 @@ export class OutcomeUnknown extends TransactionError {}
 export class NotBegun extends TransactionError {}
 /** This run of a saga cannot go on, and has decided nothing. Another run may continue until the timeout. */
 export class SagaStopped extends TransactionError {}
+/** An earlier run has committed the saga, and the group has forgotten its results. Do not run it again. */
+export class AlreadyCommitted extends SagaStopped {}
 
 // Cuts
 

@@ -195,3 +195,8 @@ await assert.rejects(client.saga("inner", () => {}), NotBegun);
 await outsideTransaction(() => client.submit("intended", BRANCHES));
 });
 });
+
+test("the conflict of a step keeps its kind", async () => {
+answers = [[201, { state: "active" }], [200, { phase: "refused", last_error: "retryable: locked" }], [200, { outcome: "aborted" }]];
+await assert.rejects(new Client([url]).saga("x", (saga) => saga.hold("rooms", 1)), { isConflict: true });
+});

@@ -54,6 +54,10 @@ class SagaStopped(TransactionError):
     """This run of a saga's function has decided nothing. Another run can continue until the saga's timeout."""
 
 
+class AlreadyCommitted(SagaStopped):
+    """An earlier run has committed the saga, and the group has forgotten its results. Do not run it again."""
+
+
 @dataclass(frozen=True)
 class Committed:
     """The result of `submit`.
