@@ -57,3 +57,9 @@ def test_a_result_keeps_its_digits(node):
     done = Client([node.url]).submit("x", steps=[])
     assert_exact(done.result_of("pay", Plain))
     assert type(done.results["pay"]["rate"]) is float
+
+
+def test_a_float_with_17_digits_stays_an_ordinary_float(node):
+    node.answers = [(200, {"outcome": "committed", "branches": [{"step": "pay", "result": None}]})]
+    node.frame = lambda body: (body.replace(b"null", b"19.989999999999998"), {})
+    assert Client([node.url]).submit("x", steps=[]).result_of("pay", Decimal) == Decimal("19.99")

@@ -3,7 +3,7 @@
 /** @import { Reservation } from "../index.cjs" */
 
 /**
- * @typedef {((tx: any, payload: any, result?: any) => unknown) & { schemas?: { payload?: unknown } }} Work
+ * @typedef {((tx: any, payload: any, result?: any) => unknown) & { schemas?: { payload?: any, result?: any } }} Work
  */
 
 class Functions {

@@ -2,7 +2,7 @@
 const { Refused, TryLater, Unavailable, describe } = require("../shared/errors.cjs");
 const { classify, explain, summarize, unavailable } = require("../shared/failures.cjs");
 const { stringifyExactly } = require("../shared/integers.cjs");
-const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { DEFAULT_JSON, acceptable } = require("../shared/json.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { Attempt } = require("./attempt.cjs");
@@ -139,11 +139,16 @@ class Protocol {
   }
 
   /** @param {Call} call @param {unknown} tx */
-  #work(call, tx) {
+  async #work(call, tx) {
     const name = this.functions.resolve(call.body.participant);
     const work = (isUndo(call) ? this.functions.undoes : this.functions.works).get(name);
-    const { payload } = call;
-    checkIntegers(call, isUndo(call) ? payload.payload : payload, work?.schemas?.payload);
+    let { payload } = call;
+    if (!isUndo(call)) checkIntegers(call, work?.schemas?.payload);
+    else if (call.longIntegers === "exact")
+      payload = {
+        payload: await acceptable(work?.schemas?.payload, payload.payload),
+        result: await acceptable(work?.schemas?.result, payload.result),
+      };
     if (work) return awaitQueries(isUndo(call) ? work(tx, payload.payload, payload.result) : work(tx, payload));
     throw new Refused(`this service has no ${this.functions.names().includes(name) ? "undo" : "participant"} ${name}`);
   }

@@ -1,7 +1,7 @@
 // Reservations: a prepare reserves, a commit confirms, and an abort releases. Each commits its work at once.
 const { TryLater } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
-const { validate } = require("../shared/json.cjs");
+const { DEFAULT_JSON, acceptable, validate } = require("../shared/json.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { isUndo } = require("./branch.cjs");
 const { nameOf } = require("./prepared_branches.cjs");
@@ -15,7 +15,7 @@ const OPERATIONS = ["prepare", "commit", "abort", "commit-one-phase"];
 
 /** @param {Call} call @param {Reservation<any, any>} reservation */
 async function payloadOf(call, { payload: schema }) {
-  checkIntegers(call, call.payload, schema);
+  checkIntegers(call, schema);
   return validate(schema, call.payload, "payload");
 }
 
@@ -90,6 +90,10 @@ class Reservations {
     const { json, prepared } = this.#protocol;
     const entry = { ...this.#protocol.entry(call) }; // before the function can change the payload
     let text = "null";
+    const stored = async () => {
+      const [schema, value] = [reservation.payload, json.parse(text)];
+      return validate(schema, json === DEFAULT_JSON ? await acceptable(schema, value) : value, "payload");
+    };
     const attempt = await this.#protocol.attempt(call, {
       claim: async (calls) => {
         const claim = await calls.claimReservation(entry);
@@ -97,10 +101,7 @@ class Reservations {
         return claim !== null;
       },
       work: async (tx) => {
-        const payload =
-          name === "reserve"
-            ? payloadOf(call, reservation)
-            : validate(reservation.payload, json.parse(text), "payload");
+        const payload = name === "reserve" ? payloadOf(call, reservation) : stored();
         await awaitQueries(reservation[name](tx, await payload));
       },
       leave: (calls) => calls.leaveReservation(entry),

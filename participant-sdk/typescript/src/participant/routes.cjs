@@ -71,13 +71,12 @@ function readBody(content, order, json) {
 /**
  * Throws Refused if a function would get a rounded integer, or a BigInt that no schema has asked for.
  * @param {Call} call
- * @param {unknown} value the payload, or a part of it
  * @param {unknown} schema
  */
-function checkIntegers({ longIntegers }, value, schema) {
+function checkIntegers({ longIntegers, payload }, schema) {
   if (longIntegers === "rounded")
     throw new Refused("invalid payload: a body parser has rounded an integer: pass the raw body, or send a string");
-  if (longIntegers && !schema && hasBigInt(value))
+  if (longIntegers && !schema && hasBigInt(payload))
     throw new Refused("invalid payload: a number would round an integer: use a schema with a BigInt, or send a string");
 }
 

@@ -3,13 +3,17 @@ const { randomUUID } = require("./builtins.cjs");
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const BEYOND_IDS = 2 ** 64;
+const DIGITS_OF_TIME = 13; // of Date.now()
 
-/** A float can also lack a fraction. Beyond 64 bits it is enough that it prints the same. @param {string} token */
-function wouldRound(token) {
-  if (!/^-?[1-9]\d{15,}$/.test(token)) return false;
-  const number = Number(token);
-  return String(number) !== token || (Math.abs(number) <= BEYOND_IDS && BigInt(number) !== BigInt(token));
-}
+/** @param {string} text */
+const significant = (text) => text.replace(/e.*|\D/g, "").match(/^\d*[1-9]/)?.[0] ?? "";
+
+/** A number that prints as the same value passes between JavaScript programs unchanged. @param {string} token */
+const wouldRound = (token) =>
+  /^-?[1-9]\d{15,}$/.test(token) && significant(String(Number(token))) !== significant(token);
+
+/** @param {unknown} leaf */
+const isUnsafe = (leaf) => typeof leaf === "number" && Math.abs(leaf) >= 2 ** 53 && Math.abs(leaf) <= BEYOND_IDS;
 
 /** @param {string} text */
 const mayHaveLongInteger = (text) => /\d{16}/.test(text);
@@ -40,12 +44,29 @@ const someLeaf = (value, test) =>
 /** @param {unknown} value */
 const hasBigInt = (value) => someLeaf(value, (leaf) => typeof leaf === "bigint");
 
-/** Tells whether another parser may have rounded a 64-bit integer. @param {unknown} value */
+/**
+ * Tells whether another parser has probably rounded a 64-bit integer. Its text is gone, so a number with few digits,
+ * such as a time in nanoseconds, counts as intended.
+ * @param {unknown} value
+ */
 const mayBeRounded = (value) =>
-  someLeaf(value, (leaf) => typeof leaf === "number" && Math.abs(leaf) >= 2 ** 53 && Math.abs(leaf) <= BEYOND_IDS);
+  someLeaf(value, (leaf) => isUnsafe(leaf) && significant(String(leaf)).length > DIGITS_OF_TIME);
+
+/** Returns a result of parseExactly() as JSON.parse reads it. @param {unknown} value @returns {unknown} */
+const withNumbers = (value) => (hasBigInt(value) ? JSON.parse(String(stringifyExactly(value))) : value);
+
+/** Turns unsafe numbers into the integers that they print as. @param {any} value @returns {unknown} */
+function withBigInts(value) {
+  if (isUnsafe(value)) return BigInt(String(value));
+  if (!someLeaf(value, isUnsafe)) return value;
+  if (Array.isArray(value)) return value.map(withBigInts);
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, withBigInts(one)]));
+}
 
 exports.hasBigInt = hasBigInt;
 exports.mayBeRounded = mayBeRounded;
 exports.mayHaveLongInteger = mayHaveLongInteger;
 exports.parseExactly = parseExactly;
 exports.stringifyExactly = stringifyExactly;
+exports.withBigInts = withBigInts;
+exports.withNumbers = withNumbers;

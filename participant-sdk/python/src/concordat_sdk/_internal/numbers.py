@@ -18,10 +18,15 @@ class LongNumber(float):
     text: str
 
 
+def _is_padded(value: float, text: str) -> bool:
+    """Some programs print each float with 17 digits, such as 19.99 as 19.989999999999998."""
+    return float(f"{value:.15g}") == value and Decimal(f"{value:.17g}") == Decimal(text)
+
+
 def _number(text: str) -> float:
     value = float(text)
     with contextlib.suppress(ArithmeticError):  # no Decimal has such an exponent
-        if repr(value) != text and Decimal(repr(value)) != Decimal(text):
+        if repr(value) != text and Decimal(repr(value)) != Decimal(text) and not _is_padded(value, text):
             value = LongNumber(text)
             value.text = text
     return value
