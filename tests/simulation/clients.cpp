@@ -294,6 +294,9 @@ void World::inquire(log::Peer id, core::ClientRequest request,
     PendingRequest pending;
     pending.kind = PendingRequest::Kind::inquiry;
     pending.hear = std::move(answer);
+    if (const auto* inquiry = std::get_if<core::InquiryRequest>(&request)) {
+        pending.branch = inquiry->branch;
+    }
     ask(id, std::move(pending), std::move(request));
 }
 
@@ -357,7 +360,12 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
         }
     } else if (const auto* inquiry = std::get_if<core::InquiryReply>(&reply);
                inquiry != nullptr && inquiry->outcome) {
-        ledger_.told(inquiry->xid.value(), *inquiry->outcome);
+        const std::string& xid = inquiry->xid.value();
+        if (!pending.branch || !ledger_.sagas().has_own_outcome(xid, *pending.branch)) {
+            ledger_.told(xid, *inquiry->outcome);
+        } else if (inquiry->outcome == core::Outcome::committed) {
+            ledger_.sagas().told_committed(xid, *pending.branch);
+        }
     } else if (const auto* no = std::get_if<core::Rejected>(&reply)) {
         if (no->code == core::RejectCode::already_decided && pending.wanted) {
             ledger_.told(pending.xid, *pending.wanted == core::Outcome::committed

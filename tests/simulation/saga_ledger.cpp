@@ -401,6 +401,20 @@ void SagaLedger::looked(const std::string& xid, core::BranchNumber branch) {
     sagas_.at(xid).steps.at(core::step_run_of(branch).step).has_looked = true;
 }
 
+bool SagaLedger::has_own_outcome(const std::string& xid, core::BranchNumber branch) const {
+    return knows(xid) && !sagas_.at(xid).steps.at(core::step_run_of(branch).step).spec.step->hold;
+}
+
+void SagaLedger::told_committed(const std::string& xid, core::BranchNumber branch) const {
+    const core::StepRun run = core::step_run_of(branch);
+    const Step& step = sagas_.at(xid).steps.at(run.step);
+    // A group that has forgotten the steps answers with the outcome of the saga.
+    if (!(run.undo ? step.is_undone : step.has_happened()) && !step.is_settled) {
+        throw Violation("S7: a run without an effect is told that it is committed: " + xid + ", " +
+                        step.spec.step->name);
+    }
+}
+
 void SagaLedger::sealed(const std::string& xid, std::size_t step) {
     Step& one = sagas_.at(xid).steps.at(step);
     one.is_sealed = true;

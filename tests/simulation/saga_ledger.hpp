@@ -68,6 +68,10 @@ public:
     void reserved(const std::string& xid, core::BranchNumber branch);
     void released(const std::string& xid) const;
     void looked(const std::string& xid, core::BranchNumber branch);
+    /// A run of a step without `hold`, or of an undo, does not share the outcome of its saga.
+    [[nodiscard]] bool has_own_outcome(const std::string& xid, core::BranchNumber branch) const;
+    /// The answer to an inquiry about such a run. A wrong "aborted" breaks S2, S3 or S10 later.
+    void told_committed(const std::string& xid, core::BranchNumber branch) const;
     /// An undo that seals has found nothing to undo.
     void sealed(const std::string& xid, std::size_t step);
     /// A branch of a saga has an outcome at its participant.

@@ -95,6 +95,7 @@ private:
         std::string xid;  ///< empty: not known yet
         log::Peer node = 0;
         bool is_read = false;
+        std::optional<core::BranchNumber> branch;     ///< of an inquiry
         std::optional<core::Outcome> wanted;          ///< of a request to decide
         std::function<void(const core::Reply&)> hear; ///< of a participant
         Ledger::Knowledge known; ///< what a read that starts now must not contradict
