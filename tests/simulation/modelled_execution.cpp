@@ -39,6 +39,9 @@ ModelledPostgres::OneResult ModelledPostgres::execute(Backend& backend,
     }
     Transaction& transaction = *backend.transaction;
     if (statement.shape == Shape::rollback_to_savepoint) {
+        if (transaction.is_implicit) { // for example after a failed COMMIT
+            return failed("25P01", "ROLLBACK TO SAVEPOINT can only be used in transaction blocks");
+        }
         roll_back_to_savepoint(transaction);
         return tagged("ROLLBACK");
     }
