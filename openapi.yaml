@@ -6237,7 +6237,7 @@ components:
           type: integer
           minimum: 0
           description: The call in doubt, as the step shows it. With done false, an answer for another call gets 409.
-            Without call, so does one that repeats an earlier answer with the same reason.
+            Without call, the answer counts for the latest one, so do not repeat it.
         done:
           type: boolean
           description: 'Whether the call has happened. false: it is made again if it is still needed.'

@@ -118,7 +118,6 @@ def test_a_repeated_answer_does_not_count_for_the_next_call(api, make, xid):
     answer_when_quiet(api, xid, step="mail", done=False)
     second = in_doubt(api, xid)["branches"][0].get("call")
     said = [api.url, "txn", "answer", xid, "--step", "mail", "--reason", "books"]
-    assert "got the same answer" in command(*said, "--not-done").stderr
     assert "names another call" in command(*said, "--not-done", "--call", str(first)).stderr
     assert f"--call {second}" in command(api.url, "txn", "get", xid).stdout
     answer_when_quiet(api, xid, step="mail", done=False, call=second)

@@ -1,4 +1,4 @@
-"""Transactions of all kinds behind an HAProxy that delays calls and repeats slow ones, also at a replica that is full."""
+"""Transactions of all kinds behind an HAProxy that delays calls and repeats slow ones, also at a full replica."""
 
 import os
 from collections import Counter

@@ -5,7 +5,6 @@
 #include "coordinator/core/transactions/saga/view.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
-#include <algorithm>
 #include <utility>
 
 namespace concordat::core {
@@ -24,13 +23,6 @@ VolatileBranch* awaited_branch(VolatileTransaction& transaction, std::uint16_t s
     default:
         return undo.step == StepState::undoing ? &undo : nullptr;
     }
-}
-
-bool was_answered(const ReplicatedState& state, const Xid& xid, const std::string& words) {
-    return std::ranges::any_of(state.registry().audit(), [&](const auto& entry) {
-        const OperatorAction& done = entry.second;
-        return done.object == xid.value() && done.action == "answer" && done.why == words;
-    });
 }
 
 } // namespace
@@ -96,11 +88,6 @@ std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequ
                                     (request.is_done ? "done: " : "not done: ") + request.why;
     if (request.call && !request.is_done && *request.call != name_of_call(*branch.plain)) {
         return what + ": the answer names another call than the latest one; look again";
-    }
-    if (!request.call && !request.is_done &&
-        was_answered(state_, request.xid, request.step + ": " + description)) {
-        return what + ": an earlier call got the same answer; if this is no repetition, name the "
-                      "\"call\" or give another reason";
     }
     auto finding = plain_.answered(branch, request);
     if (!finding) {
