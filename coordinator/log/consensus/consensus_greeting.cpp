@@ -126,8 +126,9 @@ Obligations Consensus::greeted(Milliseconds now, Peer peer, const LogStanding& o
     }
     if (went_back(peer, other)) {
         resign(out); // else the core never takes back what it believes a member to have
-    } else if (role_ == Role::leader && votes_alone(members_) &&
-               last_position() < told_committed_) {
+        return out;
+    }
+    if (role_ == Role::leader && votes_alone(members_) && last_position() < told_committed_) {
         resign(out); // the group has grown since this disk was copied
     }
     return out;
