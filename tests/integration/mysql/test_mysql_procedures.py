@@ -73,7 +73,7 @@ def test_recovery_finds_what_a_reservation_has_left(database, page):
     assert page.answer("seal", "begun")["outcome"] == "aborted"
     assert page.call("enter_reservation", **begun, payload="{}") is None
     assert page.answer("commit-one-phase", "step", payload={"confirm": ["no SQL"]}, participant="x")["status"] == 500
-    assert page.answer("seal", "step")["status"] == 503
+    assert page.answer("seal", "step")["status"] == 500
     for name, outcome in (("seats", "aborted"), ("x", "committed")):
         listed = page.call("reservations_in_doubt", participants=json.dumps([name]), older_than_ms=0)
         assert [one["outcome"] for one in listed] == [outcome]

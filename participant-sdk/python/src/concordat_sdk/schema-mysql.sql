@@ -1440,3 +1440,67 @@ SQL SECURITY INVOKER this: BEGIN
     END;
     SELECT CONCAT('[', COALESCE(entries, ''), ']') AS answer;
 END;
+-- statement-breakpoint
+
+CREATE PROCEDURE IF NOT EXISTS concordat_serve_15(
+    operation varchar(16) CHARSET utf8mb4, the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4,
+    capability mediumtext CHARSET utf8mb4, heard mediumtext CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    DECLARE proposal varchar(9) CHARSET utf8mb4 DEFAULT IF(operation = 'accept', JSON_VALUE(body, '$.value'), NULL);
+    DECLARE expected mediumtext CHARSET utf8mb4;
+    DECLARE known varchar(9) CHARSET utf8mb4;
+    DECLARE detail, its_context, answer mediumtext CHARSET utf8mb4;
+    DECLARE its_epoch bigint unsigned;
+    DECLARE its_work varbinary(16);
+    DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
+    CALL concordat_check_1(heard);
+    SET innodb_lock_wait_timeout = 1;
+    this: BEGIN
+        DECLARE EXIT HANDLER FOR 1062, 1205, 1213 BEGIN ROLLBACK; SET answer = NULL; END;
+        IF operation NOT IN ('status', 'learn', 'seal', 'pre-commit', 'promise', 'accept') THEN
+            SET answer = '{"status": 404, "reason": "no such operation"}';
+            LEAVE this;
+        ELSEIF operation IN ('promise', 'accept') AND COALESCE(capability, '') = '' THEN
+            SET answer = '{"status": 403, "reason": "the capability is missing"}';
+            LEAVE this;
+        END IF;
+        CALL concordat_look_1(the_xid, the_branch, heard, known, detail, its_epoch, its_work, its_context, answer);
+        SET expected = JSON_VALUE(its_context, '$.capability');
+        IF known = 'busy' THEN
+            LEAVE this;
+        ELSEIF operation IN ('status', 'promise', 'accept') AND expected <> ''
+               AND SHA2(expected, 256) <> SHA2(COALESCE(capability, ''), 256) THEN
+            SET answer = '{"status": 403, "reason": "the capability is wrong"}';
+            LEAVE this;
+        ELSEIF known = 'unknown' AND (operation IN ('promise', 'seal') OR proposal = 'aborted') THEN
+            SET known = 'aborted', detail = LEFT(JSON_UNQUOTE(JSON_EXTRACT(body, '$.reason')), 1000);
+            SET detail = IF(operation <> 'seal', 'refused before it was prepared',
+                            IF(detail <> '', detail, 'never done, and given up'));
+            CALL concordat_refuse_1(the_xid, the_branch, detail);
+        END IF;
+        IF operation = 'status' THEN
+            SET answer = CONCAT('{"state": "',
+                (CASE known WHEN 'read_only' THEN 'unknown' WHEN 'reserved' THEN 'prepared' ELSE known END), '"}');
+        ELSEIF operation IN ('promise', 'accept') THEN
+            CALL concordat_ballot_1(the_xid, the_branch, known, JSON_VALUE(body, '$.ballot.round'),
+                                    JSON_VALUE(body, '$.ballot.proposer'), proposal, answer);
+        ELSEIF operation = 'seal' THEN
+            CALL concordat_step_answer_1(the_xid, the_branch, known, detail, TRUE, answer);
+            IF answer IS NULL AND known = 'reserved' THEN -- after 500 the leader's pauses grow
+                SET answer = '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';
+            END IF;
+        ELSEIF known IN ('committed', 'aborted') THEN
+            SET answer = CONCAT('{"status": 200, "outcome": "', known, '"}');
+        ELSEIF operation = 'learn' THEN
+            SET answer = '{"status": 200}';
+        ELSE -- A pre-commit is the ballot (0, 0). If it was accepted before a promise, it stays accepted.
+            CALL concordat_ballot_1(the_xid, the_branch, known, 0, 0, 'committed', answer);
+            SET answer = IF(JSON_CONTAINS(answer, 'true', '$.granted') OR JSON_VALUE(answer, '$.accepted_ballot.round') = 0,
+                '{"status": 200}', CONCAT('{"status": 409, "reason": "', JSON_VALUE(answer, '$.reason'), '"}'));
+        END IF;
+    END;
+    COMMIT;
+    SET innodb_lock_wait_timeout = waits;
+    SELECT COALESCE(answer, '{"status": 503, "retry_after_ms": 50, "reason": "the branch is being worked on"}') AS answer;
+END;
