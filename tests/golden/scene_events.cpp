@@ -193,18 +193,10 @@ void Scene::on_lose(const Line& line) {
 }
 
 void Scene::on_pause(const Line& line) {
-    if (line.has("participant")) {
-        request(line, PauseRequest{ParticipantName{line.word(2)}, true, "ops", "work"});
-        return;
-    }
     nodes_[std::stoul(line.word(1).substr(1)) - 1].paused = true;
 }
 
 void Scene::on_resume(const Line& line) {
-    if (line.has("participant")) {
-        request(line, PauseRequest{ParticipantName{line.word(2)}, false, "ops", "done"});
-        return;
-    }
     const std::size_t node = std::stoul(line.word(1).substr(1)) - 1;
     nodes_[node].paused = false;
     nodes_[node].coordinator->advance(now_, wall_);
@@ -328,10 +320,9 @@ void Scene::on_begin(const Line& line) {
 }
 
 void Scene::on_enlist(const Line& line) {
-    request(line,
-            EnlistRequest{Xid{line.word(1)},
-                          {ParticipantName{line.word(2)}, std::make_shared<const std::string>("{}"),
-                           std::nullopt, nullptr, std::stoul(line.option("key", "0"))}});
+    request(line, EnlistRequest{Xid{line.word(1)},
+                                {ParticipantName{line.word(2)},
+                                 std::make_shared<const std::string>("{}"), std::nullopt}});
 }
 
 void Scene::on_decide(const Line& line) {
@@ -386,13 +377,7 @@ void Scene::on_list(const Line& line) {
 }
 
 void Scene::on_inquire(const Line& line) {
-    InquiryRequest inquiry{Xid{line.word(1)}};
-    if (line.options.contains("branch")) {
-        inquiry.branch =
-            BranchNumber{static_cast<std::uint16_t>(std::stoul(line.option("branch")))};
-        inquiry.participant = ParticipantName{line.word(2)};
-    }
-    request(line, std::move(inquiry));
+    request(line, InquiryRequest{Xid{line.word(1)}});
 }
 
 /// `promise t round=1 proposer=2`, `accept t round=1 proposer=2 value=abort`

@@ -2,8 +2,7 @@
  *
  * The log, the leaders and the network are those of two_phase_commit.pml. A call is repeated until it is
  * answered; an attempt may be carried out late, more than once (which the outcome row makes once), or never.
- * A proxy may repeat any call. "Turned away" answers one copy, while another may still be carried out.
- * Only an unsent call has no effect. Otherwise an abort needs a seal: a call that the participant refuses.
+ * "Turned away" is the answer of a participant that did nothing with the call and never will.
  *
  * Checked: the log never says other than the participant (I1, I4), the client is told what the log says (I3);
  * with -DLIVE, what the participant has done gets into the log (I5).
@@ -33,13 +32,11 @@
 #define TURNED_AWAY 2
 #define SAID_COMMITTED 3
 #define SAID_ABORTED 4
-#define UNSENT 5
 
 byte log, epoch, decided;
 byte begun_by;                               /* the epoch of the BEGIN in the log: later leaders know of it */
 byte branch[1];
 byte call[L * ATTEMPTS];                     /* a request on its way, then the answer on its way back */
-bit copy;                                    /* of a call that was turned away, still on its way */
 bit told_committed;
 
 #define AT(k) (me * ATTEMPTS + (k))
@@ -64,15 +61,15 @@ inline decide(outcome) {
 #elif defined(BUG_UNKNOWN_IS_REFUSAL)
 #define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight)
 #else
-#define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight && all_unsent)
+#define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight && only_refusals)
 #endif
 
 proctype Leader(byte me) {
-    bit begun_here, in_flight, all_unsent;
+    bit begun_here, in_flight, only_refusals;
     byte attempts;
     end: do
     /* Begun before its epoch, the call may have been sent: only what it began itself is known to be unsent. */
-    :: atomic { epoch == me -> epoch = me + 1; all_unsent = 1;
+    :: atomic { epoch == me -> epoch = me + 1; only_refusals = 1;
 #ifdef BUG_NEW_LEADER_ABORTS
         begun_here = 1
 #endif
@@ -82,12 +79,9 @@ proctype Leader(byte me) {
     /* Also by a leader that is deposed and does not know it. */
     :: atomic { epoch > me && MAY_CALL && !in_flight && attempts < ATTEMPTS ->
         call[AT(attempts)] = CALLED; attempts++; in_flight = 1 }
-    /* No answer in time, or turned away: the effect is unknown. */
-    :: atomic { in_flight -> in_flight = 0; all_unsent = 0 }
-    :: atomic { in_flight && call[AT(attempts - 1)] == UNSENT -> in_flight = 0 }
-#ifdef BUG_LATER_IS_UNSENT
+    /* No answer in time: the effect is unknown. */
+    :: atomic { in_flight -> in_flight = 0; only_refusals = 0 }
     :: atomic { in_flight && call[AT(attempts - 1)] == TURNED_AWAY -> in_flight = 0 }
-#endif
     :: atomic { LEADS && log == BEGUN && in_flight && call[AT(attempts - 1)] == SAID_COMMITTED ->
         TAKEN(one_commit) decide(COMMITTED); in_flight = 0 }
     :: atomic { LEADS && log == BEGUN && in_flight && call[AT(attempts - 1)] == SAID_ABORTED ->
@@ -118,8 +112,7 @@ proctype Leader(byte me) {
         if \
         :: TAKEN_BY(one_committed, 0) branch[0] = BRANCH_COMMITTED; call[k] = SAID_COMMITTED \
         :: TAKEN_BY(one_refused, 0) branch[0] = BRANCH_ABORTED; call[k] = SAID_ABORTED \
-        :: MAY_TURN_AWAY -> call[k] = TURNED_AWAY; copy = 1 \
-        :: MAY_TURN_AWAY -> call[k] = UNSENT \
+        :: MAY_TURN_AWAY -> call[k] = TURNED_AWAY \
         fi; \
         assert(decided != ABORTED || branch[0] != BRANCH_COMMITTED) } \
     :: atomic { call[k] == CALLED && branch[0] == BRANCH_COMMITTED -> call[k] = SAID_COMMITTED } \
@@ -127,8 +120,6 @@ proctype Leader(byte me) {
 
 proctype Participant() {
     end: do
-    :: atomic { copy && branch[0] == WORKING ->
-        TAKEN_BY(one_committed, 0) branch[0] = BRANCH_COMMITTED; assert(decided != ABORTED) }
     :: SERVE(0)
     :: SERVE(1)
     :: SERVE(2)

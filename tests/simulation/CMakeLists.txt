@@ -6,7 +6,6 @@ concordat_add_library(
         clients.cpp
         cut_courses.cpp
         cutter.cpp
-        deadline_watch.cpp
         disk.cpp
         fiber.cpp
         group.cpp
@@ -15,7 +14,6 @@ concordat_add_library(
         locker.cpp
         modelled_execution.cpp
         modelled_postgres.cpp
-        modelled_reservations.cpp
         modelled_session.cpp
         modelled_statements.cpp
         network.cpp

@@ -1,7 +1,5 @@
 #include "tests/simulation/cutter.hpp"
 
-#include "tests/simulation/exemptions.hpp"
-
 #include <algorithm>
 #include <utility>
 
@@ -156,8 +154,7 @@ void Cutter::audit() {
             }
             if (std::ranges::count(cut->opened.sagas, core::Xid{xid}) > 0) {
                 ++counts_.half_sagas;
-            } else if (!exempt::second_use.covers(means_.sagas.is_used_again(
-                           xid))) { // else the group had lost or ended it
+            } else if (!means_.sagas.is_used_again(xid)) { // else the group had lost or ended it
                 throw Violation("a cut has half a saga that is not listed: " + which);
             }
         }

@@ -18,8 +18,6 @@ namespace concordat::simulation {
 enum class Fault : std::uint8_t {
     // network
     delay,
-    long_delay,
-    slow_link,
     loss,
     duplication,
     reordering,

@@ -11,8 +11,6 @@ namespace {
 
 constexpr const char* waited_key = "waited_seconds";
 constexpr Duration between_notes = std::chrono::seconds{10};
-/// No setting changes it, because the next leader may have other settings.
-constexpr Duration confirmation_lasts = std::chrono::milliseconds{500};
 
 Duration time_waited(const OpenSession& lost) {
     std::uint16_t seconds = 0;
@@ -32,6 +30,7 @@ void Leases::advance() {
         return;
     }
     if (stood_still) {
+        is_in_doubt_ = true;
         begin_all_anew();
     }
     while (const auto session = timers_.pop_due(turn_.now())) {
@@ -51,6 +50,7 @@ std::optional<Instant> Leases::next_timer() const {
 }
 
 void Leases::begin_leadership() {
+    is_in_doubt_ = false;
     last_turn_ = turn_.now();
     begin_all_anew();
 }
@@ -60,19 +60,11 @@ void Leases::end_leadership() {
     timers_.clear();
 }
 
-bool Leases::is_in_doubt() const noexcept {
-    return turn_.now() - turn_.confirmed_at() > confirmation_lasts;
-}
-
-/// A lease that is over stays so: the end of its session is on its way to the log.
 void Leases::begin_all_anew() {
-    timers_.clear();
-    const Duration slack = std::max(options_.lease_slack, 2 * confirmation_lasts);
+    end_leadership();
     for (const auto& [id, session] : state_.locks().sessions()) {
-        const auto lease = leases_.find(id);
-        const bool is_over = lease != leases_.end() && lease->second.timer == 0;
-        if (!transaction_of(id) && !is_over) {
-            begin(session, slack);
+        if (!transaction_of(id)) {
+            begin(session, options_.lease_slack);
         }
     }
 }

@@ -2,7 +2,6 @@
 
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/transactions/driver.hpp"
-#include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -36,23 +35,6 @@ constexpr std::string_view paused_error = "an operator has paused the participan
 bool must_park(const VolatileBranch& branch) {
     return (branch.lane->is_cut || branch.lane->is_paused) && branch.transaction->saga &&
            begins_work(branch.operation) && !(branch.spec.step && branch.spec.step->joined);
-}
-
-/// A step on hold would keep its locks for as long as the decision waits for a paused participant.
-/// Returns that participant's step, or null.
-const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
-    const VolatileTransaction& transaction = *hold.transaction;
-    if (hold.step != StepState::reserving || transaction.begin.joined) {
-        return nullptr;
-    }
-    for (const VolatileBranch& other : transaction.branches) {
-        if (other.lane->is_paused && !undoes(other) &&
-            (transaction.saga->plan.open(progress_of(transaction)) & step_bit(step_of(other))) !=
-                0) {
-            return &other;
-        }
-    }
-    return nullptr;
 }
 
 } // namespace
@@ -129,14 +111,8 @@ std::vector<ParticipantCall> BranchCalls::take() {
             if (branch.lane->is_paused && branch.last_error.empty()) {
                 branch.last_error = paused_error;
             }
-            if (branch.lane->is_paused) { // earlier undos wait for this one only for a while
-                branch.transaction->driver->woken(*branch.transaction);
-            }
-        } else if (const VolatileBranch* paused = paused_step_beside(branch)) {
-            put_off(branch, "an operator has paused participant '" +
-                                paused->spec.participant.value() + "'");
         } else if (brings_result && !live_.may_get_result(*branch.transaction)) {
-            put_off(branch, "the results of other sagas fill transactions.max_pending_size");
+            wait_for_memory(branch);
         } else {
             depart(branch, false, calls);
         }
@@ -144,11 +120,11 @@ std::vector<ParticipantCall> BranchCalls::take() {
     return calls;
 }
 
-void BranchCalls::put_off(VolatileBranch& branch, std::string_view why) {
+void BranchCalls::wait_for_memory(VolatileBranch& branch) {
     constexpr Duration half_pause = std::chrono::milliseconds{500};
     scheduler_.finished(branch);
     if (branch.last_error.empty()) {
-        branch.last_error = why;
+        branch.last_error = "the results of other sagas fill transactions.max_pending_size";
     }
     pause(branch, half_pause + jitter_.up_to(half_pause));
 }

@@ -13,7 +13,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 
 namespace concordat::client {
 
@@ -26,7 +25,7 @@ public:
     [[nodiscard]] TransactionResult<void>
     run(const std::function<TransactionResult<void>(Saga&)>& work,
         const TransactionOptions& options);
-    /// Numbers a step that has no name.
+    /// Gives the step its name.
     [[nodiscard]] TransactionResult<std::string> step(StepOrder order);
     [[nodiscard]] const Xid& xid() const noexcept { return requests_.xid(); }
     [[nodiscard]] std::chrono::system_clock::time_point started() const noexcept {
@@ -45,9 +44,7 @@ private:
     const InteractiveSaga requests_;
     const std::chrono::milliseconds deadline_;
     std::chrono::system_clock::time_point started_;
-    bool is_forgotten_ = false; ///< committed, and its steps are no longer known
-    std::mutex mutex_;          ///< guards what follows
-    std::set<std::string> names_;
+    std::mutex mutex_; ///< guards what follows
     std::size_t begun_ = 0;
     std::size_t under_way_ = 0;
     std::vector<std::string> done_;

@@ -6,9 +6,8 @@
 
 namespace concordat::store {
 
-std::string encode_context(const BranchContext& context, vocabulary::Operation operation) {
+std::string encode_context(const BranchContext& context) {
     wire::BranchRequest request;
-    request.operation = operation;
     request.protocol = context.protocol;
     request.participant = context.participant;
     request.participants = context.peers;
@@ -17,11 +16,6 @@ std::string encode_context(const BranchContext& context, vocabulary::Operation o
     request.capability = context.capability;
     request.coordinators = context.coordinators;
     return wire::encode(request);
-}
-
-bool is_one_phase(std::string_view text) {
-    const auto request = wire::decode_request("x", 0, text);
-    return request && request->operation == wire::Operation::commit_one_phase;
 }
 
 std::optional<BranchContext> decode_context(std::string_view text) {

@@ -6,7 +6,6 @@
 // Threading: pure.
 
 #include <concordat/resource.hpp>
-#include <concordat/vocabulary.hpp>
 
 #include <optional>
 #include <string>
@@ -14,11 +13,7 @@
 
 namespace concordat::store {
 
-[[nodiscard]] std::string
-encode_context(const BranchContext& context,
-               vocabulary::Operation operation = vocabulary::Operation::prepare);
-/// Whether the text is the context of a commit in one phase.
-[[nodiscard]] bool is_one_phase(std::string_view text);
+[[nodiscard]] std::string encode_context(const BranchContext& context);
 /// Nothing: the text is no context.
 [[nodiscard]] std::optional<BranchContext> decode_context(std::string_view text);
 

@@ -51,14 +51,6 @@ ACCEPTORS = [
                     "false"),),
         others_ignored=True),
     Mutant(
-        "reserved_step_sealed", "S6", "a seal takes a step that is reserved and not yet confirmed for one that was never done",
-        "world", ("S1", "S3", "S4", "S6"),
-        (expression(STORED_ACCEPTORS, "store::is_one_phase(row.text(0, 0))", "false"),
-         expression("coordinator/core/transactions/saga/participant_steps.cpp",
-                    "branch.spec.step && branch.spec.step->hold ? run_closed(branch, {}, true) : ask_for_result(branch)",
-                    "run_closed(branch, {}, true)")),
-        others_ignored=True),
-    Mutant(
         "answers_before_the_flush", "Q1", "what a participant stores may be lost when its database crashes",
         "world", ("I", "S1"),
         (expression(BRANCHES, '"SET LOCAL synchronous_commit = off"',

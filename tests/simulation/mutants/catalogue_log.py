@@ -43,11 +43,7 @@ CONSENSUS_MUTANTS = [
     Mutant(
         "only_voter_keeps_its_term", "R9", "a node that votes alone leads again in the term of its last life",
         "restore", ("two nodes applied different entries", "I"),
-        (statement(CONSENSUS, "hard_state_ = {hard_state_.term + 1 + skipped, options_.id};", ""),)),
-    Mutant(
-        "only_voter_skips_no_terms", "C24", "an only voter with an old disk leads in a term that it has used before",
-        "operators", ("another history",),
-        (expression(CONSENSUS, "options_.seed % most_terms_skipped_alone", "Term{0}"),)),
+        (statement(CONSENSUS, "hard_state_ = {hard_state_.term + 1, options_.id};", ""),)),
     Mutant(
         "applied_before_committed", "I3", "entries are applied before a majority has them",
         "world", ("I3", _TWO_HISTORIES),

@@ -251,11 +251,9 @@ SagaProgress SagaDriver::progress(const VolatileTransaction& transaction) const 
 
 /// No participant says that the saga cannot be committed, but it need not wait for that: those that
 /// are silent are sealed when they answer, and undone.
-bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgress now) const {
+bool SagaDriver::may_give_up(const VolatileTransaction& transaction,
+                             const SagaProgress& now) const {
     const SagaPlan& plan = transaction.saga->plan;
-    if (const auto& why = transaction.saga->turned_back; why && turn_.now() >= why->gives_up_at) {
-        now.stuck = plan.all(); // also steps that are parked, queued or not begun
-    }
     // A group that is lost may have committed it. A person may know.
     const bool may_be_committed = plan.open(now) != 0 && state_.is_restored() &&
                                   !plan.decides_first() && !is_own(transaction, state_.epoch());
@@ -294,7 +292,6 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
         decide(transaction, Outcome::aborted);
     } else if (transaction.saga->turned_back) {
         start_compensation(transaction, now);
-        wake_when_stuck(transaction);
     } else {
         start(transaction, plan.to_start(now, false));
     }
@@ -457,7 +454,6 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
     }
     TurnedBack& why = transaction.saga->turned_back.emplace();
     why.reason = reason;
-    why.gives_up_at = turn_.now() + options_.silence_holds_up;
     why.detail = std::move(detail);
     live_.note(transaction, EventKind::turned_back, nullptr, why.detail);
     advance(transaction);

@@ -106,7 +106,8 @@ private:
     void start_compensation(VolatileTransaction& transaction, const SagaProgress& now);
     [[nodiscard]] bool is_stuck(const VolatileBranch& branch) const;
     [[nodiscard]] SagaProgress progress(const VolatileTransaction& transaction) const;
-    [[nodiscard]] bool may_give_up(const VolatileTransaction& transaction, SagaProgress now) const;
+    [[nodiscard]] bool may_give_up(const VolatileTransaction& transaction,
+                                   const SagaProgress& now) const;
     void advance(VolatileTransaction& transaction);
     void start(VolatileTransaction& transaction, StepSet steps);
     [[nodiscard]] bool was_never_called(const VolatileBranch& branch) const;

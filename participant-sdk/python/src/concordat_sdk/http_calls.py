@@ -9,6 +9,7 @@ import asyncio
 import functools
 import http.client
 import io
+import json
 import socket
 import ssl
 import urllib.error
@@ -17,8 +18,6 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
-
-from concordat_sdk._internal import numbers
 
 NOT_SENT = (ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError)  # no connection was made
 MAX_ANSWER = 64 << 20
@@ -181,7 +180,7 @@ def _within_limit(size: int) -> int:
 
 def _response(parts: SplitResult, status: int, text: bytes) -> Response:
     try:
-        body = numbers.loads(text or b"{}")
+        body = json.loads(text.removeprefix(b"\xef\xbb\xbf") or b"{}")
     except ValueError:
         body = None
     return Response(status, body if isinstance(body, dict) else {}, f"{parts.netloc} answered {status}")

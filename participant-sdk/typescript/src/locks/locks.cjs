@@ -100,12 +100,7 @@ class Locks {
    * @param {AcquireOptions} [options]
    */
   async withLock(wanted, work, options) {
-    const lock = await this.acquire(wanted, options);
-    return this.#hold(lock, async () => {
-      const value = await work(lock);
-      if (Lock.wasLost(lock)) throw new LockError("lock-lost", "the lock was lost before the work ended");
-      return value;
-    });
+    return this.#hold(await this.acquire(wanted, options), work);
   }
 
   /** @param {string} name @param {(lock: Held) => unknown} work */
@@ -144,7 +139,7 @@ class Locks {
       await this.#request({ method: "POST", path, body: JSON.stringify({ name: key }), expects: "done" });
       return true;
     };
-    return this.acquire(name, options).then((lock) => this.#hold(lock, unlessDone));
+    return this.withLock(name, unlessDone, options);
   }
 
   /** @param {string} name */

@@ -2,9 +2,7 @@
 
 /** @import { Reservation } from "../index.cjs" */
 
-/**
- * @typedef {((tx: any, payload: any, result?: any) => unknown) & { schemas?: { payload?: any, result?: any } }} Work
- */
+/** @typedef {(tx: any, payload: any, result?: any) => unknown} Work */
 
 class Functions {
   /** @type {Map<string, Work>} */

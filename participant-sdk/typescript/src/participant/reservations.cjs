@@ -1,23 +1,17 @@
 // Reservations: a prepare reserves, a commit confirms, and an abort releases. Each commits its work at once.
 const { TryLater } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
-const { DEFAULT_JSON, acceptable, validate } = require("../shared/json.cjs");
+const { validate } = require("../shared/json.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { isUndo } = require("./branch.cjs");
 const { nameOf } = require("./prepared_branches.cjs");
-const { checkIntegers, isVote } = require("./routes.cjs");
+const { isVote } = require("./routes.cjs");
 
 /** @import { Reservation } from "../index.cjs" */
 /** @import { Protocol } from "./protocol.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
 const OPERATIONS = ["prepare", "commit", "abort", "commit-one-phase"];
-
-/** @param {Call} call @param {Reservation<any, any>} reservation */
-async function payloadOf(call, { payload: schema }) {
-  checkIntegers(call, schema);
-  return validate(schema, call.payload, "payload");
-}
 
 class Reservations {
   #protocol;
@@ -54,7 +48,7 @@ class Reservations {
     const { releaseWhenBegun = false } = reservation;
     if (!(await protocol.database.isCurrent())) throw new TryLater(1000, await protocol.database.problem(true));
     // A payload that does not fit could never be released, so it does not count as begun.
-    const fits = await payloadOf(call, reservation).then(
+    const fits = await validate(reservation.payload, call.payload, "payload").then(
       () => true,
       () => false,
     );
@@ -90,10 +84,6 @@ class Reservations {
     const { json, prepared } = this.#protocol;
     const entry = { ...this.#protocol.entry(call) }; // before the function can change the payload
     let text = "null";
-    const stored = async () => {
-      const [schema, value] = [reservation.payload, json.parse(text)];
-      return validate(schema, json === DEFAULT_JSON ? await acceptable(schema, value) : value, "payload");
-    };
     const attempt = await this.#protocol.attempt(call, {
       claim: async (calls) => {
         const claim = await calls.claimReservation(entry);
@@ -101,8 +91,8 @@ class Reservations {
         return claim !== null;
       },
       work: async (tx) => {
-        const payload = name === "reserve" ? payloadOf(call, reservation) : stored();
-        await awaitQueries(reservation[name](tx, await payload));
+        const payload = name === "reserve" ? call.payload : json.parse(text);
+        await awaitQueries(reservation[name](tx, await validate(reservation.payload, payload, "payload")));
       },
       leave: (calls) => calls.leaveReservation(entry),
     });

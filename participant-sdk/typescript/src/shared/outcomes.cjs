@@ -32,8 +32,6 @@ class OutcomeUnknown extends TransactionError {}
 
 class SagaStopped extends TransactionError {}
 
-class AlreadyCommitted extends SagaStopped {}
-
 class NotBegun extends TransactionError {}
 
 /** @param {string} xid */
@@ -44,7 +42,6 @@ function checkXid(xid) {
 }
 
 exports.Aborted = Aborted;
-exports.AlreadyCommitted = AlreadyCommitted;
 exports.NotBegun = NotBegun;
 exports.OutcomeUnknown = OutcomeUnknown;
 exports.SagaStopped = SagaStopped;

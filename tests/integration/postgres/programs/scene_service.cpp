@@ -136,9 +136,7 @@ Submission submission_of(const Json& call) {
 
 ClientResult<TransactionStatus> ask(const Json& call, const Xid& xid) {
     const milliseconds deadline(call.at("deadline_ms").get<long>());
-    Client client({.coordinators = call.at("coordinators"),
-                   .deadline = deadline,
-                   .reserve_retry_xids = call.value("reserve_retry_xids", false)});
+    Client client({.coordinators = call.at("coordinators"), .deadline = deadline});
     const std::string method = call.at("method");
     if (method == "status") {
         return client.get(xid);
@@ -168,7 +166,6 @@ Json call_client(const Json& call) {
     }
     if (!done) {
         return {{"result", done.error().effect == Effect::none ? "not_begun" : "unknown"},
-                {"xid", done.error().xid},
                 {"error", done.error().detail}};
     }
     const std::optional<Outcome> outcome = done->outcome;

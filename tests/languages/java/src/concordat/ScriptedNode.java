@@ -28,8 +28,7 @@ final class ScriptedNode implements AutoCloseable {
                         JsonNode body = Json.MAPPER.readTree(exchange.getRequestBody());
                         requests.add(Map.entry(path, body));
                         String answer = script.apply(path, body).replace('\'', '"');
-                        exchange.sendResponseHeaders(
-                                body.path("joined").asBoolean() ? 201 : 200, 0);
+                        exchange.sendResponseHeaders(200, 0);
                         exchange.getResponseBody().write(answer.getBytes(StandardCharsets.UTF_8));
                     }
                 });
@@ -37,9 +36,7 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     Client client() {
-        return Client.builder("http://127.0.0.1:" + server.getAddress().getPort())
-                .requireOutside(true)
-                .build();
+        return new Client("http://127.0.0.1:" + server.getAddress().getPort());
     }
 
     /** Returns the bodies that were sent to paths with this ending, without repetitions. */

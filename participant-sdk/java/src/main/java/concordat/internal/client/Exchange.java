@@ -63,8 +63,9 @@ public final class Exchange {
                 throw exceptions.outcomeUnknown().apply(xid, "the thread was interrupted");
             } catch (ExecutionException e) {
                 if (e.getCause() instanceof TransactionException failure) {
-                    // The caller's stack says more than that of a pool's thread.
-                    failure.fillInStackTrace();
+                    failure.fillInStackTrace(); // the caller's stack says more than that of a
+                    // pool's
+                    // thread
                     throw failure;
                 }
                 throw new IllegalStateException(e.getCause());

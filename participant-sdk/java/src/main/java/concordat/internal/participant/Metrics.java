@@ -125,10 +125,6 @@ public final class Metrics {
         }
     }
 
-    public void countAlarm() {
-        alarms.increment();
-    }
-
     public void countOverload() {
         notDone.get("overloaded").increment();
     }
