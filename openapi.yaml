@@ -668,6 +668,14 @@ paths:
       - operator
       parameters:
       - $ref: '#/components/parameters/Xid'
+      - name: Idempotency-Key
+        in: header
+        description: Requests with the same key, participant and payload enlist one branch in this transaction. Nodes
+          before 0.6.0 ignore the key.
+        schema:
+          type: string
+          minLength: 1
+          maxLength: 255
       requestBody:
         required: true
         content:
@@ -1207,6 +1215,7 @@ paths:
     post:
       operationId: settleStep
       summary: Say that a step of a saga, or its undo, was seen to by hand
+      description: With the step "0" and force, it aborts a submitted transaction of one branch without a seal.
       tags:
       - transactions
       x-roles:
@@ -1918,7 +1927,8 @@ paths:
       operationId: renewSession
       summary: Renew a session
       description: Every third of its ttl. Whoever hears nothing for the whole ttl, counted from when he sent the
-        last renewal that was answered, has lost his locks.
+        last renewal that was answered, has lost his locks. The leader answers only if a majority has
+        recently confirmed it.
       tags:
       - locks
       x-roles:
@@ -2708,7 +2718,8 @@ paths:
       operationId: pauseParticipant
       summary: Give a participant no new work
       description: New branches and joining parts that name it get 409 participant-paused. Steps and undos of sagas
-        wait. Transactions that have begun run to their end. The pause survives changes of leader and new registrations.
+        wait, and so do their steps on hold elsewhere. An interactive saga that holds already gets 409 for its step.
+        Transactions that have begun run to their end. The pause survives changes of leader and new registrations.
       tags:
       - participants
       x-roles:
@@ -4764,7 +4775,7 @@ paths:
         '401':
           $ref: '#/components/responses/NotACoordinator'
         '409':
-          description: Refused for good.
+          description: The branch is prepared. The coordinator repeats commit-one-phase to learn its outcome.
           content:
             application/json:
               schema:
@@ -6222,6 +6233,11 @@ components:
         undo:
           type: boolean
           description: It is about the undo of the step.
+        call:
+          type: integer
+          minimum: 0
+          description: The call in doubt, as the step shows it. With done false, an answer for another call gets 409.
+            Without call, the answer counts for the latest one, so do not repeat it.
         done:
           type: boolean
           description: 'Whether the call has happened. false: it is made again if it is still needed.'
@@ -6359,6 +6375,9 @@ components:
         undo:
           type: boolean
           description: true if it is the undo of the step that is in doubt.
+        call:
+          type: integer
+          description: Names the call that is in doubt. Pass it with the answer. A new leader gives another name.
         delayed:
           type: boolean
           description: true while this step of a saga waits for its delay. Only the leader knows that.

@@ -4,7 +4,7 @@
 # concordat_dep::threads      POSIX threads
 # concordat_dep::boost        Boost >= 1.81, headers only                Asio, Beast
 # concordat_dep::openssl      OpenSSL 3 (ssl and crypto)                TLS, SHA-256
-# concordat_dep::raft         libraft >= 0.22                           consensus; only coordinator/log
+# concordat_dep::raft         libraft 0.22.1, static                    consensus; only coordinator/log
 # concordat_dep::jemalloc     jemalloc 5                                the allocator of concordatd
 # concordat_dep::zlib         zlib                                      compressed answers; only coordinator/http
 # concordat_dep::pqxx         libpqxx 6.4 or newer                      PostgreSQL, C++
@@ -31,7 +31,12 @@ find_package(prometheus-cpp CONFIG REQUIRED COMPONENTS core)
 find_package(CLI11 2 REQUIRED)
 find_package(yaml-cpp REQUIRED)
 
-concordat_pkg_config_dependency(raft "raft>=0.22")
+# coordinator/log/consensus writes libraft's own fields, so only the version that it was read against will do.
+# The shared library does not tell its version, and an update of the system could replace it.
+pkg_check_modules(CONCORDAT_RAFT REQUIRED "raft=0.22.1")
+find_library(CONCORDAT_RAFT_ARCHIVE libraft.a PATHS "${CONCORDAT_RAFT_LIBDIR}" NO_DEFAULT_PATH REQUIRED)
+concordat_dependency(raft "${CONCORDAT_RAFT_ARCHIVE}")
+target_include_directories(concordat_dep::raft INTERFACE ${CONCORDAT_RAFT_INCLUDE_DIRS})
 concordat_pkg_config_dependency(jemalloc "jemalloc>=5")
 concordat_pkg_config_dependency(zlib "zlib>=1.2")
 # Its lite runtime would do, but the exporter of spans loads the whole, and two in one process disagree.

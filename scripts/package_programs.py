@@ -40,8 +40,8 @@ LOADED_LATER = (
     # A name service of an older system may ask for these. The system's own copies do not fit our glibc.
     *("libdl.so.2", "libpthread.so.0", "libresolv.so.2", "librt.so.1"),
 )
-# The compiler copies code from these headers into the programs, so their notices belong to the archive too.
-COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp")
+# The programs contain code from the packages of these headers, so their notices belong to the archive too.
+COMPILED_IN = ("boost/version.hpp", "CLI/CLI.hpp", "nlohmann/json.hpp", "raft.h")
 # Debian's notices refer to the full texts in this folder.
 LICENCE_TEXTS = Path("/usr/share/common-licenses")
 

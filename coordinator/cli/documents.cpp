@@ -108,9 +108,10 @@ void print_branches(const Json& transaction) {
     for (const Json& branch : items(transaction, "branches")) {
         if (cell(branch, "phase") == "in_doubt") {
             fmt::print("\nLook into the books of {}, and say what you find:\n"
-                       "  concordat txn answer {} --step {}{} --done|--not-done --reason TEXT\n",
+                       "  concordat txn answer {} --step {}{} --done|--not-done --reason TEXT{}\n",
                        cell(branch, "participant"), cell(transaction, "xid"), cell(branch, "step"),
-                       flag(branch, "undo") ? " --undo" : "");
+                       flag(branch, "undo") ? " --undo" : "",
+                       branch.contains("call") ? " --call " + cell(branch, "call") : "");
         }
     }
 }
@@ -214,11 +215,15 @@ std::string settlement_body(const std::string& step, const std::string& reason, 
 }
 
 std::string answer_body(const AnswerArguments& arguments) {
-    return reason_body(arguments.reason,
-                       {{"step", Json(arguments.step).dump()},
-                        {"undo", Json(arguments.undo).dump()},
-                        {"done", Json(arguments.is_done).dump()},
-                        {"result", arguments.result.empty() ? "null" : arguments.result}});
+    std::string body = reason_body(
+        arguments.reason, {{"step", Json(arguments.step).dump()},
+                           {"undo", Json(arguments.undo).dump()},
+                           {"done", Json(arguments.is_done).dump()},
+                           {"result", arguments.result.empty() ? "null" : arguments.result}});
+    if (arguments.call != 0) { // nodes before 0.6.0 reject the member
+        body.insert(1, fmt::format(R"("call":{},)", arguments.call));
+    }
+    return body;
 }
 
 std::optional<TransactionFacts> transaction_facts(const std::string& body) {

@@ -60,6 +60,7 @@ struct AnswerArguments {
     bool is_done = false;
     std::string result; ///< JSON text; empty: none
     std::string reason;
+    std::uint64_t call = 0; ///< 0: not named
 };
 [[nodiscard]] std::string answer_body(const AnswerArguments& arguments);
 

@@ -195,6 +195,7 @@ void add_answer(CommandLine& line, CLI::App& group) {
     command.add_option("XID", arguments->xid)->required();
     command.add_option("--step", answer.step, "Its name")->required();
     command.add_flag("--undo", answer.undo, "It is about the undo of the step");
+    command.add_option("--call", answer.call, "The call in doubt, as `txn get` names it");
     auto* done = command.add_flag("--done", answer.is_done, "It has happened");
     command.add_option("--result", answer.result, "With --done: the step's result, as JSON")
         ->needs(done);

@@ -19,13 +19,13 @@ function resultOf(typed) {
 }
 
 /** What an operator finds in the books of a plain service. @param {string} path @param {any} branch @param {() => void} again */
-function answers(path, { step, participant, undo = false, last_error = "" }, again) {
+function answers(path, { step, participant, undo = false, call: id, last_error = "" }, again) {
   const call = undo ? t("undoOf", { step }) : step;
   return [true, false].map((done) => button({
     name: t(done ? "answerDone" : "answerNotDone", { call }), path: `${path}/answer`, method: "POST", done: again,
     does: t(done ? "answerDoneDoes" : "answerNotDoneDoes", { name: participant, why: last_error }),
     fields: done && !undo ? [{ name: "result", label: t("resultLabel"), value: "null" }] : [],
-    body: (reason, { result = "null" }) => ({ step, undo, done, result: resultOf(result), reason }),
+    body: (reason, { result = "null" }) => ({ step, undo, call: id, done, result: resultOf(result), reason }),
   }));
 }
 

@@ -135,6 +135,7 @@ struct AnswerRequest {
     SharedBytes result; ///< raw JSON text, or null
     std::string who;
     std::string why;
+    std::optional<std::uint64_t> call{}; ///< see BranchView
 };
 /// A plain service posts to the address that it got with a call.
 struct HookRequest {
@@ -267,6 +268,8 @@ struct BranchView {
     bool is_delayed = false; ///< sagas: its turn has come, and its delay has not passed
     /// With the timeline: the steps that it waits for, unless those are all earlier ones.
     std::optional<StepSet> after{};
+    /// Names the call that is in doubt, so that a repeated answer does not count for the next one.
+    std::optional<std::uint64_t> call{};
 };
 
 struct TransactionView {

@@ -28,8 +28,9 @@ std::size_t of(const Step& step) {
 }
 
 std::size_t of(const BranchSpec& branch) {
-    const auto& [participant, payload, call_timeout, step] = branch;
-    return sum(participant, payload, call_timeout) + (step ? of(*step) : 0);
+    const auto& [participant, payload, call_timeout, step, enlist_key] = branch;
+    return sum(participant, payload, call_timeout) + (step ? of(*step) : 0) +
+           (enlist_key != 0 ? of(enlist_key) : 0);
 }
 
 std::size_t of(const LockWish& lock) {

@@ -73,6 +73,9 @@ struct BranchSpec {
     SharedBytes payload;                  ///< raw JSON text, passed through untouched
     std::optional<Duration> call_timeout; ///< per call; the participant's default when absent
     std::shared_ptr<const Step> step{};   ///< sagas only, and there always
+    /// A hash of the Idempotency-Key with which it was enlisted; 0: none. Only the leader reads it,
+    /// so nodes that overlook it reach the same decisions.
+    std::uint64_t enlist_key = 0;
 };
 
 using Metadata = std::map<std::string, std::string>;

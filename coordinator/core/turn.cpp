@@ -67,8 +67,8 @@ void Turn::follow(std::optional<NodeId> leader) {
 }
 
 void Turn::answer_all_who_wait() {
-    for (const Waiters& waiters : for_entries_) {
-        answer_on_loss(waiters, true);
+    for (const TakenEntry& entry : for_entries_) {
+        answer_on_loss(entry.waiters, true);
     }
     answer_on_loss(for_next_entry_, false);
     for_entries_.clear();
@@ -156,9 +156,9 @@ std::vector<Command> Turn::take_entry() {
     std::vector<Command> entry = std::exchange(proposed_, std::move(rest));
     proposed_.reserve(std::min(entry.size(), usual_entry_commands));
     proposed_bytes_ = size_of(proposed_);
-    for_entries_.emplace_back();
+    for_entries_.push_back({now_, {}});
     if (proposed_.empty()) {
-        for_entries_.back().swap(for_next_entry_);
+        for_entries_.back().waiters.swap(for_next_entry_);
     } else {
         // They stay: what they wait for is not later than the last part of the turn.
         for (Waiter& waiter : for_next_entry_) {
@@ -180,7 +180,7 @@ void Turn::give_back(AppendRefusal why, std::vector<Command>&& refused) {
     std::ranges::move(proposed_, std::back_inserter(refused));
     proposed_ = std::move(refused);
     proposed_bytes_ = size_of(proposed_);
-    Waiters waiters = std::move(for_entries_.back());
+    Waiters waiters = std::move(for_entries_.back().waiters);
     for_entries_.pop_back();
     std::ranges::move(for_next_entry_, std::back_inserter(waiters));
     for_next_entry_ = std::move(waiters);
@@ -192,7 +192,8 @@ void Turn::give_back(AppendRefusal why, std::vector<Command>&& refused) {
 
 void Turn::own_entry_applied() {
     CONCORDAT_ASSERT(!for_entries_.empty());
-    Waiters waiters = std::move(for_entries_.front());
+    Waiters waiters = std::move(for_entries_.front().waiters);
+    confirmed_at_ = for_entries_.front().at;
     for_entries_.pop_front();
     count_gone(static_cast<std::size_t>(std::ranges::count_if(waiters, &Waiter::is_client)));
     for (Waiter& waiter : waiters) {
@@ -230,7 +231,7 @@ void Turn::forget(RequestToken token) {
         }));
     };
     drop(for_next_entry_);
-    std::ranges::for_each(for_entries_, drop);
+    std::ranges::for_each(for_entries_, drop, &TakenEntry::waiters);
 }
 
 void Turn::reject(RequestToken token, RejectCode code, std::string detail, std::optional<Xid> xid) {

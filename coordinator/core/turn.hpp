@@ -97,6 +97,9 @@ public:
     [[nodiscard]] bool applied(const LeaderEpoch& epoch);
     /// The oldest entry of this leadership that was in flight is applied: who waits for it goes on.
     void own_entry_applied();
+    /// When the last such entry was taken. A majority followed this node after that moment, so no
+    /// later leader was elected before it, however long the acknowledgements took.
+    [[nodiscard]] Instant confirmed_at() const noexcept { return confirmed_at_; }
 
     // Clients.
 
@@ -138,6 +141,10 @@ private:
         bool is_client = true;
     };
     using Waiters = std::vector<Waiter>;
+    struct TakenEntry {
+        Instant at;
+        Waiters waiters;
+    };
 
     void answer_on_loss(const Waiters& waiters, bool was_appended);
     /// Bytes that an entry may have.
@@ -164,7 +171,8 @@ private:
     AppendRefusal held_because_ = AppendRefusal::overloaded;
 
     Waiters for_next_entry_;
-    std::deque<Waiters> for_entries_; ///< of this leadership and in flight, the oldest first
+    std::deque<TakenEntry> for_entries_; ///< of this leadership and in flight, the oldest first
+    Instant confirmed_at_{};
     std::size_t waiting_ = 0;
     std::vector<std::pair<RequestToken, Reply>> replies_;
 };

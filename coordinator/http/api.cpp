@@ -60,8 +60,7 @@ bool is_about_known_work(std::string_view route) {
 }
 
 /// Twice is the same as once: it reads, or xid, step, key, session or claim say which request it
-/// is. The key says it of a submission only; another branch of the same request would be one more
-/// branch.
+/// is. The key says it of a submission only: a leader before 0.6.0 ignores that of an enlistment.
 bool may_be_repeated(const Exchange& exchange) {
     const transport::Request& request = exchange.request;
     const std::string_view route = exchange.route->pattern;

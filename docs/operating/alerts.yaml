@@ -24,6 +24,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A participant refused or lost a branch whose commit was decided
+      - alert: ConcordatBranchInDoubt
+        expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A branch at a service has had no outcome for five minutes, and keeps its locks
       - alert: ConcordatTransactionsNeedAttention
         expr: max by (job, group) (concordat_transactions_needing_attention) > 0
         for: 5m

@@ -6,7 +6,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/client"
@@ -26,6 +28,11 @@ type ClientOptions struct {
 	Propagator Propagator
 	// Name is what operators see as the caller in joined transactions. It matches [a-z0-9-]{1,63}.
 	Name string
+	// ReserveRetryXIDs is needed if any client uses ConflictRetries. Then no new xid may end like ".2", and Status
+	// and Abort follow the runs.
+	ReserveRetryXIDs bool
+	// RequireOutside makes a submission or saga inside joined work fail. By default the client warns once.
+	RequireOutside bool
 }
 
 // Client starts transactions. Any goroutine may use it.
@@ -51,7 +58,7 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 // The error is a [*TransactionError] of the kind [ErrAborted], [ErrOutcomeUnknown] or [ErrNotBegun], or the error of
 // encoding/json for a payload.
 func (c *Client) Submit(ctx context.Context, xid string, submission Submission) (*Committed, error) {
-	handle, err := c.newHandle(xid, submission, submission.WaitFor)
+	handle, err := c.newHandle(ctx, xid, submission, submission.WaitFor)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +72,7 @@ func (c *Client) Start(ctx context.Context, xid string, submission Submission) (
 	if waitFor == WaitForBegun {
 		waitFor = ""
 	}
-	handle, err := c.newHandle(xid, submission, waitFor)
+	handle, err := c.newHandle(ctx, xid, submission, waitFor)
 	if err != nil {
 		return nil, err
 	}
@@ -87,17 +94,46 @@ func (c *Client) Start(ctx context.Context, xid string, submission Submission) (
 func (c *Client) Status(ctx context.Context, xid string) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
 	defer cancel()
-	return c.status(ctx, xid)
-}
-
-func (c *Client) status(ctx context.Context, xid string) (*Status, error) {
-	exchange := c.nodes.NewExchange(http.MethodGet, xid, "", nil)
-	exchange.Failure.Kind = ErrOutcomeUnknown
-	found, err := answerOf(ctx, exchange, client.HasState)
+	found, err := c.read(ctx, xid)
+	for err == nil && c.options.ReserveRetryXIDs && found.NextXID(xid) != "" {
+		later, laterErr := c.read(ctx, found.NextXID(xid))
+		if errors.Is(laterErr, ErrNotFound) {
+			break
+		}
+		xid = found.NextXID(xid)
+		found, err = later, laterErr
+	}
 	if err != nil {
 		return nil, err
 	}
 	return statusOf(found, xid), nil
+}
+
+func (c *Client) read(ctx context.Context, xid string) (*client.Document, error) {
+	exchange := c.nodes.NewExchange(http.MethodGet, xid, "", nil)
+	exchange.Failure.Kind = ErrOutcomeUnknown
+	return answerOf(ctx, exchange, client.HasState)
+}
+
+const nested = "this transaction would stay if the joined transaction around it aborts: begin it with Outside(ctx)"
+
+var warnOfNested sync.Once
+
+// checkNew applies RequireOutside and ReserveRetryXIDs, or warns where they are missing.
+func (c *Client) checkNew(ctx context.Context, xid string, conflictRetries int) error {
+	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
+		if c.options.RequireOutside {
+			return notBegun(xid, nested)
+		}
+		warnOfNested.Do(func() { slog.Warn("concordat: " + xid + ": " + nested) })
+	}
+	if c.options.ReserveRetryXIDs && client.RunNumber.MatchString(xid) {
+		return notBegun(xid, client.ReservedXID)
+	}
+	if !c.options.ReserveRetryXIDs && conflictRetries > 0 {
+		client.WarnUnreserved()
+	}
+	return nil
 }
 
 // Abort aborts a transaction that is not decided yet. It returns nil if the outcome is an abort. Otherwise the error
@@ -105,7 +141,17 @@ func (c *Client) status(ctx context.Context, xid string) (*Status, error) {
 func (c *Client) Abort(ctx context.Context, xid string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.options.Deadline)
 	defer cancel()
-	found, err := answerOf(ctx, c.nodes.NewExchange(http.MethodPost, xid, "/abort", []byte("{}")), client.HasOutcome)
+	abort := func(run string) (*client.Document, error) {
+		return answerOf(ctx, c.nodes.NewExchange(http.MethodPost, run, "/abort", []byte("{}")), client.HasOutcome)
+	}
+	found, err := abort(xid)
+	for run := xid; err == nil && c.options.ReserveRetryXIDs && found.NextXID(run) != ""; {
+		run = found.NextXID(run) // it may still come
+		_, why := answerOf(ctx, c.nodes.NewExchange(http.MethodPut, run, "", []byte(client.Blocker)), client.HasState)
+		if found, err = abort(run); errors.Is(err, ErrNotFound) {
+			return &TransactionError{XID: xid, Reason: cmp.Or(why, err).Error(), kind: ErrOutcomeUnknown}
+		}
+	}
 	if err == nil && found.Outcome == shared.Committed {
 		return &TransactionError{XID: xid, Reason: "the decision came before the abort", kind: ErrAlreadyCommitted}
 	}
@@ -125,11 +171,14 @@ type Handle struct {
 	hasBegun bool
 }
 
-func (c *Client) newHandle(xid string, submission Submission, waitFor string) (*Handle, error) {
+func (c *Client) newHandle(ctx context.Context, xid string, submission Submission, waitFor string) (*Handle, error) {
 	handle := &Handle{XID: xid, client: c, waitFor: waitFor, timeout: c.options.Deadline}
 	handle.runs = 1 + max(0, submission.ConflictRetries)
 	if !shared.ValidXID.MatchString(xid) || !shared.ValidXID.MatchString(handle.xidOfRun(handle.runs)) {
 		return nil, notBegun(xid, shared.InvalidXID)
+	}
+	if err := c.checkNew(ctx, xid, submission.ConflictRetries); err != nil {
+		return nil, err
 	}
 	if submission.Steps != nil {
 		handle.timeout += time.Duration(submission.Timeout)
@@ -151,6 +200,20 @@ func (h *Handle) xidOfRun(run int) string {
 func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
+	result, err := h.repeatAfterConflicts(ctx)
+	var failure *TransactionError
+	isUnknown := errors.As(err, &failure) && errors.Is(err, ErrOutcomeUnknown)
+	if isUnknown && h.client.options.ReserveRetryXIDs && failure.XID != h.XID {
+		found, _ := h.client.read(ctx, failure.XID) // an abort may have taken the xid of the run
+		if found != nil && found.Outcome == shared.Aborted && found.NextXID(failure.XID) == "" {
+			return resultOf(found, failure.XID)
+		}
+		failure.XID = h.XID // which the caller must repeat
+	}
+	return result, err
+}
+
+func (h *Handle) repeatAfterConflicts(ctx context.Context) (*Committed, error) {
 	for run := 1; ; run++ {
 		result, err := h.submit(ctx, run)
 		var failure *TransactionError
@@ -158,7 +221,7 @@ func (h *Handle) Result(ctx context.Context) (*Committed, error) {
 			return result, err
 		}
 		if failure.isForgotten { // it was a conflict if the next run exists
-			if _, statusErr := h.client.status(ctx, h.xidOfRun(run+1)); errors.Is(statusErr, ErrNotFound) {
+			if _, statusErr := h.client.read(ctx, h.xidOfRun(run+1)); errors.Is(statusErr, ErrNotFound) {
 				return nil, err
 			} else if statusErr != nil {
 				return nil, statusErr

@@ -146,6 +146,11 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 				_ = adapters.Ping(ctx, p.decisions.Query) // database/sql is pinned from the second statement on
 			}
 			p.logProblem(ctx)
+			p.loops.Add(1)
+			go func() { // it may wait for the application's pool
+				defer p.loops.Done()
+				p.warnOfPooler(ctx)
+			}()
 		}
 		branches.Register(ctx, p.registrations)
 		branches.RecoverPrepared(ctx)

@@ -17,11 +17,11 @@ type reservationCall[Tx any] struct {
 	*protocol[Tx]
 	*participant.Call
 	name      string
-	functions *Reservation[Tx, json.RawMessage]
+	functions *rawReservation[Tx]
 }
 
 func (p *protocol[Tx]) serveReservation(
-	ctx context.Context, c *participant.Call, name string, functions *Reservation[Tx, json.RawMessage],
+	ctx context.Context, c *participant.Call, name string, functions *rawReservation[Tx],
 ) (string, error) {
 	r := reservationCall[Tx]{p, c, name, functions}
 	switch {
@@ -50,7 +50,8 @@ func (p *protocol[Tx]) ReservationNames() (names []string) {
 
 // reserve returns the answer to a prepare.
 func (r reservationCall[Tx]) reserve(ctx context.Context) (string, error) {
-	answer, err := r.db.EnterReservation(ctx, r.pool, r.Call, r.functions.ReleaseWhenBegun)
+	isBegun := r.functions.ReleaseWhenBegun && r.functions.fits(r.Payload()) // or a release would get a rounded id
+	answer, err := r.db.EnterReservation(ctx, r.pool, r.Call, isBegun)
 	if err != nil {
 		return "", r.beforeWork(r.Call, err)
 	}

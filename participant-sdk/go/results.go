@@ -21,7 +21,8 @@ var (
 	ErrNotBegun = client.ErrNotBegun
 	// ErrNotFound means that the coordinators do not know the xid.
 	ErrNotFound = client.ErrNotFound
-	// ErrAlreadyCommitted means that an abort came too late.
+	// ErrAlreadyCommitted means that an abort came too late. A stopped saga also matches it if an earlier run has
+	// committed and its results are forgotten.
 	ErrAlreadyCommitted = client.ErrAlreadyCommitted
 	// ErrSagaStopped means that a run of [Client.Saga] could not go on, and has decided nothing. Another run with the
 	// same xid can continue the saga until its timeout.
@@ -113,8 +114,7 @@ func resultOf(d *client.Document, xid string) (*Committed, error) {
 	if d.Outcome != shared.Aborted {
 		return &Committed{xid, d.Results(), d.Text, d.IsComplete(), d.Outcome != shared.Committed}, nil
 	}
-	isForgotten := d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.IsConflict()
-	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), isForgotten}
+	return nil, &TransactionError{xid, d.AbortReason(), ErrAborted, nil, d.IsConflict(), d.IsReasonForgotten()}
 }
 
 func statusOf(d *client.Document, xid string) *Status {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,19 +20,21 @@ import (
 var donePhases = []string{"done", "prepared", "committing", shared.Committed}
 
 // Saga is one run of the function of [Client.Saga]. Its steps are named "1", "2" and so on, in the order of the calls.
-// Any goroutine may use it, but that order must be the same in each run.
+// Any goroutine may use it, but that order must be the same in each run, except for [Saga.NamedStep].
 type Saga struct {
 	// XID identifies the saga.
 	XID string
 	// Started is the time at which the first run has opened the saga.
 	Started time.Time
 
-	client   *Client
-	mutex    sync.Mutex
-	count    int
-	underWay int
-	done     []string
-	ending   error // the stop or abort that the run has met
+	client      *Client
+	isForgotten bool // an earlier run has committed, and its steps are no longer known
+	mutex       sync.Mutex
+	count       int
+	names       []string
+	underWay    int
+	done        []string
+	ending      error // the stop or abort that the run has met
 }
 
 // Saga runs the function as a saga, and commits when it returns nil. A further call with the same xid and options
@@ -44,6 +47,9 @@ type Saga struct {
 func (c *Client) Saga(
 	ctx context.Context, xid string, options TransactionOptions, run func(ctx context.Context, saga *Saga) error,
 ) error {
+	if err := c.checkNew(ctx, xid, 0); err != nil {
+		return err
+	}
 	opened, err := c.openSaga(ctx, xid, options, false)
 	if err == nil {
 		_, err = resultOf(opened, xid)
@@ -51,7 +57,7 @@ func (c *Client) Saga(
 	if err != nil {
 		return err
 	}
-	saga := &Saga{XID: xid, client: c}
+	saga := &Saga{XID: xid, client: c, isForgotten: opened.Outcome == shared.Committed && len(opened.Branches) == 0}
 	saga.Started, _ = time.Parse(time.RFC3339, opened.CreatedAt)
 	err = run(ctx, saga)
 	done, ending := saga.close()
@@ -83,8 +89,19 @@ func (s *Saga) Hold(ctx context.Context, participant string, payload any) error 
 	return s.run(ctx, SagaStep{Participant: participant, Payload: payload, Hold: true}, nil)
 }
 
+// NamedStep is [Saga.Step] for steps whose order can change. The name must be unique in the saga.
+func (s *Saga) NamedStep(ctx context.Context, name, participant string, payload, compensation, result any) error {
+	return s.run(ctx, SagaStep{Name: name, Participant: participant, Payload: payload, Compensation: compensation},
+		result)
+}
+
+// NamedHold is [Saga.Hold] with a name, as in [Saga.NamedStep].
+func (s *Saga) NamedHold(ctx context.Context, name, participant string, payload any) error {
+	return s.run(ctx, SagaStep{Name: name, Participant: participant, Payload: payload, Hold: true}, nil)
+}
+
 func (s *Saga) run(ctx context.Context, step SagaStep, result any) (err error) {
-	if step.Name, err = s.nextName(); err != nil {
+	if step.Name, err = s.nextName(step.Name); err != nil {
 		return err
 	}
 	err = s.perform(ctx, step, result)
@@ -101,14 +118,22 @@ func (s *Saga) run(ctx context.Context, step SagaStep, result any) (err error) {
 	return err
 }
 
-func (s *Saga) nextName() (string, error) {
+func (s *Saga) nextName(given string) (string, error) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
+	isNumber := given != "" && strings.Trim(given, "0123456789") == ""
+	if s.ending == nil && (isNumber || slices.Contains(s.names, given)) {
+		s.ending = s.stopped(errors.New("the step name " + given + " is a number, or is used twice"))
+	}
 	if s.ending != nil {
 		return "", s.ending
 	}
-	s.count++
 	s.underWay++
+	if given != "" {
+		s.names = append(s.names, given)
+		return given, nil
+	}
+	s.count++
 	return strconv.Itoa(s.count), nil
 }
 
@@ -134,7 +159,7 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	case result == nil || found.Result == nil:
 		return nil
 	}
-	if err := json.Unmarshal(found.Result, result); err != nil {
+	if err := shared.UnmarshalExactly(found.Result, result); err != nil {
 		return s.stopped(fmt.Errorf("the result of %s cannot be decoded: %w", subject, err))
 	}
 	return nil
@@ -179,7 +204,12 @@ func (s *Saga) abort(ctx context.Context, refusal error) error {
 	return causedBy(ErrOutcomeUnknown, s.XID, errors.New(found.Rejection()))
 }
 
-func (s *Saga) stopped(cause error) error { return causedBy(ErrSagaStopped, s.XID, cause) }
+func (s *Saga) stopped(cause error) error {
+	if s.isForgotten {
+		cause = fmt.Errorf("the saga is %w, and its results are forgotten", ErrAlreadyCommitted)
+	}
+	return causedBy(ErrSagaStopped, s.XID, cause)
+}
 
 // abortedOrStopped reads the saga, because an abort explains an unexpected answer.
 func (s *Saga) abortedOrStopped(ctx context.Context, answer string) error {

@@ -3,6 +3,8 @@ package concordat
 import (
 	"context"
 	"encoding/json"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // Func holds the functions of a participant. [Work], [Step] and [Reserve] return one.
@@ -13,12 +15,17 @@ import (
 type Func[Tx any] struct {
 	do          func(ctx context.Context, tx Tx, payload json.RawMessage) (any, error)
 	undo        func(ctx context.Context, tx Tx, payload, result json.RawMessage) error
-	reservation *Reservation[Tx, json.RawMessage]
+	reservation *rawReservation[Tx]
+}
+
+type rawReservation[Tx any] struct {
+	Reservation[Tx, json.RawMessage]
+	fits func(json.RawMessage) bool // Reserve can run with this payload
 }
 
 // Work makes a participant of a function without a result. In a saga the service refuses to undo its steps.
 func Work[Tx, Payload any](do func(context.Context, Tx, Payload) error) Func[Tx] {
-	run := decoding(do)
+	run := decoding(shared.UnmarshalExactly, do)
 	return Func[Tx]{do: func(ctx context.Context, tx Tx, payload json.RawMessage) (any, error) {
 		return nil, run(ctx, tx, payload)
 	}}
@@ -31,18 +38,18 @@ func Step[Tx, Payload, Result any](
 ) Func[Tx] {
 	return Func[Tx]{
 		do: func(ctx context.Context, tx Tx, text json.RawMessage) (any, error) {
-			payload, err := decode[Payload]("payload", text)
+			payload, err := decode[Payload](shared.UnmarshalExactly, "payload", text)
 			if err != nil {
 				return nil, err
 			}
 			return do(ctx, tx, payload)
 		},
 		undo: func(ctx context.Context, tx Tx, payloadText, resultText json.RawMessage) error {
-			payload, err := decode[Payload]("payload", payloadText)
+			payload, err := decode[Payload](json.Unmarshal, "payload", payloadText)
 			if err != nil {
 				return err
 			}
-			result, err := decode[Result]("result", resultText)
+			result, err := decode[Result](json.Unmarshal, "result", resultText)
 			if err != nil {
 				return err
 			}
@@ -69,24 +76,31 @@ func Reserve[Tx, Payload any](reservation Reservation[Tx, Payload]) Func[Tx] {
 	if reservation.Reserve == nil {
 		panic("concordat: a reservation needs the function Reserve")
 	}
-	release := decoding(reservation.Release)
+	release := decoding(json.Unmarshal, reservation.Release)
 	if reservation.ReleaseWhenBegun {
 		release = skippingInvalid(reservation.Release)
 	}
-	return Func[Tx]{reservation: &Reservation[Tx, json.RawMessage]{
-		Reserve:          decoding(reservation.Reserve),
-		Confirm:          decoding(reservation.Confirm),
+	fits := func(text json.RawMessage) bool {
+		_, err := decode[Payload](shared.UnmarshalExactly, "payload", text)
+		return err == nil
+	}
+	return Func[Tx]{reservation: &rawReservation[Tx]{fits: fits, Reservation: Reservation[Tx, json.RawMessage]{
+		Reserve:          decoding(shared.UnmarshalExactly, reservation.Reserve),
+		Confirm:          decoding(json.Unmarshal, reservation.Confirm),
 		Release:          release,
 		ReleaseWhenBegun: reservation.ReleaseWhenBegun,
-	}}
+	}}}
 }
+
+// unmarshalFunc refuses rounded integers only for new work, because work that is done must be able to end.
+type unmarshalFunc func([]byte, any) error
 
 // decoding adapts a function to a payload in JSON. A nil function does nothing.
 func decoding[Tx, Payload any](
-	do func(context.Context, Tx, Payload) error,
+	unmarshal unmarshalFunc, do func(context.Context, Tx, Payload) error,
 ) func(context.Context, Tx, json.RawMessage) error {
 	return func(ctx context.Context, tx Tx, text json.RawMessage) error {
-		payload, err := decode[Payload]("payload", text)
+		payload, err := decode[Payload](unmarshal, "payload", text)
 		if err != nil || do == nil {
 			return err
 		}
@@ -99,19 +113,19 @@ func skippingInvalid[Tx, Payload any](
 	release func(context.Context, Tx, Payload) error,
 ) func(context.Context, Tx, json.RawMessage) error {
 	return func(ctx context.Context, tx Tx, text json.RawMessage) error {
-		if _, err := decode[Payload]("payload", text); err != nil {
+		if _, err := decode[Payload](json.Unmarshal, "payload", text); err != nil {
 			return nil
 		}
-		return decoding(release)(ctx, tx, text)
+		return decoding(json.Unmarshal, release)(ctx, tx, text)
 	}
 }
 
 // decode returns the zero value for an absent text, and a refusal for an invalid one.
-func decode[Value any](what string, text json.RawMessage) (value Value, err error) {
+func decode[Value any](unmarshal unmarshalFunc, what string, text json.RawMessage) (value Value, err error) {
 	if len(text) == 0 {
 		return value, nil
 	}
-	if err := json.Unmarshal(text, &value); err != nil {
+	if err := unmarshal(text, &value); err != nil {
 		return value, Refuse("invalid " + what + ": " + err.Error())
 	}
 	return value, nil

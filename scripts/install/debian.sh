@@ -16,10 +16,10 @@ identify_release() {
 
 is_installed() { [[ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" == installed ]]; }
 
-is_recent_libraft() { dpkg --compare-versions "$1" ge "$libraft_minimum"; }
+is_wanted_libraft() { [[ "$1" == "$libraft_version"-* ]]; }
 
 libraft_is_installed() {
-    is_installed libraft-dev && is_recent_libraft "$(dpkg-query -W -f '${Version}' libraft-dev)"
+    is_installed libraft-dev && is_wanted_libraft "$(dpkg-query -W -f '${Version}' libraft-dev)"
 }
 
 missing_packages() { # package...
@@ -94,7 +94,7 @@ backports_from_list() {
 offered_libraft() {
     local version
     while read -r version; do
-        if is_recent_libraft "$version"; then
+        if is_wanted_libraft "$version"; then
             printf '%s\n' "$version"
             return
         fi
@@ -106,7 +106,7 @@ offer_backports() {
     if [[ -n "$(offered_libraft)" ]] && apt-cache show opentelemetry-cpp-dev >/dev/null 2>&1; then
         return
     fi
-    say "libraft $libraft_minimum or OpenTelemetry is not in the enabled suites; adding $codename-backports"
+    say "libraft $libraft_version or OpenTelemetry is not in the enabled suites; adding $codename-backports"
     entry="$(backports_from_deb822)"
     if [[ -n "$entry" ]]; then
         printf '%s\n' "$entry" | as_root tee /etc/apt/sources.list.d/concordat-backports.sources >/dev/null
@@ -116,7 +116,7 @@ offer_backports() {
         printf '%s\n' "$entry" | as_root tee /etc/apt/sources.list.d/concordat-backports.list >/dev/null
     fi
     apt update || fail "apt-get update failed after adding $codename-backports"
-    [[ -n "$(offered_libraft)" ]] || fail "libraft-dev $libraft_minimum is not in $codename-backports"
+    [[ -n "$(offered_libraft)" ]] || fail "libraft-dev $libraft_version is not in $codename-backports"
 }
 
 # Debian enables and starts the server of a package when it installs it. The tests start servers of their own instead.

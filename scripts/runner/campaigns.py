@@ -86,6 +86,12 @@ _PARTS = (
         shell("CONCORDAT_SEEDS=1000 build/release/bin/simulation_test --gtest_filter='*plain*'"),
         _tests("fault/test_plain_services.py", SAGAS=1000),
     ),
+    _part(
+        "branches",
+        _tests("integration/postgres/test_schedules.py", SCHEDULES=200),
+        _tests("integration/mysql/test_mysql_schedules.py", SCHEDULES=200),
+    ),
+    _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
     _part("linearizability", _tests("fault/linearizability", HISTORIES=50, GROUP_SIZES="3 5")),

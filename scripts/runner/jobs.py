@@ -86,7 +86,7 @@ JOBS = (
     Job(
         "languages",
         Pytest(("languages",), without=_LINTERS, workers=2),
-        ("pytest", "postgres", "mariadb", "mysql", "http", "history", *_ALL_LANGUAGES),
+        ("pytest", "postgres", "pgbouncer", "mariadb", "mysql", "http", "history", *_ALL_LANGUAGES),
         programs(BUILD_PROGRAMS, *_SHOP, "concordat_load"),
         wants=(needs.mysql, needs.history),
         seeded=True,

@@ -32,7 +32,8 @@ BranchSpec step_of(const std::string& text, const std::vector<BranchSpec>& earli
         step.after = earlier.empty() ? 0 : StepSet{1} << (earlier.size() - 1);
     }
     for (std::size_t i = 0; i < earlier.size() && text.find('<') != std::string::npos; ++i) {
-        const std::string names = "," + text.substr(text.rfind('<') + 1) + ",";
+        const std::string unmarked = text.substr(0, text.find_first_of("!?~"));
+        const std::string names = "," + unmarked.substr(text.rfind('<') + 1) + ",";
         if (names.find("," + earlier[i].step->name + ",") != std::string::npos) {
             step.after |= StepSet{1} << i;
         }
@@ -193,10 +194,18 @@ void Scene::on_lose(const Line& line) {
 }
 
 void Scene::on_pause(const Line& line) {
+    if (line.has("participant")) {
+        request(line, PauseRequest{ParticipantName{line.word(2)}, true, "ops", "work"});
+        return;
+    }
     nodes_[std::stoul(line.word(1).substr(1)) - 1].paused = true;
 }
 
 void Scene::on_resume(const Line& line) {
+    if (line.has("participant")) {
+        request(line, PauseRequest{ParticipantName{line.word(2)}, false, "ops", "done"});
+        return;
+    }
     const std::size_t node = std::stoul(line.word(1).substr(1)) - 1;
     nodes_[node].paused = false;
     nodes_[node].coordinator->advance(now_, wall_);
@@ -320,9 +329,10 @@ void Scene::on_begin(const Line& line) {
 }
 
 void Scene::on_enlist(const Line& line) {
-    request(line, EnlistRequest{Xid{line.word(1)},
-                                {ParticipantName{line.word(2)},
-                                 std::make_shared<const std::string>("{}"), std::nullopt}});
+    request(line,
+            EnlistRequest{Xid{line.word(1)},
+                          {ParticipantName{line.word(2)}, std::make_shared<const std::string>("{}"),
+                           std::nullopt, nullptr, std::stoul(line.option("key", "0"))}});
 }
 
 void Scene::on_decide(const Line& line) {
@@ -377,7 +387,13 @@ void Scene::on_list(const Line& line) {
 }
 
 void Scene::on_inquire(const Line& line) {
-    request(line, InquiryRequest{Xid{line.word(1)}});
+    InquiryRequest inquiry{Xid{line.word(1)}};
+    if (line.options.contains("branch")) {
+        inquiry.branch =
+            BranchNumber{static_cast<std::uint16_t>(std::stoul(line.option("branch")))};
+        inquiry.participant = ParticipantName{line.word(2)};
+    }
+    request(line, std::move(inquiry));
 }
 
 /// `promise t round=1 proposer=2`, `accept t round=1 proposer=2 value=abort`

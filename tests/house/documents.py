@@ -40,11 +40,11 @@ def readme_is_short(tree: SourceTree) -> list[Violation]:
 
 
 def setup_installs_the_libraft_that_the_build_wants(tree: SourceTree) -> list[Violation]:
-    """Debian 12 offers an older one as well: a minimum that is forgotten here shows on new machines only."""
-    wanted = re.search(r'"raft>=([0-9.]+)"', tree.text(DEPENDENCIES) or "")
-    installed = re.search(r"^libraft_minimum=([0-9.]+)", tree.text(SETUP) or "", re.MULTILINE)
+    """Debian 12 offers an older one as well: a version that is forgotten here shows on new machines only."""
+    wanted = re.search(r'"raft=([0-9.]+)"', tree.text(DEPENDENCIES) or "")
+    installed = re.search(r"^libraft_version=([0-9.]+)", tree.text(SETUP) or "", re.MULTILINE)
     agreed = wanted and installed and wanted[1] == installed[1]
-    return [] if agreed else [Violation(SETUP, 1, f"libraft_minimum is not the minimum of {DEPENDENCIES}")]
+    return [] if agreed else [Violation(SETUP, 1, f"libraft_version is not the version of {DEPENDENCIES}")]
 
 
 def changelog_has_unreleased_section(tree: SourceTree) -> list[Violation]:
@@ -235,8 +235,8 @@ def openapi_is_valid(tree: SourceTree) -> list[Violation]:
 CHECKS = {
     readme_is_short: [{}, {"README.md": "x\n" * 151}],
     setup_installs_the_libraft_that_the_build_wants: [
-        {SETUP: "libraft_minimum=0.21\n", DEPENDENCIES: 'f(raft "raft>=0.22")\n'},
-        {SETUP: "libraft-dev\n", DEPENDENCIES: 'f(raft "raft>=0.22")\n'},
+        {SETUP: "libraft_version=0.21\n", DEPENDENCIES: 'f(raft "raft=0.22")\n'},
+        {SETUP: "libraft-dev\n", DEPENDENCIES: 'f(raft "raft=0.22")\n'},
     ],
     changelog_has_unreleased_section: [{}, {"CHANGELOG.md": "# Changelog\n"}],
     version_is_the_same_everywhere: [

@@ -14,6 +14,7 @@ from pathlib import Path
 import manual
 import pytest
 from language import FOLDER, SOURCE, Language
+from pgbouncer import PgBouncer
 from postgres import UNSYNCED, PostgresCluster
 from stack import Answer, Cluster, Program, call, free_ports, program, wait_until
 from stub import Stub
@@ -24,6 +25,7 @@ pytestmark = pytest.mark.timeout(func_only=True)
 
 YES, NO = '{"order": "$id", "quantity": 1}', '{"order": "$id", "quantity": 0}'
 SECRET = "0123456789abcdef"
+WITHOUT_NAMED_STATEMENTS = {"go": "?default_query_exec_mode=exec", "java": "?prepareThreshold=0"}
 START_SECONDS = 180  # several JVMs start at once on a busy machine
 
 
@@ -139,6 +141,7 @@ def test_a_transaction_commits_in_both_services_or_in_none(language: Language, p
     assert postgres.execute(stock, "SELECT quantity FROM stock") == [(before - 2,)]
     wait_until(lambda: "an operator has removed orders" in service.log_text(), "it renews its registration", explain=service.log_tail)
     assert call("GET", f"{url}/readyz").status == 200
+    assert "sessions of a pooler" not in service.log_text()
     service.kill()
 
 
@@ -166,6 +169,13 @@ def test_readiness_says_what_is_wrong_and_what_to_type(language: Language, postg
         list(pool.map(hear, enumerate(wrong.items())))
     postgres.execute(strict, "DROP OWNED BY careful; DROP ROLE careful")
     postgres.execute(guarded, "DROP OWNED BY guest; DROP ROLE guest")
+
+
+def test_it_warns_if_decisions_share_a_pooler(language: Language, postgres: PostgresCluster, new_database: Callable[..., str], tmp_path: Path) -> None:
+    with PgBouncer(postgres, "transaction") as pooler:
+        service, _ = start(language, pooler.url(new_database()) + WITHOUT_NAMED_STATEMENTS.get(language.name, ""), tmp_path)
+        wait_until(lambda: "sessions of a pooler" in service.log_text(), "the warning", explain=service.log_tail)
+        service.kill()
 
 
 @pytest.fixture

@@ -136,6 +136,7 @@ RULES = (
          (mutant(ONE, "CALL_BEFORE_BEGIN", "the call leaves before BEGIN is committed"),
           mutant(ONE, "ABORT_WHILE_CALLED", "the deadline aborts while the call is on its way"),
           mutant(ONE, "UNKNOWN_IS_REFUSAL", "a call without an answer is taken for one without effect"),
+          mutant(ONE, "LATER_IS_UNSENT", "one copy is turned away, and the call counts as unsent"),
           mutant(ONE, "NEW_LEADER_ABORTS", "a new leader thinks that nothing was sent"),
           mutant(ONE, "ANSWER_BEFORE_COMMITTED", "I3: the client is told before it is in the log"))),
     Rule("P13", "a forgotten xid is closed; outcome rows catch what clients re-use",

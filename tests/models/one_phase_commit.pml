@@ -2,7 +2,8 @@
  *
  * The log, the leaders and the network are those of two_phase_commit.pml. A call is repeated until it is
  * answered; an attempt may be carried out late, more than once (which the outcome row makes once), or never.
- * "Turned away" is the answer of a participant that did nothing with the call and never will.
+ * A proxy may repeat any call. "Turned away" answers one copy, while another stays CALLED.
+ * Only an unsent call has no effect. Otherwise an abort needs a seal: a call that the participant refuses.
  *
  * Checked: the log never says other than the participant (I1, I4), the client is told what the log says (I3);
  * with -DLIVE, what the participant has done gets into the log (I5).
@@ -29,7 +30,7 @@
 #define BRANCH_ABORTED 3
 
 #define CALLED 1
-#define TURNED_AWAY 2
+#define UNSENT 2
 #define SAID_COMMITTED 3
 #define SAID_ABORTED 4
 
@@ -61,15 +62,15 @@ inline decide(outcome) {
 #elif defined(BUG_UNKNOWN_IS_REFUSAL)
 #define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight)
 #else
-#define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight && only_refusals)
+#define NOTHING_CAN_HAVE_HAPPENED (begun_here && !in_flight && all_unsent)
 #endif
 
 proctype Leader(byte me) {
-    bit begun_here, in_flight, only_refusals;
+    bit begun_here, in_flight, all_unsent;
     byte attempts;
     end: do
     /* Begun before its epoch, the call may have been sent: only what it began itself is known to be unsent. */
-    :: atomic { epoch == me -> epoch = me + 1; only_refusals = 1;
+    :: atomic { epoch == me -> epoch = me + 1; all_unsent = 1;
 #ifdef BUG_NEW_LEADER_ABORTS
         begun_here = 1
 #endif
@@ -79,9 +80,12 @@ proctype Leader(byte me) {
     /* Also by a leader that is deposed and does not know it. */
     :: atomic { epoch > me && MAY_CALL && !in_flight && attempts < ATTEMPTS ->
         call[AT(attempts)] = CALLED; attempts++; in_flight = 1 }
-    /* No answer in time: the effect is unknown. */
-    :: atomic { in_flight -> in_flight = 0; only_refusals = 0 }
-    :: atomic { in_flight && call[AT(attempts - 1)] == TURNED_AWAY -> in_flight = 0 }
+    /* No answer in time, or turned away: the effect is unknown. */
+    :: atomic { in_flight -> in_flight = 0; all_unsent = 0 }
+    :: atomic { in_flight && call[AT(attempts - 1)] == UNSENT -> in_flight = 0 }
+#ifdef BUG_LATER_IS_UNSENT
+    :: atomic { in_flight && call[AT(attempts - 1)] == CALLED -> in_flight = 0 }
+#endif
     :: atomic { LEADS && log == BEGUN && in_flight && call[AT(attempts - 1)] == SAID_COMMITTED ->
         TAKEN(one_commit) decide(COMMITTED); in_flight = 0 }
     :: atomic { LEADS && log == BEGUN && in_flight && call[AT(attempts - 1)] == SAID_ABORTED ->
@@ -102,9 +106,9 @@ proctype Leader(byte me) {
 }
 
 #ifdef LIVE
-#define MAY_TURN_AWAY false
+#define MAY_STAY_UNSENT false
 #else
-#define MAY_TURN_AWAY true
+#define MAY_STAY_UNSENT true
 #endif
 
 #define SERVE(k) \
@@ -112,7 +116,7 @@ proctype Leader(byte me) {
         if \
         :: TAKEN_BY(one_committed, 0) branch[0] = BRANCH_COMMITTED; call[k] = SAID_COMMITTED \
         :: TAKEN_BY(one_refused, 0) branch[0] = BRANCH_ABORTED; call[k] = SAID_ABORTED \
-        :: MAY_TURN_AWAY -> call[k] = TURNED_AWAY \
+        :: MAY_STAY_UNSENT -> call[k] = UNSENT \
         fi; \
         assert(decided != ABORTED || branch[0] != BRANCH_COMMITTED) } \
     :: atomic { call[k] == CALLED && branch[0] == BRANCH_COMMITTED -> call[k] = SAID_COMMITTED } \

@@ -81,7 +81,7 @@ def test_each_library_has_its_notice_and_its_version(root):
     listed = subprocess.check_output(["dpkg-query", "--listfiles", *names], text=True)
     files = {file.name for file in (root.folder / HOME / "lib").rglob("*.so*")}
     assert "libc.so.6" in files and files <= {Path(line).name for line in listed.splitlines()}
-    assert "nlohmann-json3-dev" in names
+    assert {"nlohmann-json3-dev", "libraft-dev"} <= names
     for name, version in ((component["name"], component["version"]) for component in components):
         assert version == subprocess.check_output(["dpkg-query", "-Wf${Version}", name], text=True)
         assert b"copyright" in (share / f"notices/{name}.txt").read_bytes().lower()

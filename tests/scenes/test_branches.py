@@ -144,7 +144,7 @@ def test_a_confirmation_that_fails_is_repeated(play):
 
 @pytest.mark.sample("databases")
 def test_recovery_keeps_a_reservation_that_commits_in_one_phase(play):
-    """The confirmation fails for longer than the grace. On MySQL and MariaDB recovery need not ask for the outcome."""
+    """The confirmation fails at first. A seal waits, and recovery confirms whatever the coordinators would say."""
 
     @play
     def _(store):
@@ -152,9 +152,10 @@ def test_recovery_keeps_a_reservation_that_commits_in_one_phase(play):
         store.sql(f"INSERT INTO item (id) VALUES ('{xid}')")
         members = reservation(store, xid, confirm=[["insert", xid]])
         repeat(lambda: store.send("commit-one-phase", xid, **members), lambda _: store.notes(xid))
-        if store.kind == "postgresql":
-            wait_until(lambda: store.group.inquiries[xid] > 1 or "release" in store.notes(xid), "recovery asks twice")
+        store.group.outcomes[xid] = "aborted"
+        assert store.send("seal", xid, participant=members["participant"]).status in (500, 503)
         store.sql(f"DELETE FROM item WHERE id = '{xid}'")
+        wait_until(lambda: len(store.notes(xid)) > 1, "recovery ends the reservation")
         done = store.until_answered("commit-one-phase", xid, **members)
         assert (done.member("outcome"), store.notes(xid)) == ("committed", ["confirm", "reserve"])
 

@@ -168,3 +168,18 @@ def test_a_repeated_commit_tells_whether_the_database_has_the_branch(play):
         lose(store, prefix)
         assert recheck() == ({(None, 409, None)}, [("prepared_branch_lost",)] * len(branches))
         assert store.notes(prefix) == notes
+
+
+@pytest.mark.sample("databases")
+def test_a_branch_without_an_outcome_raises_the_alarm(play):
+    @play
+    def _(store):
+        members = reservation(store, xid := new_id())
+        store.until_answered("prepare", xid, **members)
+        backdate_reservation(store, xid)
+
+        def has_alarm():
+            return any("in_doubt_too_long" in line and xid in line for line in store.service.log_text().splitlines())
+
+        wait_until(has_alarm, "the service logs the alarm")
+        store.end("abort", xid, participant=members["participant"])

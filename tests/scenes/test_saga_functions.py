@@ -54,6 +54,25 @@ def test_the_next_run_continues_after_an_error(play_clients, node, run):
         assert phases(node, xid) == {"1": "done", "2": "done"}
 
 
+def test_named_steps_continue_in_any_order(play_clients, node, run):
+    @play_clients
+    def _(store):
+        xid, room, seat = new_id(), ["named", "room"], ["named", "seat"]
+        for actions in ([room, FLIGHT, seat, room], [["named", "2"]]):
+            assert "is a number, or is used twice" in run(store, xid, *actions)["error"]
+        assert run(store, xid, seat, room, FLIGHT).get("value") == ["seat", "room", "flight"]
+        assert phases(node, xid) == {"room": "done", "1": "done", "seat": "done"}
+
+
+def test_a_forgotten_saga_is_already_committed(play_clients, node, run):
+    @play_clients
+    def _(store):
+        xid = new_id()
+        run(store, xid)  # like a forgotten saga, it is committed and lists no step
+        node.outcome(xid)
+        assert "already committed, and its results are forgotten" in run(store, xid, HOTEL)["error"]
+
+
 def test_a_run_that_strays_decides_nothing(play_clients, node, run):
     @play_clients
     def _(store):

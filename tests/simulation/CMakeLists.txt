@@ -6,6 +6,7 @@ concordat_add_library(
         clients.cpp
         cut_courses.cpp
         cutter.cpp
+        deadline_watch.cpp
         disk.cpp
         fiber.cpp
         group.cpp
@@ -14,6 +15,7 @@ concordat_add_library(
         locker.cpp
         modelled_execution.cpp
         modelled_postgres.cpp
+        modelled_reservations.cpp
         modelled_session.cpp
         modelled_statements.cpp
         network.cpp

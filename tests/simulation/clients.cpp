@@ -1,6 +1,7 @@
 // Clients that move money and never give up, those who interfere with them, and the inquiries of
 // participants.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
@@ -22,11 +23,12 @@ core::SharedBytes payload_of(std::int64_t amount, std::size_t blanks) {
 
 void World::place_orders() {
     place_order();
-    if (!group_may_be_restored_ && timeline_.chance(40)) {
+    if (!exempt::repetition_after_restore.covers(group_may_be_restored_) && timeline_.chance(40)) {
         reuse_something();
     }
     // A plain service does again what the group has forgotten.
-    if (!group_may_be_restored_ && !plain_ && timeline_.chance(100)) {
+    if (!exempt::repetition_after_restore.covers(group_may_be_restored_) &&
+        !exempt::forgotten_plain_saga.covers(plain_ != nullptr) && timeline_.chance(100)) {
         repeat_something();
     }
     timeline_.after(timeline_.between(50, 400), [this] {
@@ -87,10 +89,14 @@ World::Order World::make_order(const std::string& name) {
         timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
     order.begin.timeout = std::chrono::milliseconds{timeline_.between(500, 8'000)};
     order.begin.wait_for = static_cast<core::WaitFor>(timeline_.pick(3));
-    if (timeline_.chance(plain_ ? 900 : 200)) {
+    if (timeline_.chance(plain_ ? 900 : 250)) {
         make_saga(order.begin);
         if (plain_) {
             make_plain(order.begin);
+        }
+        if (!exempt::repetition_after_restore.covers(group_may_be_restored_) &&
+            timeline_.chance(200)) {
+            make_interactive(order);
         }
         return order;
     }
@@ -139,20 +145,27 @@ void World::proceed(const std::string& name) {
         return;
     case Order::Step::begin:
         if (const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-            plain_ && xid && ledger_.sagas().knows(xid->value()) && !plain_->was_restored() &&
-            ledger_.is_forgotten(*xid)) {
-            order.step = Order::Step::done; // plain services would do it again, as the manual says
+            (exempt::other_body.covers(order.receipts.has_value()) ||
+             exempt::forgotten_plain_saga.covers(plain_ && !plain_->was_restored())) &&
+            xid && ledger_.sagas().knows(xid->value()) && ledger_.is_forgotten(*xid)) {
+            order.step = Order::Step::done;
             return;
         }
         request = order.begin;
         break;
     case Order::Step::enlist:
-        request = core::EnlistRequest{*order.xid, order.to_enlist[order.enlisted]};
+        if (core::BranchSpec branch = order.to_enlist[order.enlisted]; branch.step) {
+            request = core::StepRequest{*order.xid, std::move(branch), std::nullopt};
+        } else {
+            branch.enlist_key = order.enlisted + 1;
+            request = core::EnlistRequest{*order.xid, std::move(branch)};
+        }
         break;
     case Order::Step::decide: {
         core::DecideRequest decide;
         decide.xid = *order.xid;
         decide.wanted = order.wanted;
+        decide.steps = order.receipts;
         decide.wait_for = order.begin.wait_for;
         pending.wanted = order.wanted;
         if (order.wanted == core::Outcome::aborted) {
@@ -195,6 +208,8 @@ void World::interfere(const std::string& name) {
     decide.by_operator = !group_may_be_restored_ && timeline_.chance(500);
     // A second commit is only wanted of what was going to be committed as it is.
     decide.wanted = order.step == Order::Step::decide ? order.wanted : core::Outcome::aborted;
+    decide.steps = order.receipts;
+    decide.wait_for = timeline_.chance(500) ? core::WaitFor::begun : core::WaitFor::decision;
     decide.who = "operator";
     decide.why = "test";
     pending.wanted = decide.wanted;
@@ -230,7 +245,8 @@ void World::repeat_something() {
     }
     const std::string& name = finished_orders_[timeline_.pick(finished_orders_.size())];
     const Order& order = orders_.at(name);
-    if (!order.xid || core::parse_server_xid(*order.xid)) {
+    if (!order.xid || core::parse_server_xid(*order.xid) ||
+        exempt::other_body.covers(order.receipts.has_value())) {
         return;
     }
     timeline_.inject(Fault::request_repeated, "client", order.xid->value());
@@ -256,7 +272,7 @@ std::vector<std::string> World::coordinators() const {
 void World::ask_coordinator(const std::string& url, core::ClientRequest request,
                             std::function<void(const core::Reply&)> answer) {
     auto id = static_cast<log::Peer>(std::stoul(url.substr(node_url.size())));
-    if (gone_.contains(id)) {
+    if (exempt::foreign_group.covers(gone_.contains(id))) {
         id = some_voter(); // an address outlives the node that it was given to
     }
     if (id != leader()) {
@@ -278,6 +294,9 @@ void World::inquire(log::Peer id, core::ClientRequest request,
     PendingRequest pending;
     pending.kind = PendingRequest::Kind::inquiry;
     pending.hear = std::move(answer);
+    if (const auto* inquiry = std::get_if<core::InquiryRequest>(&request)) {
+        pending.branch = inquiry->branch;
+    }
     ask(id, std::move(pending), std::move(request));
 }
 
@@ -299,7 +318,6 @@ void World::ask(log::Peer id, PendingRequest pending, core::ClientRequest reques
         if (pending_.erase(token) > 0) {
             node(id).forget_request(core::RequestToken{token});
             if (is_order) {
-                give_up_enlisting(orders_.at(name));
                 try_again(name);
             }
         }
@@ -334,13 +352,22 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
         ledger_.told_begun(xid);
         if (transaction->view.outcome) {
             ledger_.told(xid, *transaction->view.outcome);
+        } else if (pending.wanted == core::Outcome::aborted) {
+            deadlines_.abort_accepted(node(pending.node), transaction->view.xid, timeline_.now());
         }
         if (pending.is_read) {
             ledger_.read(xid, pending.known, transaction->view.outcome);
         }
+    } else if (const auto* ballot = std::get_if<core::BallotReply>(&reply)) {
+        ledger_.told_ballot(*ballot);
     } else if (const auto* inquiry = std::get_if<core::InquiryReply>(&reply);
                inquiry != nullptr && inquiry->outcome) {
-        ledger_.told(inquiry->xid.value(), *inquiry->outcome);
+        const std::string& xid = inquiry->xid.value();
+        if (!pending.branch || !ledger_.sagas().has_own_outcome(xid, *pending.branch)) {
+            ledger_.told(xid, *inquiry->outcome);
+        } else if (inquiry->outcome == core::Outcome::committed) {
+            ledger_.sagas().told_committed(xid, *pending.branch);
+        }
     } else if (const auto* no = std::get_if<core::Rejected>(&reply)) {
         if (no->code == core::RejectCode::already_decided && pending.wanted) {
             ledger_.told(pending.xid, *pending.wanted == core::Outcome::committed
@@ -409,6 +436,11 @@ void World::answered_transaction(Order& order, const core::TransactionReply& rep
     }
     switch (order.step) {
     case Order::Step::enlist:
+        if (reply.step && reply.view.branches[*reply.step].phase == core::BranchPhase::refused) {
+            order.wanted = core::Outcome::aborted;
+            order.step = Order::Step::decide;
+            return;
+        }
         ++order.enlisted;
         [[fallthrough]];
     case Order::Step::begin:
@@ -449,9 +481,6 @@ void World::rejected(Order& order, const PendingRequest& pending, const core::Re
     case core::RejectCode::registration_closed:
         order.step = Order::Step::poll; // its time ran out, or somebody else decided it
         return;
-    case core::RejectCode::outcome_unknown:
-        give_up_enlisting(order);
-        return;
     case core::RejectCode::lock_lost: // from now on it waits like the others
         for (core::LockWish& lock : order.begin.locks) {
             lock.token = 0;
@@ -476,7 +505,8 @@ void World::give_up_orders() {
     pending_.clear();
     for (auto& [name, order] : orders_) {
         const auto& xid = order.begin.xid ? order.begin.xid : order.begin.key_xid;
-        if (xid && !plain_ && ledger_.sagas().is_lost(xid->value())) {
+        if (xid && !exempt::repetition_after_restore.covers(
+                       plain_ || !ledger_.sagas().is_lost(xid->value()))) {
             order.step = Order::Step::begin;
             try_again(name);
         } else {
@@ -489,7 +519,7 @@ void World::give_up_orders() {
 /// has committed it (docs/operating/members-and-backup.md).
 void World::end_doubts() {
     for (const auto& [name, participant] : participants_) {
-        for (const std::string& xid : participant->in_doubt()) {
+        for (const std::string& xid : participant->listed_in_doubt()) {
             // Sagas are submitted again: their steps may have taken effect.
             if (leader() == 0 || ledger_.is_committed_somewhere(xid) ||
                 (ledger_.sagas().knows(xid) && !ledger_.sagas().is_left_to_people(xid))) {
@@ -509,14 +539,6 @@ void World::end_doubts() {
             abort.why = "restored";
             ask(leader(), std::move(pending), std::move(abort));
         }
-    }
-}
-
-/// Enlisted or not? The client cannot know, and a second branch would move the money twice.
-void World::give_up_enlisting(Order& order) {
-    if (order.step == Order::Step::enlist) {
-        order.wanted = core::Outcome::aborted;
-        order.step = Order::Step::decide;
     }
 }
 

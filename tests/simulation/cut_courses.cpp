@@ -19,6 +19,7 @@ void World::go_with_cuts(Course course) {
     } else {
         length_ = {.cycles = 2, .trouble = 30'000};
         go_through_trouble();
+        pause_beyond_deadlines();
     }
     cutter_->audit();
     for (const char* name : participant_names) {
@@ -58,7 +59,7 @@ void World::maintain_participants() {
         participant_names[timeline_.pick(std::size(participant_names))]};
     const core::ParticipantDefinition* known =
         leader() == 0 ? nullptr : node(leader()).state().find_participant(name);
-    if (known == nullptr) {
+    if (known == nullptr || (known->paused && timeline_.now() < pauses_last_until_)) {
         return;
     }
     if (known->paused) {
@@ -66,11 +67,30 @@ void World::maintain_participants() {
         tell_leader(core::PauseRequest{name, false, "operator", "test"});
     } else if (faults_on_ && timeline_.chance(50)) {
         timeline_.tell("-", "world", "operator pauses", name.value());
+        pauses_last_until_ = timeline_.now() + (timeline_.chance(200) ? 12'000 : 0);
         tell_leader(core::PauseRequest{name, true, "operator", "test"});
     } else if (faults_on_ && timeline_.chance(100)) {
         tell_leader(
             core::RecheckRequest{name, core::RecheckRequest::Action::start, "operator", "test"});
     }
+}
+
+/// During other faults, few leaders last as long as such a pause.
+void World::pause_beyond_deadlines() {
+    pauses_last_until_ = timeline_.now() + 15'000;
+    tell_leader(core::PauseRequest{core::ParticipantName{"alpha"}, true, "operator", "test"});
+    for (int i = 0; i < 20; ++i) {
+        const std::string name = "t" + std::to_string(++last_order_);
+        Order& order = orders_[name];
+        order.begin.xid = order.xid = core::Xid{name};
+        order.begin.digest = name;
+        order.begin.timeout = std::chrono::seconds{i % 2 == 0 ? 1 : 60};
+        make_saga(order.begin);
+        proceed(name);
+        timeline_.after(1'000, [this, name] { interfere(name); });
+    }
+    timeline_.run_until(pauses_last_until_);
+    come_to_rest();
 }
 
 /// A loss ends the run in Node::commit_lost().

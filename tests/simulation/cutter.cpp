@@ -1,5 +1,7 @@
 #include "tests/simulation/cutter.hpp"
 
+#include "tests/simulation/exemptions.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -154,7 +156,8 @@ void Cutter::audit() {
             }
             if (std::ranges::count(cut->opened.sagas, core::Xid{xid}) > 0) {
                 ++counts_.half_sagas;
-            } else if (!means_.sagas.is_used_again(xid)) { // else the group had lost or ended it
+            } else if (!exempt::second_use.covers(means_.sagas.is_used_again(
+                           xid))) { // else the group had lost or ended it
                 throw Violation("a cut has half a saga that is not listed: " + which);
             }
         }

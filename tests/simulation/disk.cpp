@@ -440,14 +440,21 @@ void Disk::lose_everything() {
     lost_entries_ = std::move(confirmed_.entries);
     remember({});
     copy_.reset(); // of a member that is gone
+    met_.clear();
     damaged_ = false;
     mark_may_lag_ = false;
+}
+
+log::KnownPeers Disk::known_peers() {
+    log::KnownPeers known = storage_->known_peers();
+    known.insert(met_.begin(), met_.end());
+    return known;
 }
 
 void Disk::keep_copy() {
     auto files = files_.contents();
     if (files.contains(directory / log::identity_file)) {
-        copy_ = Copy{std::move(files), confirmed_};
+        copy_ = Copy{std::move(files), confirmed_, met_};
     }
 }
 
@@ -461,6 +468,7 @@ void Disk::put_copy_back() {
     lost_snapshot_ = confirmed_.snapshot;
     lost_entries_ = std::move(confirmed_.entries);
     confirmed_ = copy_->confirmed;
+    met_ = copy_->met;
     mark_may_lag_ = true;
 }
 

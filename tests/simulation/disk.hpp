@@ -59,7 +59,9 @@ public:
     // Work; the process lives.
 
     [[nodiscard]] const log::Identity& identity() const override { return storage_->identity(); }
-    [[nodiscard]] log::KnownPeers known_peers() override { return storage_->known_peers(); }
+    [[nodiscard]] log::KnownPeers known_peers() override;
+    /// As the transport of a real node does when a member connects.
+    void meet(const log::Identity& other) { met_.emplace(other.node, other.incarnation); }
     log::IoResult<void> agree(const std::vector<log::Founder>& founders) override;
     std::expected<log::Recovered, std::string> begin(const log::FirstState& first,
                                                      std::optional<log::Peer> admitted_as) override;
@@ -166,9 +168,11 @@ private:
     struct Copy {
         std::map<log::FileSystem::Path, std::string> files;
         Confirmed confirmed;
+        log::KnownPeers met;
     };
     Confirmed confirmed_;
     std::optional<Copy> copy_;
+    log::KnownPeers met_;
     // The same of the disk before this one.
     log::Index lost_snapshot_ = 0;
     std::deque<log::Entry> lost_entries_;

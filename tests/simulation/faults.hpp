@@ -13,6 +13,7 @@ struct Weather {
     unsigned loss_permille = 0;
     unsigned duplication_permille = 0;
     Milliseconds max_delay = 10;
+    unsigned long_delay_permille = 0; ///< of messages that take many seconds instead
     Milliseconds max_disk_delay = 4;
 };
 
@@ -34,8 +35,13 @@ enum class Course : std::uint8_t {
     /// is down until after the deadline.
     reused_saga,
     /// The leader commits an entry that one follower lacks. It returns at once with an old copy of
-    /// its disk, before the other follower knows that the entry is committed.
+    /// its disk, before the other follower knows that the entry is committed. Then a follower does.
     old_leader_disk,
+    /// A group grows from one node. That node returns with its disk from before, and decides alone
+    /// until it reaches the others.
+    only_voter_disk,
+    /// Clients take locks while messages to the leader queue up, and then the leader is cut off.
+    slow_leader,
     /// An operator restores one saved state at all three nodes, and starts them at any time.
     restored_everywhere,
     /// All nodes stop. One loses its disk and founds a group alone; then the others return.

@@ -1,6 +1,7 @@
 #include "tests/simulation/ledger.hpp"
 
 #include "coordinator/core/command_declarations.hpp"
+#include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -87,7 +88,8 @@ void Ledger::restored(core::SnapshotContent content) {
         const bool is_lost = record == nullptr || !core::is_decided(record->state);
         // A saga is asked for again, and ends as before. Only a lost abort that has reached no
         // participant is known to nobody (docs/operating/members-and-backup.md).
-        if (is_lost && (!sagas_.knows(xid) || sagas_.has_no_trace_of_abort(xid))) {
+        if (exempt::lost_history.covers(is_lost) &&
+            (!sagas_.knows(xid) || sagas_.has_no_trace_of_abort(xid))) {
             told_.erase(xid);
         }
         return is_lost;
@@ -123,6 +125,10 @@ void Ledger::begun(const core::Begin& begin) {
 }
 
 void Ledger::add_branch(const std::string& xid, const core::BranchSpec& branch) {
+    if (branch.step) {
+        sagas_.add_step(xid, branch);
+        return;
+    }
     std::int64_t amount = 0;
     if (branch.payload) {
         std::from_chars(branch.payload->data(), branch.payload->data() + branch.payload->size(),
@@ -175,7 +181,12 @@ void Ledger::check_no_late_abort(const core::Decide& decide) const {
 void Ledger::check_first_stands(const core::Xid& xid) const {
     const core::TransactionRecord* record = state_.find(xid);
     const auto first = decisions_.find(xid.value());
-    if (record != nullptr && record->decision && first != decisions_.end() &&
+    // An inquiry may arrive after the group has forgotten the commit, and leaves a tombstone.
+    if (record == nullptr || exempt::late_inquiry.covers(record->begin.digest.empty() &&
+                                                         may_be_forgotten(xid.value()))) {
+        return;
+    }
+    if (record->decision && first != decisions_.end() &&
         record->decision->outcome != first->second.outcome) {
         throw Violation("I4: " + xid.value() + " was decided, and a later decision replaces it");
     }
@@ -206,8 +217,8 @@ void Ledger::ending(const core::End& end) const {
 /// L8: whoever has its locks next must find no branch of it prepared.
 void Ledger::check_nothing_is_left(const core::End& end) const {
     const std::string& xid = end.xid.value();
-    if (state_.locks().find(end.xid) != nullptr && !was_restored_ && !sagas_.knows(xid) &&
-        is_prepared_(xid)) {
+    if (state_.locks().find(end.xid) != nullptr && !exempt::restored_work.covers(was_restored_) &&
+        !sagas_.knows(xid) && is_prepared_(xid)) {
         throw Violation("L8: " + xid + " gives its locks back, and a participant has it prepared");
     }
 }
@@ -215,6 +226,15 @@ void Ledger::check_nothing_is_left(const core::End& end) const {
 std::uint64_t Ledger::token_of(const std::string& lock) const {
     const core::LockTable::Lock* held = state_.locks().find_lock(lock);
     return held == nullptr || held->holders.empty() ? 0 : held->token;
+}
+
+void Ledger::told_ballot(const core::BallotReply& reply) const {
+    const core::TransactionRecord* record = state_.find(reply.xid);
+    if (reply.granted && record != nullptr && record->acceptor &&
+        record->acceptor->promised < reply.promised) {
+        throw Violation("Q1: the group grants a ballot that is not in the log: " +
+                        reply.xid.value());
+    }
 }
 
 void Ledger::told_held(const core::ClaimReply& reply) const {
@@ -240,8 +260,9 @@ void Ledger::calling(const core::ParticipantCall& call) {
     const bool is_of_lost_group = was_restored_ && call.protocol == core::Protocol::saga;
     const bool begins = call.key.operation == core::Operation::prepare ||
                         call.key.operation == core::Operation::commit_one_phase;
-    if (locks != nullptr && !locks->is_held && begins && !is_of_lost_group &&
-        !has_begun_again(xid) &&
+    if (locks != nullptr && !locks->is_held && begins &&
+        !exempt::restored_work.covers(is_of_lost_group) &&
+        !exempt::second_use.covers(has_begun_again(xid)) &&
         state_.find(call.key.xid)->state == core::TransactionState::active) {
         throw Violation("L8: " + xid + " calls a participant before it has its locks");
     }
@@ -250,7 +271,7 @@ void Ledger::calling(const core::ParticipantCall& call) {
         return;
     }
     const core::TransactionRecord* record = state_.find(call.key.xid);
-    if (past_ends_.contains(xid)) {
+    if (exempt::second_use.covers(past_ends_.contains(xid))) {
         return; // a leader that was replaced long ago may still speak of the earlier one
     }
     switch (call.key.operation) {
@@ -351,7 +372,7 @@ void Ledger::commit_without_vote(const std::string& xid) {
 }
 
 void Ledger::told(const std::string& xid, core::Outcome outcome) {
-    if (outcome == core::Outcome::aborted && may_be_forgotten(xid)) {
+    if (outcome == core::Outcome::aborted && exempt::second_use.covers(may_be_forgotten(xid))) {
         return; // whoever still asks about a forgotten transaction belongs to an abort
     }
     const auto decision = decisions_.find(xid);

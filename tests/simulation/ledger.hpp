@@ -64,6 +64,8 @@ public:
 
     /// The coordinator told a client or a participant an outcome.
     void told(const std::string& xid, core::Outcome outcome);
+    /// The group has answered a ballot.
+    void told_ballot(const core::BallotReply& reply) const;
     /// A client was told that it holds locks.
     void told_held(const core::ClaimReply& reply) const;
     /// A client was told that the transaction is known.

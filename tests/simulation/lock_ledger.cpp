@@ -23,6 +23,10 @@ bool exclude_each_other(const core::ClaimRecord& one, const core::ClaimRecord& o
 } // namespace
 
 void LockLedger::moved(log::Index index, const core::LockTable& table, bool joined) {
+    if (const core::SessionPointer& session = table.news().ended_session) {
+        ended_sessions_.insert(session->id);
+        check_lease(session->id);
+    }
     for (const core::ClaimPointer& claim : table.news().ended) {
         ended_.emplace(claim->session, claim->id);
     }
@@ -121,6 +125,15 @@ bool LockLedger::believes(const Holder& holder) const {
 void LockLedger::believes_until(const core::SessionId& session, Milliseconds moment) {
     Milliseconds& until = until_[session];
     until = std::max(until, moment);
+    check_lease(session);
+}
+
+/// Any lock of the session could have a second holder now.
+void LockLedger::check_lease(const core::SessionId& session) const {
+    if (ended_sessions_.contains(session) && believes({session, {}})) {
+        throw Violation("L5: the session " + session.value() +
+                        " has ended, and its client must believe that it lasts");
+    }
 }
 
 void LockLedger::gives_back(const core::SessionId& session, const std::string& claim) {

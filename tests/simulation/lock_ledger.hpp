@@ -47,6 +47,7 @@ private:
     };
 
     [[nodiscard]] bool believes(const Holder& holder) const;
+    void check_lease(const core::SessionId& session) const;
     static void check_turn(const core::ClaimRecord& claim, const core::LockTable& table);
     static void check_slots(const core::ClaimRecord& claim, const core::LockTable& table);
     void check_grant(const Holder& holder, const core::ClaimedLock& lock,
@@ -55,6 +56,7 @@ private:
     const Timeline& timeline_;
     std::map<Holder, Grant> grants_;
     std::set<Holder> ended_;
+    std::set<core::SessionId> ended_sessions_;
     /// Who may believe to have the lock, and which slot of it; 0: it has none.
     std::map<std::string, std::map<Holder, std::uint32_t>> holders_;
     /// The last one of each lock, or of each of its slots.

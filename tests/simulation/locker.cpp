@@ -58,23 +58,30 @@ void Locker::open() {
     ttl_ = means_.timeline.between(1'000, 4'000);
     const std::string key = name_ + "-" + std::to_string(++life_);
     const core::Duration delay = std::chrono::milliseconds{means_.timeline.pick(500)};
-    repeat(core::OpenSessionRequest{key, name_, std::chrono::milliseconds{ttl_}, delay, {}},
-           [this](const core::Reply& reply, Milliseconds sent) {
-               if (means_.timeline.chance(300)) {
-                   return false; // it came just too late: the client asks again
-               }
-               if (const auto* opened = std::get_if<core::SessionReply>(&reply)) {
-                   session_ = opened->session.id;
-                   renewed(sent);
-                   renew();
-                   claim();
-                   return true;
-               }
-               if (has_ended(reply)) {
-                   end(); // it took too long to hear of it
-               }
-               return false;
-           });
+    const core::OpenSessionRequest opens{key, name_, std::chrono::milliseconds{ttl_}, delay, {}};
+    core::ClientRequest request = opens;
+    if (means_.timeline.chance(500)) { // the first claim opens the session, and ends with it
+        request = core::ClaimRequest{
+            {}, opens, key, "", {{"election"}}, true, std::chrono::milliseconds{200}};
+    }
+    repeat(std::move(request), [this](const core::Reply& reply, Milliseconds sent) {
+        if (means_.timeline.chance(300)) {
+            return false; // it came just too late: the client asks again
+        }
+        const auto* opened = std::get_if<core::SessionReply>(&reply);
+        const auto* claimed = std::get_if<core::ClaimReply>(&reply);
+        if (opened != nullptr || claimed != nullptr) {
+            session_ = opened != nullptr ? opened->session.id : claimed->session;
+            renewed(sent);
+            renew();
+            claim();
+            return true;
+        }
+        if (has_ended(reply)) {
+            end(); // it took too long to hear of it
+        }
+        return false;
+    });
 }
 
 /// By a clock that runs slower than the coordinators', as far as those differ that are corrected.

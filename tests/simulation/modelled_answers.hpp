@@ -20,4 +20,20 @@ inline postgres::Rows tagged(std::string tag) {
     return {{}, std::move(tag)};
 }
 
+inline std::unexpected<postgres::SqlError> not_serializable() {
+    return failed(postgres::sqlstate::serialization_failure,
+                  "could not serialize access due to concurrent update");
+}
+
+inline postgres::Rows one_row(std::vector<postgres::Rows::Cell> cells,
+                              std::string tag = "SELECT 1") {
+    postgres::Rows::Table table;
+    table.push_back(std::move(cells));
+    return {std::move(table), std::move(tag)};
+}
+
+inline postgres::Rows truth(bool value) {
+    return one_row({value ? "t" : "f"});
+}
+
 } // namespace concordat::simulation

@@ -10,25 +10,10 @@ namespace concordat::simulation {
 namespace {
 
 using postgres::Rows;
-using postgres::SqlError;
 using Cell = Rows::Cell;
 
 constexpr std::int64_t day = 86'400'000;
-
-std::unexpected<SqlError> not_serializable() {
-    return failed(postgres::sqlstate::serialization_failure,
-                  "could not serialize access due to concurrent update");
-}
-
-Rows one_row(std::vector<Cell> cells, std::string tag = "SELECT 1") {
-    Rows::Table table;
-    table.push_back(std::move(cells));
-    return {std::move(table), std::move(tag)};
-}
-
-Rows truth(bool value) {
-    return one_row({value ? "t" : "f"});
-}
+constexpr std::int64_t outcomes_live = 30 * day;
 
 } // namespace
 
@@ -54,6 +39,9 @@ ModelledPostgres::OneResult ModelledPostgres::execute(Backend& backend,
     }
     Transaction& transaction = *backend.transaction;
     if (statement.shape == Shape::rollback_to_savepoint) {
+        if (transaction.is_implicit) { // for example after a failed COMMIT
+            return failed("25P01", "ROLLBACK TO SAVEPOINT can only be used in transaction blocks");
+        }
         roll_back_to_savepoint(transaction);
         return tagged("ROLLBACK");
     }
@@ -118,7 +106,7 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
         transaction.locks_at_savepoint = transaction.locks.size();
         return tagged("SAVEPOINT");
     case Shape::read_problem:
-        return one_row({std::to_string(most_prepared_), std::nullopt, "t", "service", "off"});
+        return one_row({std::to_string(most_prepared_), std::nullopt, "t", "service", "off", {}});
     case Shape::set_local_asynchronous:
         transaction.is_synchronous = false;
         return tagged("SET");
@@ -175,7 +163,7 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
     case Shape::book:
         return book(backend, statement);
     default:
-        return execute_outcome(backend, statement);
+        return execute_reservation(backend, statement);
     }
 }
 
@@ -224,6 +212,8 @@ ModelledPostgres::OneResult ModelledPostgres::execute_outcome(Backend& backend,
     case Shape::insert_refusal:
         return insert(backend, name, OutcomeRow{"aborted", statement.text(2), clock()},
                       OnConflict::error);
+    case Shape::insert_outcome:
+        return insert(backend, name, OutcomeRow{statement.text(2), {}, clock()}, OnConflict::error);
     case Shape::delete_outcome:
     case Shape::keep_read_only:
     case Shape::keep_undone:
@@ -443,12 +433,15 @@ ModelledPostgres::OneResult ModelledPostgres::list_prepared(const Statement& sta
 ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Statement& statement) {
     const bool of_branches = statement.shape == Shape::forget_branches;
     std::vector<RowName> old;
+    bool has_witness = of_branches;
     for (const auto& [name, version] : rows_) {
         if (!version.row || locks_.contains(name) || name.front() != (of_branches ? 'b' : 'o')) {
             continue;
         }
         if (!of_branches) {
-            if (std::get<OutcomeRow>(*version.row).decided_at < clock() - 30 * day) {
+            const std::int64_t age = clock() - std::get<OutcomeRow>(*version.row).decided_at;
+            has_witness |= age >= outcomes_live / 4 && age <= outcomes_live / 2;
+            if (age > outcomes_live) {
                 old.push_back(name);
             }
             continue;
@@ -458,11 +451,12 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
         const bool is_decided = outcome != rows_.end() && outcome->second.row;
         std::string gid = statement.text(0) + name.substr(1);
         std::ranges::replace(gid, '/', ':');
-        if (row.created_at < clock() - day && !prepared_.contains(gid) &&
+        if (row.created_at < clock() - day && !row.reserved && !prepared_.contains(gid) &&
             (is_decided || (row.promised_round == "0" && !row.accepted))) {
             old.push_back(name);
         }
     }
+    old.resize(has_witness ? old.size() : 0);
     for (const RowName& name : old) {
         if (try_acquire(*backend.transaction, name)) {
             backend.transaction->writes[name] = std::nullopt;

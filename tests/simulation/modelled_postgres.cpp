@@ -1,5 +1,6 @@
 #include "tests/simulation/modelled_postgres.hpp"
 
+#include "participant-sdk/src/store/branch_context.hpp"
 #include "tests/simulation/modelled_answers.hpp"
 
 #include <algorithm>
@@ -374,8 +375,9 @@ void ModelledPostgres::apply_writes(WalRecord& record) {
             observer_.decided(branch, std::get<OutcomeRow>(*row).outcome);
         } else if (row && name.front() == 'b') {
             const auto& before = record.before.back().second.row;
-            observer_.acceptor_changed(branch, before ? std::get<BranchRow>(*before) : BranchRow{},
-                                       std::get<BranchRow>(*row));
+            const BranchRow earlier = before ? std::get<BranchRow>(*before) : BranchRow{};
+            observer_.acceptor_changed(branch, earlier, std::get<BranchRow>(*row));
+            note_reservation(*record.transaction, name, earlier, std::get<BranchRow>(*row));
         }
     }
 }
@@ -483,11 +485,16 @@ std::vector<std::string> ModelledPostgres::prepared_gids() const {
     for (const auto& [gid, one] : prepared_) {
         gids.push_back(gid);
     }
+    for (const auto& [gid, row] : reserved_) {
+        if (row.has_voted() && !store::is_one_phase(row.context.value_or(""))) {
+            gids.push_back(gid);
+        }
+    }
     return gids;
 }
 
 bool ModelledPostgres::is_quiet() const {
-    return prepared_.empty() && preparing_.empty() && locks_.empty() &&
+    return prepared_.empty() && preparing_.empty() && reserved_.empty() && locks_.empty() &&
            std::ranges::none_of(backends_, [](const BackendPtr& one) {
                return one->transaction != nullptr || one->is_running;
            });

@@ -48,6 +48,10 @@ struct BranchRow {
     std::string promised_proposer = "0";
     std::optional<Accepted> accepted;
     std::int64_t created_at = 0;
+    bool reserved = false;
+
+    /// It is reserved, and not only begun.
+    [[nodiscard]] bool has_voted() const;
 };
 struct AccountRow {
     std::int64_t amount = 0;
@@ -145,7 +149,9 @@ public:
     [[nodiscard]] std::int64_t balance() const;
     /// The branches that a snapshot would show as committed, as `xid/branch`.
     [[nodiscard]] std::set<std::string> committed_branches() const;
+    /// With the reservations that have voted in two phases.
     [[nodiscard]] std::vector<std::string> prepared_gids() const;
+    [[nodiscard]] const std::map<std::string, BranchRow>& reserved() const { return reserved_; }
     /// No transaction is open, and nobody but prepared transactions holds a lock.
     [[nodiscard]] bool is_quiet() const;
 
@@ -199,6 +205,14 @@ private:
     [[nodiscard]] OneResult forget(Backend& backend, const Statement& statement);
     [[nodiscard]] OneResult book(Backend& backend, const Statement& statement);
 
+    // Reservations (modelled_reservations.cpp).
+    [[nodiscard]] OneResult execute_reservation(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult change_reservation(Backend& backend, const RowName& name,
+                                               const Statement& statement);
+    [[nodiscard]] OneResult list_reserved(const Statement& statement) const;
+    void note_reservation(const Transaction& transaction, const RowName& name,
+                          const BranchRow& before, const BranchRow& after);
+
     // Transactions (modelled_postgres.cpp).
     void begin(Backend& backend, TransactionIsolation isolation, bool is_implicit);
     [[nodiscard]] OneResult commit(Backend& backend);
@@ -239,7 +253,8 @@ private:
     std::map<std::string, Lock> locks_;
     std::map<std::string, Prepared> prepared_;
     std::set<std::string> preparing_;
-    std::deque<WalRecordPtr> wal_; ///< what is not flushed, or not applied yet
+    std::map<std::string, BranchRow> reserved_; ///< by gid
+    std::deque<WalRecordPtr> wal_;              ///< what is not flushed, or not applied yet
     std::vector<BackendPtr> backends_;
     std::size_t most_prepared_ = 1000;
     std::int64_t clock_offset_ = 0;

@@ -23,6 +23,7 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
     {Shape::set_up, "SET CONSTRAINTS ALL IMMEDIATE"},
     {Shape::set_up, "RESET SESSION AUTHORIZATION"},
     {Shape::set_up, "RESET ROLE"},
+    {Shape::set_up, "SET LOCAL enable_seqscan = off"},
     {Shape::set_up, "RESET search_path"},
     {Shape::set_up, "SELECT set_config('synchronous_commit', 'on', false) "
                     "WHERE current_setting('synchronous_commit') IN ('off', 'local')"},
@@ -110,7 +111,8 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "WHERE p.gid = ? || b.xid || ':' || b.branch) LIMIT ?))"},
     {Shape::forget_outcomes,
      "DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(SELECT ctid FROM concordat_outcome "
-     "WHERE decided_at < now() - interval ? LIMIT ?))"},
+     "WHERE decided_at < now() - interval ? AND EXISTS (SELECT FROM concordat_outcome "
+     "WHERE decided_at BETWEEN now() - interval ? / 2 AND now() - interval ? / 4) LIMIT ?))"},
     {Shape::read_problem,
      "SELECT current_setting('max_prepared_transactions'), "
      "(SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(dropped)'), ', ') "
@@ -119,11 +121,35 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
      "ELSE 'SET' END) IS NOT TRUE), "
      "to_regclass('concordat_branch') IS NOT NULL, quote_ident(session_user), "
-     "current_setting('transaction_read_only')"},
+     "current_setting('transaction_read_only'), (SELECT split_part(prosrc, chr(39), 2) "
+     "FROM pg_proc WHERE oid = to_regprocedure('concordat_gid_prefix()'))"},
     {Shape::record_alarm,
      "INSERT INTO concordat_alarm AS a (xid, branch, kind, detail) VALUES (?, ?, ?, ?) "
      "ON CONFLICT (xid, branch, kind) DO UPDATE SET seen = a.seen + 1, last_seen = now()"},
     {Shape::book, "UPDATE account SET amount = amount + ? WHERE id = ?"},
+    {Shape::insert_outcome,
+     "INSERT INTO concordat_outcome (xid, branch, outcome, reason) VALUES (?, ?, ?, ?)"},
+    {Shape::insert_outcome,
+     "INSERT INTO concordat_outcome (xid, branch, outcome) VALUES (?, ?, ?)"},
+    {Shape::read_context, "SELECT context FROM concordat_branch WHERE (xid, branch) = (?, ?)"},
+    {Shape::read_reservation, "SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch "
+                              "WHERE (xid, branch) = (?, ?)"},
+    {Shape::is_reserved, "SELECT EXISTS (SELECT FROM concordat_branch WHERE (xid, branch) = (?, ?) "
+                         "AND reserved AND NOT starts_with(coalesce(payload, ''), ?))"},
+    {Shape::list_reserved,
+     "SELECT ? || xid || ':' || branch, "
+     "(extract(epoch FROM clock_timestamp() - created_at) * 1000)::bigint, context "
+     "FROM concordat_branch WHERE reserved "
+     "AND created_at <= clock_timestamp() - ? * interval '1 ms' ORDER BY created_at LIMIT ?"},
+    {Shape::begin_reservation,
+     "UPDATE concordat_branch SET reserved = true, payload = ? || coalesce(payload, ''), "
+     "created_at = clock_timestamp() WHERE (xid, branch) = (?, ?)"},
+    {Shape::renew_reservation, "UPDATE concordat_branch SET payload = ?, context = ?, reserved = "
+                               "false WHERE (xid, branch) = (?, ?)"},
+    {Shape::reserve, "UPDATE concordat_branch SET reserved = true, created_at = clock_timestamp() "
+                     "WHERE (xid, branch) = (?, ?)"},
+    {Shape::settle_reservation,
+     "UPDATE concordat_branch SET reserved = false, payload = NULL WHERE (xid, branch) = (?, ?)"},
 };
 
 // Reads a literal at the start of `text` and cuts it off.

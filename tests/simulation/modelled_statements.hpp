@@ -53,8 +53,17 @@ enum class Shape : std::uint8_t {
     is_prepared,            ///< gid
     list_prepared,          ///< prefix length, prefix, age in ms, limit
     forget_branches,        ///< prefix, limit
-    forget_outcomes,        ///< hours, limit
+    forget_outcomes,        ///< hours (3), limit
     record_alarm,           ///< xid, branch, kind, detail
+    insert_outcome,         ///< xid, branch, outcome, perhaps a reason; an error on conflict
+    read_context,           ///< xid, branch
+    read_reservation,       ///< xid, branch
+    is_reserved,            ///< xid, branch, the mark of a begun one
+    list_reserved,          ///< prefix, age in ms, limit
+    begin_reservation,      ///< that mark, xid, branch
+    renew_reservation,      ///< payload, context, xid, branch
+    reserve,                ///< xid, branch
+    settle_reservation,     ///< xid, branch
     book,                   ///< amount, account: the work of the service
 };
 

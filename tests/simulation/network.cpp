@@ -10,6 +10,7 @@ namespace concordat::simulation {
 namespace {
 
 constexpr Milliseconds long_delay = 30;
+constexpr Milliseconds longest_delay = 10'000;
 
 } // namespace
 
@@ -22,6 +23,10 @@ bool World::is_lost() {
 }
 
 Milliseconds World::delay() {
+    if (weather_.long_delay_permille > 0 && timeline_.chance(weather_.long_delay_permille)) {
+        timeline_.count(Fault::long_delay);
+        return timeline_.between(weather_.max_delay, longest_delay);
+    }
     const Milliseconds wait = timeline_.between(1, weather_.max_delay);
     if (wait > long_delay) {
         timeline_.count(Fault::delay);
@@ -47,15 +52,17 @@ void World::send(log::Message message) {
         timeline_.count(Fault::duplication);
         copies = 2;
     }
+    const Milliseconds queued =
+        way.second == slow_link_.to ? 2 * (timeline_.now() - slow_link_.since) : 0;
     for (int i = 0; i < copies; ++i) {
-        const Milliseconds wait = delay();
+        const Milliseconds wait = queued + delay();
         Milliseconds& last = last_arrival_[way];
         if (timeline_.now() + wait < last) {
             timeline_.count(Fault::reordering);
         }
         last = std::max(last, timeline_.now() + wait);
         timeline_.after(wait, [this, message, life = node(message.from).life()] {
-            // What a disk has promised before it went back arrives before it does.
+            // What a disk has promised before it went back arrives first: exempt::old_disk.
             if (life >= remembers_since_[log::node_of(message.from)]) {
                 node(message.to).receive(message);
             }
@@ -118,6 +125,8 @@ void World::dial(log::Peer from, log::Peer to) {
         const log::KnownMembers said = node(from).introduction()->known_members;
         const log::KnownMembers answered = node(to).introduction()->known_members;
         node(from).has_reached(to);
+        node(from).disk().meet(node(to).disk().identity());
+        node(to).disk().meet(node(from).disk().identity());
         node(to).greeted(from, *caller, said);
         node(from).greeted(to, *callee, answered);
     });
@@ -147,7 +156,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             }
         });
     };
-    if (call.plain) {
+    if (call.plain) { // exempt::repeated_plain_call
         plain_->call(call, [answer](core::CallResult result) { answer(0, std::move(result)); });
         return;
     }
@@ -157,15 +166,6 @@ void World::call(log::Peer from, core::ParticipantCall call) {
         answer(timeout, {call.key, core::CallResult::Unknown{"lost"}});
         return;
     }
-    // E.g. a proxy that tries again. None may do so with a one-phase commit: while one copy is on
-    // its way, "later" to the other would be taken for "nothing was done".
-    if (call.key.operation != core::Operation::commit_one_phase &&
-        timeline_.chance(weather_.duplication_permille)) {
-        timeline_.count(Fault::duplication);
-        timeline_.after(delay() * 3, [this, call] {
-            participants_.at(call.participant.value())->serve(call, [](const core::CallResult&) {});
-        });
-    }
     // Whatever comes first, the answer or the end of patience.
     const auto is_open = std::make_shared<bool>(true);
     timeline_.after(timeout, [is_open, answer, key = call.key] {
@@ -173,14 +173,33 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             answer(0, {key, core::CallResult::Unknown{"no answer in time"}});
         }
     });
-    timeline_.after(delay(), [this, call = std::move(call), is_open, answer] {
-        participants_.at(call.participant.value())
-            ->serve(call, [this, is_open, answer](core::CallResult result) {
-                if (!is_lost() && std::exchange(*is_open, false)) {
-                    answer(delay(), std::move(result));
-                }
-            });
-    });
+    call.joined = false; // endpoints are not modelled: the request for the vote brings the work
+    // A proxy may repeat any call, and pass on the answer of either copy.
+    // Calls that decide a transaction are few, so it repeats more of them.
+    const bool decides = call.key.operation == core::Operation::commit_one_phase &&
+                         call.protocol != core::Protocol::saga;
+    const bool is_repeated =
+        timeline_.chance(decides && faults_on_ ? 300 : weather_.duplication_permille);
+    const auto pass_on = [this, is_open, answer, is_repeated](core::CallResult result) {
+        result.was_sent |= is_repeated;
+        if (!is_lost() && std::exchange(*is_open, false)) {
+            answer(delay(), std::move(result));
+        }
+    };
+    const auto serve = [this, call, pass_on] {
+        participants_.at(call.participant.value())->serve(call, pass_on);
+    };
+    timeline_.after(delay(), serve);
+    if (!is_repeated) {
+        return;
+    }
+    timeline_.count(Fault::duplication);
+    if (timeline_.chance(250)) { // the copy meets a busy replica
+        const std::chrono::milliseconds pause{timeline_.between(20, decides ? 3'000 : 1'000)};
+        pass_on({call.key, core::CallResult::Later{pause, "busy"}});
+    } else {
+        timeline_.after(timeline_.chance(200) ? timeline_.pick(timeout + 1) : delay() * 3, serve);
+    }
 }
 
 void World::send(const std::string& to, std::function<void(Participant&)> action) {

@@ -200,6 +200,7 @@ void Node::lose_disk(std::vector<log::VotingMember> list) {
     list_ = std::move(list);
     founders_.clear();
     is_astray_ = false;
+    has_diverged_ = false;
 }
 
 log::SnapshotMetadata Node::saved_as() const {
@@ -379,7 +380,7 @@ void Node::apply(core::LogIndex index, std::vector<core::Command>&& commands) {
     if (entry == nullptr || index.value() != process_->applied + 1) {
         throw Violation("an entry was applied out of order");
     }
-    if (!is_astray_) {
+    if (!is_astray_ && !has_diverged_) {
         host_.applied(*entry, commands);
     }
     process_->applied = index.value();
@@ -399,7 +400,7 @@ void Node::role_changed(const log::RoleChange& change) {
     host_.timeline().trace(id_ * 64 + (leads ? 1 : 0));
     if (leads && !process_->leads) {
         ++offices_;
-        if (!is_astray_) {
+        if (!is_astray_ && !has_diverged_) {
             host_.leads(id_, process_->replica->engine().hard_state().term);
         }
     }
@@ -417,7 +418,7 @@ void Node::send(std::vector<core::ParticipantCall> calls) {
     }
 }
 
-/// No database of a run goes back behind a commit that it has acknowledged.
+/// See exempt::database_goes_back.
 void Node::commit_lost(const core::LostCommit& lost) {
     throw Violation("a commit is reported as lost: " + lost.commit.xid.value() + "/" +
                     std::to_string(lost.commit.branch.value()) + " at " + lost.participant.value());

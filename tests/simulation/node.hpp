@@ -82,6 +82,11 @@ public:
     /// Until it loses its disk, it has a group of its own that the world does not believe.
     void go_astray() { is_astray_ = true; }
     [[nodiscard]] bool is_astray() const noexcept { return is_astray_; }
+    /// Until it loses its disk, it is a member whose history the world does not believe.
+    void diverge() { has_diverged_ = true; }
+    [[nodiscard]] bool reports_lost_history() const {
+        return process_ && process_->replica->engine().lost_history().has_value();
+    }
     /// As on Kubernetes: only these nodes of its list found a group. None: all do.
     void found_with(std::set<log::NodeName> nodes) { founders_ = std::move(nodes); }
     [[nodiscard]] bool has_rivals() const {
@@ -229,6 +234,7 @@ private:
     std::vector<log::VotingMember> list_;
     std::set<log::NodeName> founders_;
     bool is_astray_ = false;
+    bool has_diverged_ = false;
     std::size_t offices_ = 0;
     Disk disk_;
     std::uint64_t life_ = 0;

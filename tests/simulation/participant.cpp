@@ -4,6 +4,7 @@
 #include "coordinator/http/transactions/transaction_replies.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -46,6 +47,15 @@ std::uint64_t number_of(std::string_view text) {
     return number;
 }
 
+core::Duration age_in(const participant::OutboundCall& call) {
+    for (const auto& [name, value] : call.headers) {
+        if (name == wire::branch_age_header) {
+            return std::chrono::seconds{std::stol(value)};
+        }
+    }
+    return {};
+}
+
 // What a node answers to a question of a participant.
 participant::OutboundReply rendered(const core::Reply& reply) {
     transport::Response response;
@@ -80,7 +90,10 @@ Participant::Participant(ParticipantHost& host, std::string name)
       name_(std::move(name)),
       fibers_(host.timeline()),
       database_(host.timeline(), fibers_, *this),
-      knows_sagas_(host.timeline().chance(750)) {
+      knows_sagas_(host.timeline().chance(750)),
+      style_(knows_sagas_ && host.timeline().chance(500)
+                 ? static_cast<BranchStyle>(host.timeline().pick(3))
+                 : BranchStyle::prepared) {
     start();
     make_trouble();
 }
@@ -104,9 +117,10 @@ void Participant::serve(const core::ParticipantCall& call,
         replica->serve(call, std::move(answer));
     } else {
         // A leader closes a step that it never reached, although an earlier use of the xid may
-        // have done it (docs/guarantees.md). That breaks S3 without an alarm, so here the call
+        // have done it. That breaks S3 without an alarm, so here the call
         // counts as sent. The transcript saga_reused_never_reached shows the other case.
-        const bool may_be_known = host_.ledger().sagas().is_used_again(call.key.xid.value());
+        const bool may_be_known = exempt::refused_connection.covers(
+            host_.ledger().sagas().is_used_again(call.key.xid.value()));
         answer({call.key, core::CallResult::Unknown{"connection refused"}, may_be_known});
     }
 }
@@ -148,6 +162,7 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     const std::string_view target = call.target;
     if (target.starts_with(inquiry)) {
         core::InquiryRequest request{core::Xid{std::string(target.substr(inquiry.size()))}};
+        request.age = age_in(call);
         for (const auto& [name, value] : call.headers) {
             if (const auto branch = wire::decode_branch_name(value);
                 branch && name == wire::branch_header) {
@@ -177,13 +192,15 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
         throw Violation("a ballot that the API does not allow: " + call.body);
     }
     if (accepts) {
+        host_.ask_coordinator(call.base_url,
+                              core::AcceptRequest{xid, body->ballot, body->value,
+                                                  std::move(body->capability), age_in(call)},
+                              hear);
+    } else {
         host_.ask_coordinator(
             call.base_url,
-            core::AcceptRequest{xid, body->ballot, body->value, std::move(body->capability)}, hear);
-    } else {
-        host_.ask_coordinator(call.base_url,
-                              core::PromiseRequest{xid, body->ballot, std::move(body->capability)},
-                              hear);
+            core::PromiseRequest{xid, body->ballot, std::move(body->capability), age_in(call)},
+            hear);
     }
 }
 
@@ -230,6 +247,16 @@ std::vector<std::string> Participant::in_doubt() const {
     std::vector<std::string> xids;
     for (const std::string& gid : database_.prepared_gids()) {
         xids.push_back(parts_of(gid).xid);
+    }
+    return xids;
+}
+
+std::vector<std::string> Participant::listed_in_doubt() const {
+    std::vector<std::string> xids = in_doubt();
+    for (const auto& [gid, row] : database_.reserved()) {
+        if (!row.has_voted()) {
+            xids.push_back(parts_of(gid).xid);
+        }
     }
     return xids;
 }
@@ -305,14 +332,18 @@ void Participant::fill_prepared() {
     timeline.after(timeline.between(200, 1'500), [this] { database_.set_room_for_prepared(1000); });
 }
 
-// The clock that ages are measured with. Forward without a limit; backward only a little, because
-// recovery waits until a branch is old enough by this clock.
+// The clock that ages are measured with. Forward until it is a month ahead; backward only a little,
+// because recovery waits until a branch is old enough by this clock.
+// See exempt::database_clock.
 void Participant::jump_clock() {
     Timeline& timeline = host_.timeline();
     timeline.inject(Fault::database_clock_jump, name_);
     std::int64_t jump = static_cast<std::int64_t>(timeline.pick(8'000)) - 4'000;
-    if (timeline.chance(150)) {
-        jump = 25 * hour; // longer than what is forgotten lives
+    // Rows of branches live for a day, and outcomes for a month.
+    if (constexpr std::int64_t month = hour * 24 * 31;
+        clock_offset_ < month && timeline.chance(150)) {
+        jump = timeline.chance(200) ? month : 25 * hour;
+        clock_offset_ += jump;
     }
     database_.jump_clock(jump);
 }
@@ -458,7 +489,8 @@ void Participant::alarm(const Alarm& alarm) {
         return; // told to abort a step that it has just done; the saga counts it as done
     }
     if (alarm.kind == Alarm::Kind::prepared_branch_lost ||
-        (alarm.kind == Alarm::Kind::heuristic_outcome && !host_.ledger().has_begun_again(xid))) {
+        (alarm.kind == Alarm::Kind::heuristic_outcome &&
+         !exempt::second_use.covers(host_.ledger().has_begun_again(xid)))) {
         guarded([&] { throw Violation("I1: alarm at " + name_ + ": " + alarm.detail); });
     }
 }

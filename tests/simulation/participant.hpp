@@ -65,6 +65,8 @@ public:
     [[nodiscard]] const ModelledPostgres& server() const noexcept { return database_; }
     /// Transactions with a prepared branch.
     [[nodiscard]] std::vector<std::string> in_doubt() const;
+    /// What recovery shows an operator: those, and reservations that have no vote for commit.
+    [[nodiscard]] std::vector<std::string> listed_in_doubt() const;
     /// Nothing is prepared, no transaction is open, no lock is held.
     [[nodiscard]] bool is_quiet() const { return database_.is_quiet(); }
 
@@ -92,6 +94,7 @@ private:
         return host_.ledger().sagas().knows(xid);
     }
     [[nodiscard]] bool knows_sagas() const override { return knows_sagas_; }
+    [[nodiscard]] BranchStyle style() const override { return style_; }
     void alarm(const Alarm& alarm) override;
 
     void ask_coordinator(const participant::OutboundCall& call, PeerAnswer answer);
@@ -115,6 +118,7 @@ private:
     ModelledPostgres database_;
     std::array<ReplicaPtr, 2> replicas_;
     const bool knows_sagas_;
+    const BranchStyle style_;
     std::set<std::string> one_phase_;
     std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database
     std::map<std::string, core::Outcome> ends_; ///< by xid; at most one branch of each is here

@@ -5,6 +5,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/participant/branch_routes.hpp"
 #include "participant-sdk/src/postgres/prepared_branches.hpp"
+#include "participant-sdk/src/postgres/reserved_branches.hpp"
 #include "tests/simulation/participant_bugs.hpp"
 #include "tests/simulation/saga_ledger.hpp"
 
@@ -30,9 +31,14 @@ RecoveryOptions recovery_options(const ReplicaHost& host) {
 
 PostgresOptions database_options(Timeline& timeline) {
     PostgresOptions options;
-    options.max_connections = 100; // never waited for: that would block the only thread
+    options.max_connections = timeline.chance(200) ? 6 : 100;
+    options.acquire_timeout = {}; // a wait would block the only thread
     options.isolation = static_cast<Isolation>(timeline.pick(3));
     return options;
+}
+
+std::int64_t amount_to_book(const BranchKey& key, std::string_view payload) {
+    return amount_in(payload) * (core::step_run_of(core::BranchNumber{key.branch}).undo ? -1 : 1);
 }
 
 wire::BranchAnswer put_off(std::string reason) {
@@ -96,18 +102,34 @@ private:
 
 Replica::Replica(ReplicaHost& host)
     : host_(host),
-      resource_(misbehaving(postgres::prepared_branches(
-                                database_options(host.timeline()),
-                                modelled_sessions(host.database(), host.fibers(), host.timeline(),
-                                                  host.observer(), process_),
-                                [this](postgres::Connection& session, const PrepareOrder& order) {
-                                    return work(session, order.key, order.payload);
-                                }),
-                            host.bug(), host.timeline(), host.database())),
+      resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
       recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(host),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
+
+std::shared_ptr<Resource> Replica::open_resource() {
+    const PostgresOptions options = database_options(host_.timeline());
+    auto sessions = modelled_sessions(host_.database(), host_.fibers(), host_.timeline(),
+                                      host_.observer(), process_);
+    const auto first_phase = [this](postgres::Connection& session, const PrepareOrder& order) {
+        return work(session, order.key, order.payload);
+    };
+    if (host_.style() == BranchStyle::prepared) {
+        return postgres::prepared_branches(options, std::move(sessions), first_phase);
+    }
+    const bool is_outside = host_.style() == BranchStyle::reserved_outside;
+    return postgres::reserved_branches(
+        options, std::move(sessions),
+        {.reserve = first_phase,
+         .confirm = std::bind_front(&Replica::second_phase, this, is_outside ? 1 : 0),
+         .release = std::bind_front(&Replica::second_phase, this, is_outside ? 0 : -1),
+         .release_when_begun = is_outside,
+         .now = [this] {
+             return std::chrono::steady_clock::time_point(
+                 std::chrono::milliseconds(host_.timeline().now()));
+         }});
+}
 
 bool Replica::is_over() const {
     return process_->is_dead || host_.fibers().is_draining();
@@ -280,8 +302,7 @@ std::optional<VoteCast> Replica::refuse(const BranchKey& key) {
 VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
                        std::string_view payload) {
     Timeline& timeline = host_.timeline();
-    const bool undoes = core::step_run_of(core::BranchNumber{key.branch}).undo;
-    const std::int64_t amount = amount_in(payload) * (undoes ? -1 : 1);
+    const std::int64_t amount = amount_to_book(key, payload);
     if (auto no = refuse(key)) {
         return *std::move(no);
     }
@@ -292,6 +313,9 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
                               std::to_string(timeline.pick(accounts)));
         }
         return vote_read_only();
+    }
+    if (host_.style() == BranchStyle::reserved_outside) {
+        return second_phase(0, session, key, payload);
     }
     const std::int64_t second = timeline.chance(300) ? amount / 2 : 0;
     for (const std::int64_t part : {amount - second, second}) {
@@ -310,10 +334,25 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
         }
     }
     VoteCast done = vote_yes();
-    if (host_.knows_sagas()) { // another one each time: it must be remembered
+    if (host_.knows_sagas() && host_.style() == BranchStyle::prepared) {
+        // Another one each time: it must be remembered.
         done.result = std::to_string(timeline.now());
     }
     return done;
+}
+
+// Books the amount `factor` times. It may be slow, and may fail.
+VoteCast Replica::second_phase(int factor, postgres::Connection& session, const BranchKey& key,
+                               std::string_view payload) {
+    Timeline& timeline = host_.timeline();
+    if (host_.observer().goes_wrong(Fault::participant_late, 50)) {
+        host_.fibers().sleep(timeline.between(50, 2'500));
+    }
+    const auto booked = session.run("UPDATE account SET amount = amount + " +
+                                    std::to_string(factor * amount_to_book(key, payload)) +
+                                    " WHERE id = " + std::to_string(timeline.pick(accounts)));
+    return booked ? vote_yes()
+                  : vote_no(postgres::reason_of(booked.error().sqlstate, booked.error().message));
 }
 
 void Replica::start() {

@@ -34,6 +34,13 @@ struct PeerCall {
 };
 using PeerAnswer = std::function<void(participant::OutboundReply)>;
 
+/// How a participant keeps its branches.
+enum class BranchStyle : std::uint8_t {
+    prepared,
+    reserved,         ///< `reserve` books the amount, and `release` books it back
+    reserved_outside, ///< with release_when_begun; `confirm` books the amount
+};
+
 /// What a process reaches of its participant.
 class ReplicaHost {
 public:
@@ -57,6 +64,7 @@ public:
     [[nodiscard]] virtual bool is_saga(const std::string& xid) const = 0;
     /// Else its version is one before sagas: it cannot seal, and gives no results.
     [[nodiscard]] virtual bool knows_sagas() const = 0;
+    [[nodiscard]] virtual BranchStyle style() const = 0;
     virtual void alarm(const Alarm& alarm) = 0;
 };
 
@@ -88,6 +96,9 @@ private:
     [[nodiscard]] bool is_over() const;
     [[nodiscard]] VoteCast work(postgres::Connection& session, const BranchKey& key,
                                 std::string_view payload);
+    [[nodiscard]] std::shared_ptr<Resource> open_resource();
+    [[nodiscard]] VoteCast second_phase(int factor, postgres::Connection& session,
+                                        const BranchKey& key, std::string_view payload);
     [[nodiscard]] std::optional<VoteCast> refuse(const BranchKey& key);
 
     ReplicaHost& host_;

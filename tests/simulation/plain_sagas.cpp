@@ -1,5 +1,6 @@
 // The courses with plain services: their sagas, and the operator who looks into their books.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
@@ -20,7 +21,7 @@ void World::use_plain_services() {
             inquire(leader() != 0 ? leader() : some_voter(), std::move(hook), std::move(hear));
         }});
     clocks_jump_ = timeline_.chance(300);
-    if (clocks_jump_) {
+    if (exempt::plain_promises.covers(clocks_jump_)) {
         plain_->keep_keys();
     }
     look_into_books();
@@ -98,14 +99,24 @@ void World::look_after(const core::TransactionView& saga) {
             continue;
         }
         const auto result = plain_->look_up(work);
-        if (!result && group_may_be_restored_ && !plain_->was_restored()) {
+        if (!result && exempt::restored_plain_calls.covers(group_may_be_restored_ &&
+                                                           !plain_->was_restored())) {
             continue; // the next call would have a key that the restored group does not know
         }
         ++questions_;
-        tell_leader(core::AnswerRequest{
-            saga.xid, saga.branches[i].step, undo, result.has_value(),
-            result && !undo ? std::make_shared<const std::string>(*result) : nullptr, "operator",
-            "books"});
+        const core::AnswerRequest answer{
+            saga.xid,
+            saga.branches[i].step,
+            undo,
+            result.has_value(),
+            result && !undo ? std::make_shared<const std::string>(*result) : nullptr,
+            "operator",
+            "books at " + std::to_string(timeline_.now()),
+            saga.branches[i].call};
+        tell_leader(answer);
+        if (answer.call && !answer.is_done) { // a copy may arrive when the next call is in doubt
+            timeline_.after(timeline_.pick(8'000), [this, answer] { tell_leader(answer); });
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 
 #include "tests/simulation/world.hpp"
 
+#include <utility>
+
 namespace concordat::simulation {
 namespace {
 
@@ -82,6 +84,66 @@ void World::set_back_the_leader() {
     node(witness).pause(timeline_.pick(500)); // the others may ask for votes first
     timeline_.run_until(timeline_.now() + 5'000);
     go_without_trouble();
+    set_back(leader() == witness ? behind : witness); // a follower, under a leader that stays
+    go_without_trouble();
+}
+
+void World::set_back_the_only_voter() {
+    const auto pass = [this](Milliseconds time) { timeline_.run_until(timeline_.now() + time); };
+    group_may_be_restored_ = true;
+    bring_up();
+    go_without_trouble();
+    restore_group(node(leader()).saved_as(), node(leader()).state().capture());
+    const log::NodeName victim = some_voter();
+    const std::deque<MemberChange> additions = std::exchange(changes_, {});
+    pass(timeline_.pick(1'000));
+    kill_node(victim); // keeps a copy of its disk
+    changes_ = additions;
+    go_without_trouble();
+
+    isolate(victim);
+    set_back(victim);
+    set_back_.reset(); // it will not catch up
+    node(victim).diverge();
+    pass(3'000);
+    // Its log ends before the group has grown, behind that, or behind the log of the group.
+    for (auto left = timeline_.pick(timeline_.chance(500) ? 4 : 150); left > 0; --left) {
+        inquire(victim, core::WasDoneRequest{"night", "today"}, [](const core::Reply&) {});
+        pass(20);
+    }
+    // Without that node the group has no leader that could object.
+    const log::NodeName absent = timeline_.chance(300) ? victim + 1 : 0;
+    if (absent != 0) {
+        node(absent).kill();
+        pass(1'000);
+    }
+    join_network();
+    pass(5'000);
+    const bool goes_on = node(victim).is_serving();
+    heal_nodes();
+    pass(5'000);
+    if (goes_on || node(victim).is_serving() || !node(victim).reports_lost_history()) {
+        throw Violation("another history goes unnoticed" + describe());
+    }
+    if (leader() == 0) {
+        throw Violation("another history stops the group" + describe());
+    }
+    lost_.insert(victim);
+    lose_disk_of(victim);
+    go_without_trouble();
+}
+
+void World::slow_down_leaders() {
+    bring_up();
+    faults_on_ = true;
+    ask_for_locks();
+    for (int round = 0; round < 4; ++round) {
+        timeline_.run_until(timeline_.now() + 3'000);
+        slow_link(leader());
+        timeline_.run_until(timeline_.now() + 12'000);
+    }
+    heal();
+    come_to_rest();
 }
 
 } // namespace concordat::simulation

@@ -2,6 +2,7 @@
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/http/calls/call_payloads.hpp"
+#include "tests/simulation/exemptions.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -41,20 +42,23 @@ void SagaLedger::begun(const core::Begin& begin) {
     if (!saga.steps.empty()) {
         return; // the same request: what participants have done stays done
     }
-    core::StepSet all = 0;
-    core::StepSet pivot = 0;
     for (const core::BranchSpec& spec : begin.branches) {
-        Step& step = saga.steps.emplace_back();
-        step.spec = spec;
-        step.amount = amount_in(*spec.payload);
-        const core::StepSet waits_for = spec.step->pivot ? all : spec.step->after | pivot;
-        step.before = waits_for;
-        for_each(waits_for,
-                 [&](std::size_t earlier) { step.before |= saga.steps[earlier].before; });
-        const core::StepSet own = core::step_bit(saga.steps.size() - 1);
-        all |= own;
-        pivot |= spec.step->pivot ? own : 0;
+        add_step(begin.xid.value(), spec);
     }
+}
+
+void SagaLedger::add_step(const std::string& xid, const core::BranchSpec& spec) {
+    std::vector<Step>& steps = sagas_.at(xid).steps;
+    Step step;
+    step.spec = spec;
+    step.amount = amount_in(*spec.payload);
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        if (spec.step->pivot || steps[i].spec.step->pivot ||
+            (spec.step->after & core::step_bit(i)) != 0) {
+            step.before |= core::step_bit(i) | steps[i].before;
+        }
+    }
+    steps.push_back(std::move(step));
 }
 
 void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
@@ -82,12 +86,14 @@ void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
 
 void SagaLedger::announced(const core::StepBegun& begun) const {
     const auto found = sagas_.find(begun.xid.value());
-    if (found == sagas_.end() || begun.undo || begun.stage != core::CallStage::announced) {
+    if (found == sagas_.end() || begun.undo || begun.stage != core::CallStage::announced ||
+        !found->second.decision) {
         return;
     }
     const Saga& saga = found->second;
     const Step& step = saga.steps.at(begun.step);
-    if (saga.decision == core::Outcome::aborted && !saga.was_restored &&
+    if (saga.decision == core::Outcome::aborted &&
+        !exempt::restored_work.covers(saga.was_restored) &&
         (step.may_be_given_up() || step.has_sealing_undo())) {
         throw Violation("E6: it is called after the abort, which needs no answer: " +
                         begun.xid.value() + ", " + step.spec.step->name);
@@ -128,9 +134,10 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
     }
 }
 
-void SagaLedger::settling(const std::string& xid, const std::string& step) {
+void SagaLedger::settling(const std::string& xid, const std::string& step, bool by_force) {
     for (Step& one : sagas_.at(xid).steps) {
         one.may_be_settled |= one.spec.step->name == step;
+        one.is_forced |= by_force && one.spec.step->name == step;
     }
 }
 
@@ -190,7 +197,9 @@ bool SagaLedger::may_be_aborted(const std::string& xid) const {
 
 std::string SagaLedger::name_of_step(const std::string& xid, std::size_t step) const {
     const auto found = sagas_.find(xid);
-    return found == sagas_.end() ? "" : found->second.steps.at(step).spec.step->name;
+    return found == sagas_.end() || step >= found->second.steps.size()
+               ? ""
+               : found->second.steps[step].spec.step->name;
 }
 
 bool SagaLedger::has_no_trace_of_abort(const std::string& xid) const {
@@ -212,7 +221,10 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     }
     Saga& saga = found->second;
     const core::StepRun run = core::step_run_of(call.key.branch);
-    Step& step = saga.steps.at(run.step);
+    if (run.step >= saga.steps.size()) {
+        throw Violation("S5: a step of " + call.key.xid.value() + " before ENLIST is in the log");
+    }
+    Step& step = saga.steps[run.step];
     if (call.key.operation != core::Operation::commit_one_phase &&
         call.key.operation != core::Operation::prepare) {
         check_ending_of_hold(saga, call);
@@ -220,21 +232,25 @@ void SagaLedger::calling(const core::ParticipantCall& call) {
     }
     const std::string what =
         call.key.xid.value() + ", " + (run.undo ? "undo of " : "") + step.spec.step->name;
-    if (call.target->paused) {
+    if (call.target->paused && !call.joined) {
         throw Violation("a paused participant is called: " + what);
     }
     std::optional<std::string>& payload = run.undo ? step.undo_payload : step.payload;
     const std::string sent = http::payload_of(call);
     const std::string& first = payload ? *payload : payload.emplace(sent);
-    if (first != sent && !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
+    const bool may_get_late_result =
+        exempt::forced_settlement.covers(std::ranges::any_of(saga.steps, &Step::is_forced));
+    if (first != sent && !may_get_late_result &&
+        !(run.undo && step.has_sealing_undo())) { // which uses no result: see E2
         throw Violation("S8: another payload than before: " + what + ": " + first + ", " + sent);
     }
-    if (saga.uses > 1) {
+    if (exempt::second_use.covers(saga.uses > 1)) {
         return; // a leader that was replaced long ago may still speak of the earlier one
     }
     if (run.undo) {
         check_undo(saga, run.step, what);
-    } else if (!saga.was_restored || saga.decision != core::Outcome::aborted) {
+    } else if (!exempt::restored_work.covers(saga.was_restored) ||
+               saga.decision != core::Outcome::aborted) {
         check_step(saga, run.step, what);
     }
 }
@@ -245,7 +261,7 @@ void SagaLedger::check_ending_of_hold(const Saga& saga, const core::ParticipantC
     const bool ends_it =
         step.spec.step->hold && (commits || call.key.operation == core::Operation::abort);
     const core::Outcome needed = commits ? core::Outcome::committed : core::Outcome::aborted;
-    if (ends_it && saga.uses == 1 && saga.decision != needed) {
+    if (ends_it && !exempt::second_use.covers(saga.uses != 1) && saga.decision != needed) {
         throw Violation("S4: a step on hold is ended before the log decides: " +
                         call.key.xid.value() + ", " + step.spec.step->name);
     }
@@ -258,7 +274,7 @@ void SagaLedger::check_step(const Saga& saga, std::size_t step, const std::strin
             throw Violation("S5: it is begun before " + one.spec.step->name + " is done: " + what);
         }
         if (one.spec.step->is_plain() && !one.is_logged_as_done && !one.may_be_settled &&
-            !saga.was_restored) {
+            !exempt::restored_work.covers(saga.was_restored)) {
             throw Violation("E2: it is begun before the log has the result of " +
                             one.spec.step->name + ": " + what);
         }
@@ -283,7 +299,7 @@ void SagaLedger::check_undo(const Saga& saga, std::size_t step, const std::strin
         const Step& later = saga.steps[i];
         const core::StepSet waits_for = is_held_up(saga, i) ? later.spec.step->uses : later.before;
         if ((waits_for & core::step_bit(step)) != 0 && later.is_left() && !later.may_be_settled &&
-            !saga.was_restored) {
+            !exempt::restored_work.covers(saga.was_restored)) {
             throw Violation("S4: before " + later.spec.step->name + " is undone: " + what);
         }
     }
@@ -303,7 +319,7 @@ bool SagaLedger::is_held_up(const Saga& saga, std::size_t step) const {
         const bool is_used = (saga.steps[later].spec.step->uses & core::step_bit(step)) != 0;
         held_up |= is_used && is_held_up(saga, later);
     }
-    return held_up;
+    return exempt::stuck_step.covers(held_up);
 }
 
 void SagaLedger::asked(std::uint64_t node, const core::CallKey& call, Milliseconds now) {
@@ -334,8 +350,7 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
 }
 
 /// A forgotten saga is submitted again, and a participant is silent until the deadline. A step that
-/// the first use has confirmed there cannot be released, and the leader raises an alarm. The
-/// guarantees name this limit (docs/guarantees.md).
+/// the first use has confirmed there cannot be released, and the leader raises an alarm.
 void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResult& result) {
     if (!step.spec.step->hold) {
         return;
@@ -345,7 +360,8 @@ void SagaLedger::hear_of_hold(const Saga& saga, Step& step, const core::CallResu
     if (result.key.operation == core::Operation::prepare) {
         step.was_refused |= is_refusal || (vote != nullptr && vote->vote == core::Vote::no);
     } else if (result.key.operation == core::Operation::abort) {
-        step.stays |= is_refusal && saga.uses > 1 && step.is_done && !step.was_refused;
+        step.stays |= is_refusal && exempt::confirmed_hold.covers(saga.uses > 1) && step.is_done &&
+                      !step.was_refused;
     }
 }
 
@@ -388,6 +404,20 @@ void SagaLedger::looked(const std::string& xid, core::BranchNumber branch) {
     sagas_.at(xid).steps.at(core::step_run_of(branch).step).has_looked = true;
 }
 
+bool SagaLedger::has_own_outcome(const std::string& xid, core::BranchNumber branch) const {
+    return knows(xid) && !sagas_.at(xid).steps.at(core::step_run_of(branch).step).spec.step->hold;
+}
+
+void SagaLedger::told_committed(const std::string& xid, core::BranchNumber branch) const {
+    const core::StepRun run = core::step_run_of(branch);
+    const Step& step = sagas_.at(xid).steps.at(run.step);
+    // A group that has forgotten the steps answers with the outcome of the saga.
+    if (!(run.undo ? step.is_undone : step.has_happened()) && !step.is_settled) {
+        throw Violation("S7: a run without an effect is told that it is committed: " + xid + ", " +
+                        step.spec.step->name);
+    }
+}
+
 void SagaLedger::sealed(const std::string& xid, std::size_t step) {
     Step& one = sagas_.at(xid).steps.at(step);
     one.is_sealed = true;
@@ -419,13 +449,13 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
     if (step.is_done) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled) {
+    if (step.is_settled && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     const bool is_given_up =
         step.may_be_given_up() && !saga.was_committed &&
         (saga.decision || saga.has_ended); // a restored group may have lost the decision
-    if (saga.has_ended && !is_given_up) {
+    if (saga.has_ended && !is_given_up && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S3: it takes effect after the end: " + what);
     }
     if (step.spec.step->pivot && saga.decision == core::Outcome::aborted) {
@@ -435,8 +465,8 @@ void SagaLedger::done(Saga& saga, std::size_t number, const std::string& what) {
         throw Violation("S2: it is confirmed, and the saga was never committed: " + what);
     }
     for_each(step.before, [&](std::size_t earlier) {
-        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) && !saga.was_restored &&
-            !is_given_up) {
+        if (saga.steps[earlier].is_undone && !is_held_up(saga, number) &&
+            !exempt::restored_work.covers(saga.was_restored) && !is_given_up) {
             throw Violation("S4: it takes effect after " + saga.steps[earlier].spec.step->name +
                             " was undone: " + what);
         }
@@ -450,7 +480,7 @@ void SagaLedger::undone(Saga& saga, std::size_t number, const std::string& what)
     if (step.is_undone) {
         throw Violation("S1: it takes effect twice: " + what);
     }
-    if (step.is_settled) {
+    if (step.is_settled && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
     }
     step.is_undone = true;

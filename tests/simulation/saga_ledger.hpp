@@ -35,6 +35,7 @@ public:
     // What the log says, when it is applied the first time.
 
     void begun(const core::Begin& begin);
+    void add_step(const std::string& xid, const core::BranchSpec& spec);
     void decided(const std::string& xid, core::Outcome outcome);
     void announced(const core::StepBegun& begun) const;
     void step_ended(const core::StepEnded& ended);
@@ -50,7 +51,7 @@ public:
 
     /// A person asks to settle it. Once its tombstone is written, no leader tries it any more, so
     /// what waits for it goes on before the log says that it is settled.
-    void settling(const std::string& xid, const std::string& step);
+    void settling(const std::string& xid, const std::string& step, bool by_force);
 
     // What participants are told, and do.
 
@@ -67,6 +68,10 @@ public:
     void reserved(const std::string& xid, core::BranchNumber branch);
     void released(const std::string& xid) const;
     void looked(const std::string& xid, core::BranchNumber branch);
+    /// A run of a step without `hold`, or of an undo, does not share the outcome of its saga.
+    [[nodiscard]] bool has_own_outcome(const std::string& xid, core::BranchNumber branch) const;
+    /// The answer to an inquiry about such a run. A wrong "aborted" breaks S2, S3 or S10 later.
+    void told_committed(const std::string& xid, core::BranchNumber branch) const;
     /// An undo that seals has found nothing to undo.
     void sealed(const std::string& xid, std::size_t step);
     /// A branch of a saga has an outcome at its participant.
@@ -116,6 +121,7 @@ private:
         bool is_logged_as_done = false;
         bool is_settled = false;
         bool may_be_settled = false;
+        bool is_forced = false; ///< settled without a seal, so a call may still take effect
         /// Its undo was refused, or nobody said anything about it for long.
         bool is_stuck = false;
         /// The first call of those that have all failed.

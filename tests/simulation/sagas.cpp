@@ -1,5 +1,6 @@
 // Clients that submit sagas, and the operator who looks after those that cannot go on.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <iterator>
@@ -28,7 +29,8 @@ void World::make_saga(core::BeginRequest& begin) {
             step.after |= timeline_.chance(400) ? core::step_bit(earlier) : 0;
         }
         step.uses = timeline_.chance(300) ? step.after & ~held : 0;
-        if (i < pivot && !is_last && timeline_.chance(250)) {
+        const bool all_would_hold = is_last && held == core::step_bit(i) - 1; // the API rejects it
+        if (i < pivot && !all_would_hold && timeline_.chance(250)) {
             step.hold = true;
             held |= core::step_bit(i);
         } else if (i < pivot && (is_last || timeline_.chance(800))) {
@@ -50,6 +52,29 @@ void World::make_saga(core::BeginRequest& begin) {
     }
 }
 
+/// A program sends the steps one by one, and decides. In a joined transaction all are on hold.
+void World::make_interactive(Order& order) {
+    order.begin.mode = core::Mode::interactive;
+    order.begin.joined = !plain_ && timeline_.chance(400);
+    order.to_enlist = std::exchange(order.begin.branches, {});
+    order.wanted = timeline_.chance(150) ? core::Outcome::aborted : core::Outcome::committed;
+    order.receipts.emplace();
+    for (core::BranchSpec& branch : order.to_enlist) {
+        core::Step step;
+        step.digest = step.name = branch.step->name;
+        step.hold = branch.step->hold || order.begin.joined;
+        if (order.begin.joined) {
+            step.joined = std::make_shared<const core::JoinedRequest>();
+        } else if (!step.hold) {
+            step.undo = branch.step->undo.value_or(core::Undo{});
+        }
+        if (!order.begin.joined || timeline_.chance(950)) { // a response may lose its receipt
+            order.receipts->push_back(step.name);
+        }
+        branch.step = std::make_shared<const core::Step>(std::move(step));
+    }
+}
+
 /// Steps and undos that are refused after the decision: now and then somebody has them tried again
 /// at once, or does them by hand.
 void World::help_sagas() {
@@ -63,12 +88,16 @@ void World::help_sagas() {
     pending.kind = PendingRequest::Kind::interference;
     pending.xid = xid;
     // Only the log knows what is settled at a plain service, and a restored group has lost that.
-    if (timeline_.chance(500) || (plain_ && group_may_be_restored_)) {
+    if (timeline_.chance(500) ||
+        exempt::restored_plain_calls.covers(plain_ && group_may_be_restored_)) {
         ask(leader(), std::move(pending), core::RetryRequest{core::Xid{xid}, "operator", "test"});
     } else {
-        ledger_.sagas().settling(xid, step);
+        const bool force =
+            !exempt::forced_settlement.covers(plain_ || cutter_ || group_may_be_restored_) &&
+            timeline_.chance(300);
+        ledger_.sagas().settling(xid, step, force);
         ask(leader(), std::move(pending),
-            core::SettleRequest{core::Xid{xid}, step, false, "operator", "test", std::nullopt});
+            core::SettleRequest{core::Xid{xid}, step, force, "operator", "test", std::nullopt});
     }
 }
 

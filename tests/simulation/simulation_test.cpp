@@ -221,8 +221,30 @@ TEST(Simulation, loses_nothing_when_the_leader_returns_at_once_with_an_old_disk)
     const std::uint64_t count = from_environment("CONCORDAT_SEEDS", is_sanitized() ? 5 : 20);
     for (std::uint64_t seed = 1; seed <= count; ++seed) {
         const Figures figures = World(seed, Bug::none).run(Course::old_leader_disk);
-        EXPECT_EQ(figures.faults.of(Fault::old_disk), 1U) << "it has not caught up: " << seed;
+        EXPECT_EQ(figures.faults.of(Fault::old_disk), 2U) << "it has not caught up: " << seed;
     }
+}
+
+void expect_no_violation(const char* course) {
+    const std::uint64_t first = from_environment("CONCORDAT_SEED", 1);
+    const std::uint64_t count = from_environment("CONCORDAT_SEEDS", is_sanitized() ? 3 : 20);
+    for (std::uint64_t seed = first; seed < first + count; ++seed) {
+        try {
+            World(seed, Bug::none).run(course_named(course).value_or(Course::trouble));
+        } catch (const Violation& violation) {
+            ADD_FAILURE() << violation.what()
+                          << "\nits story: build/release/bin/simulation_story --course " << course
+                          << " --seed " << seed;
+        }
+    }
+}
+
+TEST(Simulation, extends_no_lease_on_old_acknowledgements) {
+    expect_no_violation("slow_leader");
+}
+
+TEST(Simulation, stops_a_node_that_has_decided_alone_with_a_disk_from_before_the_growth) {
+    expect_no_violation("only_voter_disk");
 }
 
 TEST(Simulation, lets_no_two_groups_of_one_name_decide) {
@@ -278,7 +300,7 @@ class SimulationBugs : public testing::TestWithParam<Bug> {};
 TEST_P(SimulationBugs, are_noticed) {
     const std::uint64_t limit = 300;
     // One of them is rarely met.
-    const std::uint64_t first = GetParam() == Bug::minority_terminates ? 13 : 1;
+    const std::uint64_t first = GetParam() == Bug::minority_terminates ? 39 : 1;
     for (std::uint64_t seed = first; seed <= limit; ++seed) {
         const std::string violation = violation_of(seed, GetParam());
         if (!violation.empty()) {

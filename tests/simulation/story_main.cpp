@@ -14,6 +14,7 @@ constexpr const char* usage =
     "Prints what happened to every transaction of a simulated run, or to X alone.\n"
     "Courses: trouble, lost_majority, restored_group, plain_services, plain_restored,\n"
     "reused_saga, old_leader_disk, restored_everywhere, founded_beside_old_disks,\n"
+    "only_voter_disk, slow_leader,\n"
     "cuts, cuts_restored\n";
 
 } // namespace

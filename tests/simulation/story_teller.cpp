@@ -134,6 +134,12 @@ std::optional<Course> course_named(std::string_view name) {
     if (name == "old_leader_disk") {
         return Course::old_leader_disk;
     }
+    if (name == "only_voter_disk") {
+        return Course::only_voter_disk;
+    }
+    if (name == "slow_leader") {
+        return Course::slow_leader;
+    }
     if (name == "restored_everywhere") {
         return Course::restored_everywhere;
     }

@@ -5,6 +5,8 @@ namespace concordat::simulation {
 std::string_view name_of(Fault fault) {
     static constexpr std::array<std::string_view, fault_kinds> names{
         "delay",
+        "delay of seconds",
+        "slow link",
         "loss",
         "duplication",
         "reordering",

@@ -18,6 +18,8 @@ namespace concordat::simulation {
 enum class Fault : std::uint8_t {
     // network
     delay,
+    long_delay,
+    slow_link,
     loss,
     duplication,
     reordering,

@@ -1,8 +1,10 @@
 // The schedule of faults, and their end.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::simulation {
 namespace {
@@ -27,7 +29,7 @@ void World::make_trouble() {
 }
 
 void World::one_fault() {
-    if (set_back_) { // with another node away at this time, decisions may be lost (log-format.md)
+    if (exempt::old_disk.covers(set_back_.has_value())) {
         return;
     }
     using Action = void (*)(World&);
@@ -41,6 +43,9 @@ void World::one_fault() {
         [](World& world) { world.crash_participant(); },
         [](World& world) { world.cut_network(false); },
         [](World& world) { world.cut_network(true); },
+        [](World& world) {
+            world.slow_link(world.timeline_.chance(500) ? world.leader() : world.some_voter());
+        },
         [](World& world) { world.pause_node(); },
         [](World& world) { world.pause_node(); },
         [](World& world) { world.slow_disk(); },
@@ -96,10 +101,8 @@ void World::cut_all_power() {
 void World::kill_node(log::Peer id) {
     if (node(id).is_up()) {
         timeline_.inject(Fault::kill, name_of_node(id));
-        // A copy from when the node voted alone knows of nobody who could object: it would lead.
-        const bool has_others = voters_.size() > 1;
         node(id).kill();
-        if (has_others && (!node(id).disk().has_copy() || timeline_.chance(300))) {
+        if (!node(id).disk().has_copy() || timeline_.chance(300)) {
             node(id).disk().keep_copy();
         }
         timeline_.after(timeline_.between(50, 1'500), [this, id] { start_node(id); });
@@ -134,6 +137,31 @@ void World::join_network() {
     for (const auto& one : nodes_) {
         one->hang_up();
     }
+}
+
+void World::isolate(log::NodeName victim) {
+    timeline_.inject(Fault::partition, name_of_node(victim));
+    for (const auto& other : nodes_) {
+        cuts_[{victim, other->id()}] = true;
+        cuts_[{other->id(), victim}] = true;
+    }
+}
+
+/// The delay grows slowly enough that the node misses no heartbeat. If a cut follows, the node goes
+/// on hearing what is in the queue.
+void World::slow_link(log::NodeName victim) {
+    if (victim == 0 || slow_link_.to != 0) {
+        return;
+    }
+    timeline_.inject(Fault::slow_link, name_of_node(victim));
+    slow_link_ = {victim, timeline_.now()};
+    const Milliseconds lasts = timeline_.between(500, 4'000);
+    timeline_.after(lasts, [this, victim, lasts] {
+        if (std::exchange(slow_link_, {}).to == victim && timeline_.chance(700)) {
+            isolate(victim);
+            timeline_.after(2 * lasts, [this] { join_network(); });
+        }
+    });
 }
 
 void World::pause_node() {
@@ -173,7 +201,7 @@ void World::fail_disk(Fault kind) {
     }
 }
 
-/// For good: it will be replaced.
+/// For good: it will be replaced. See exempt::several_lost_disks.
 bool World::can_do_without_a_disk() const {
     return may_change_group() && std::ranges::all_of(voters_, [this](const auto& voter) {
                return knows_that_it_is_voter(voter.id);
@@ -225,6 +253,7 @@ void World::set_back(log::NodeName victim) {
     set_back_ = SetBack{.node = victim, .until = until};
     timeline_.tell("-", "world", "old disk put back", name_of_node(victim));
     node(victim).put_old_disk_back();
+    node(victim).list(addresses());
     remembers_since_[victim] = node(victim).life();
     timeline_.after(timeline_.pick(300), [this, victim] { start_node(victim); });
 }
@@ -267,10 +296,13 @@ void World::change_weather() {
     weather_.loss_permille = timeline_.chance(500) ? 0 : static_cast<unsigned>(timeline_.pick(150));
     weather_.duplication_permille = static_cast<unsigned>(timeline_.pick(100));
     weather_.max_delay = timeline_.between(2, 120);
+    weather_.long_delay_permille =
+        timeline_.chance(500) ? 0 : static_cast<unsigned>(timeline_.pick(40));
     weather_.max_disk_delay = timeline_.chance(700) ? 4 : timeline_.between(5, 150);
 }
 
 void World::heal_nodes() {
+    slow_link_ = {};
     cuts_.clear();
     for (log::Peer id = 1; id <= nodes_.size(); ++id) {
         node(id).disk().free_space();

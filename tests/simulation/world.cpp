@@ -29,9 +29,13 @@ World::World(std::uint64_t seed, Bug bug, TraceSink sink, Length length)
     for (std::size_t i = 0; i < std::size(lockers_); ++i) {
         lockers_[i] = std::make_unique<Locker>(
             Locker::Means{timeline_, ledger_.locks(),
-                          [this](core::ClientRequest request, Locker::Hear hear) {
-                              const bool knows_leader = leader() != 0 && timeline_.chance(800);
-                              inquire(knows_leader ? leader() : some_voter(), std::move(request),
+                          [this, known = log::Peer{0}](core::ClientRequest request,
+                                                       Locker::Hear hear) mutable {
+                              if (known == 0 || !node(known).is_serving()) {
+                                  known = leader(); // a client stays with a node that serves it
+                              }
+                              const bool stays = known != 0 && timeline_.chance(800);
+                              inquire(stays ? known : some_voter(), std::move(request),
                                       std::move(hear));
                           },
                           [this] { return faults_on_; }},
@@ -64,6 +68,12 @@ Figures World::run(Course course) {
         break;
     case Course::old_leader_disk:
         set_back_the_leader();
+        break;
+    case Course::only_voter_disk:
+        set_back_the_only_voter();
+        break;
+    case Course::slow_leader:
+        slow_down_leaders();
         break;
     case Course::restored_everywhere:
         restore_everywhere();
@@ -145,7 +155,7 @@ void World::lose_a_majority() {
 void World::lose_all_and_restore() {
     group_may_be_restored_ = true;
     if (plain_) {
-        plain_->keep_answers();
+        plain_->keep_answers(); // exempt::restored_plain_calls
     }
     bring_up();
     faults_on_ = true;
@@ -164,7 +174,7 @@ void World::lose_all_and_restore() {
     const log::SnapshotMetadata saved = source.saved_as();
     core::SnapshotContent content = source.state().capture();
     timeline_.run_until(timeline_.now() + timeline_.pick(4'000));
-    restore_group(saved, std::move(content));
+    restore_group(saved, std::move(content)); // exempt::lost_group_returns
     timeline_.run_until(timeline_.now() + timeline_.between(1'000, 15'000));
     heal();
     timeline_.run_until(timeline_.now() + 20'000); // most is settled by then
@@ -200,6 +210,7 @@ void World::bring_up() {
         timeline_.after(moment, [this] { cut_power_of(some_voter()); });
     }
     tend_group();
+    watch_deadlines();
     const Milliseconds deadline = timeline_.now() + longest_recovery;
     while (!are_all_registered()) {
         if (timeline_.now() >= deadline) {
@@ -207,6 +218,24 @@ void World::bring_up() {
         }
         register_participants();
         timeline_.run_until(timeline_.now() + 200);
+    }
+}
+
+/// A read is answered only after the log has taken an entry, so the log is no excuse either.
+void World::watch_deadlines() {
+    timeline_.after(250, [this] { watch_deadlines(); });
+    const log::Peer id = leader();
+    for (const core::Xid& xid :
+         deadlines_.overdue(id == 0 ? nullptr : &node(id), timeline_.now())) {
+        inquire(id, core::GetRequest{xid, false, {}, {}},
+                [this, id, xid](const core::Reply& reply) {
+                    const auto* read = std::get_if<core::TransactionReply>(&reply);
+                    if (read != nullptr && read->view.state == core::TransactionState::active &&
+                        deadlines_.is_overdue(node(id), xid, timeline_.now())) {
+                        throw Violation("overdue: " + xid.value() +
+                                        " is undecided long after its deadline or an abort");
+                    }
+                });
     }
 }
 
@@ -222,6 +251,7 @@ bool World::are_all_registered() const {
            std::size(participant_names) + (plain_ ? std::size(plain_names) : 0);
 }
 
+/// Once for each: see exempt::moved_participant.
 void World::register_participants() {
     std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
     if (plain_) {
@@ -310,7 +340,7 @@ std::string World::describe() const {
     }
     for (const auto& [name, participant] : participants_) {
         text += "\n  " + name + " in doubt:";
-        for (const std::string& xid : participant->in_doubt()) {
+        for (const std::string& xid : participant->listed_in_doubt()) {
             text += " " + xid;
         }
     }

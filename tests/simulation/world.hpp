@@ -12,6 +12,7 @@
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks.
 
 #include "tests/simulation/cutter.hpp"
+#include "tests/simulation/deadline_watch.hpp"
 #include "tests/simulation/faults.hpp"
 #include "tests/simulation/ledger.hpp"
 #include "tests/simulation/locker.hpp"
@@ -75,6 +76,7 @@ private:
         std::optional<core::Xid> xid; ///< nothing until the server has named it
         std::vector<core::BranchSpec> to_enlist;
         std::size_t enlisted = 0;
+        std::optional<std::vector<std::string>> receipts; ///< the steps that its commit names
         core::Outcome wanted = core::Outcome::committed;
         std::size_t reads_left = 0;
         log::Peer asked = 0; ///< the node that was asked last
@@ -93,6 +95,7 @@ private:
         std::string xid;  ///< empty: not known yet
         log::Peer node = 0;
         bool is_read = false;
+        std::optional<core::BranchNumber> branch;     ///< of an inquiry
         std::optional<core::Outcome> wanted;          ///< of a request to decide
         std::function<void(const core::Reply&)> hear; ///< of a participant
         Ledger::Knowledge known; ///< what a read that starts now must not contradict
@@ -138,6 +141,8 @@ private:
     void lose_all_and_restore();
     void reuse_a_saga();
     void set_back_the_leader();
+    void set_back_the_only_voter();
+    void slow_down_leaders();
     void restore_everywhere();
     void found_beside_old_disks();
     void expect_standstill();
@@ -152,7 +157,9 @@ private:
     void make_saga(core::BeginRequest& begin);
     void add_locks(core::BeginRequest& begin);
     void ask_for_locks();
+    void make_interactive(Order& order);
     void help_sagas();
+    void watch_deadlines();
     void use_plain_services();
     void make_plain(core::BeginRequest& begin);
     void look_into_books();
@@ -172,13 +179,13 @@ private:
     void answered_transaction(Order& order, const core::TransactionReply& reply);
     void told(Order& order, core::Outcome outcome);
     void rejected(Order& order, const PendingRequest& pending, const core::Rejected& reply);
-    static void give_up_enlisting(Order& order);
     void try_again(const std::string& name);
     // Cuts, pauses and rechecks.
     void go_with_cuts(Course course);
     void ask_for_cuts();
     void depose(log::Peer id);
     void maintain_participants();
+    void pause_beyond_deadlines();
     void recheck_to_the_end(const core::ParticipantName& name);
     // The group.
     void new_node(std::vector<log::VotingMember> list);
@@ -206,6 +213,8 @@ private:
     void crash_participant();
     void cut_network(bool one_way);
     void join_network();
+    void isolate(log::NodeName victim);
+    void slow_link(log::NodeName victim);
     void pause_node();
     void slow_disk();
     void fill_disk();
@@ -249,6 +258,12 @@ private:
         log::Index until = 0;
     };
     std::optional<SetBack> set_back_;
+    /// Messages of other nodes to this one queue up: each takes longer than the one before.
+    struct SlowLink {
+        log::NodeName to = 0; ///< 0: none
+        Milliseconds since = 0;
+    };
+    SlowLink slow_link_;
     std::map<log::NodeName, std::uint64_t> remembers_since_; ///< a life, the first after that
     std::deque<MemberChange> changes_;                       ///< the first one is under way
     std::map<std::string, std::unique_ptr<Participant>> participants_;
@@ -258,6 +273,8 @@ private:
     std::size_t questions_ = 0;
     std::unique_ptr<Cutter> cutter_; ///< in its courses only
     std::size_t resumptions_ = 0;
+    Milliseconds pauses_last_until_ = 0;
+    DeadlineWatch deadlines_;
     std::size_t rechecked_ = 0;
     bool has_had_faults_ = false;
     bool clocks_jump_ = true;

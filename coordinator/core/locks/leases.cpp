@@ -11,6 +11,8 @@ namespace {
 
 constexpr const char* waited_key = "waited_seconds";
 constexpr Duration between_notes = std::chrono::seconds{10};
+/// No setting changes it, because the next leader may have other settings.
+constexpr Duration confirmation_lasts = std::chrono::milliseconds{500};
 
 Duration time_waited(const OpenSession& lost) {
     std::uint16_t seconds = 0;
@@ -30,7 +32,6 @@ void Leases::advance() {
         return;
     }
     if (stood_still) {
-        is_in_doubt_ = true;
         begin_all_anew();
     }
     while (const auto session = timers_.pop_due(turn_.now())) {
@@ -50,7 +51,6 @@ std::optional<Instant> Leases::next_timer() const {
 }
 
 void Leases::begin_leadership() {
-    is_in_doubt_ = false;
     last_turn_ = turn_.now();
     begin_all_anew();
 }
@@ -60,11 +60,19 @@ void Leases::end_leadership() {
     timers_.clear();
 }
 
+bool Leases::is_in_doubt() const noexcept {
+    return turn_.now() - turn_.confirmed_at() > confirmation_lasts;
+}
+
+/// A lease that is over stays so: the end of its session is on its way to the log.
 void Leases::begin_all_anew() {
-    end_leadership();
+    timers_.clear();
+    const Duration slack = std::max(options_.lease_slack, 2 * confirmation_lasts);
     for (const auto& [id, session] : state_.locks().sessions()) {
-        if (!transaction_of(id)) {
-            begin(session, options_.lease_slack);
+        const auto lease = leases_.find(id);
+        const bool is_over = lease != leases_.end() && lease->second.timer == 0;
+        if (!transaction_of(id) && !is_over) {
+            begin(session, slack);
         }
     }
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// Who has renewed his session, as the leader knows it: a renewal writes nothing. A session ends by
+// Who has renewed his session, as the leader knows it: the log has no renewals. A session ends by
 // a command of its own, once it was not renewed for its time to live and its delay.
 //
 // A client counts its time to live from when it has sent its last renewal, by its own clock. While
@@ -10,6 +10,10 @@
 // A new leader has not heard the renewals of the one before, so all leases begin anew, and somewhat
 // longer. So they do when this node stood still. That a client notices in time what it has lost
 // rests on clocks; that a lock has one holder does not.
+//
+// Delayed acknowledgements can keep a deposed leader in its role for any time. So an answer that
+// starts or extends a lease needs a committed entry that was sent at most half a second before the
+// request came. The next leader is elected after that entry, and adds at least a second.
 //
 // The session of a lost group is never renewed. The leader writes into its metadata for how long it
 // has waited, and the next leader waits only for the rest. No wall clock plays a part in that.
@@ -42,10 +46,9 @@ public:
     void ended(const SessionId& session);
     /// Nothing when its end may be logged already: only what is committed tells.
     [[nodiscard]] const LockTable::Session* renew(const SessionId& session);
-    /// Whether another node may lead meanwhile: this one stood still, and nothing was committed
-    /// since.
-    [[nodiscard]] bool is_in_doubt() const noexcept { return is_in_doubt_; }
-    void end_doubt() noexcept { is_in_doubt_ = false; }
+    /// Whether another node may have led for longer than it adds to leases. An answer must then
+    /// wait for Turn::after_commit().
+    [[nodiscard]] bool is_in_doubt() const noexcept;
     [[nodiscard]] std::size_t expired() const noexcept { return expired_; }
 
 private:
@@ -67,7 +70,6 @@ private:
     Instant last_turn_{};
     Instant waits_since_{}; ///< for the lost group, as if this leader had done all the waiting
     Instant told_at_{};     ///< when take_waited_time() last gave a command
-    bool is_in_doubt_ = false;
     std::size_t expired_ = 0;
 };
 

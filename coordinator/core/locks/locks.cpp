@@ -120,10 +120,8 @@ void Locks::serve(RequestToken token, const RenewSessionRequest& request) {
     }
     const LockTable::Session* renewed = leases_.renew(request.session);
     if (leases_.is_in_doubt() || (renewed == nullptr && is_known(request.session))) {
-        turn_.after_commit(token, IfLost::nothing, Xid{}, [this, token, id = request.session] {
-            leases_.end_doubt();
-            answer_session(token, id);
-        });
+        turn_.after_commit(token, IfLost::nothing, Xid{},
+                           [this, token, id = request.session] { answer_session(token, id); });
     } else {
         answer_session(token, request.session, renewed);
     }
@@ -180,10 +178,30 @@ bool Locks::has_room(RequestToken token, const ClaimRequest& request, const Sess
            turn_.has_room(token);
 }
 
+bool Locks::relies_on_memory(const ClaimRequest& request) const {
+    const LockTable& table = state_.locks();
+    if (request.opens) {
+        return table.session_of(request.opens->key) || opening_.contains(request.opens->key);
+    }
+    const ClaimRecord* known = table.find(request.session, request.claim);
+    return known != nullptr ? known->is_held : !is_known(request.session);
+}
+
 void Locks::serve(RequestToken token, ClaimRequest&& request) {
     if (!may_use(token, request.session)) {
         return;
     }
+    if (leases_.is_in_doubt() && relies_on_memory(request)) {
+        turn_.after_commit(token, IfLost::nothing, Xid{},
+                           [this, token, later = std::move(request)]() mutable {
+                               take_claim(token, std::move(later));
+                           });
+    } else {
+        take_claim(token, std::move(request));
+    }
+}
+
+void Locks::take_claim(RequestToken token, ClaimRequest&& request) {
     std::optional<SessionId> session = request.session;
     Duration limit = request.wait_limit;
     if (request.opens) {
@@ -203,8 +221,6 @@ void Locks::serve(RequestToken token, ClaimRequest&& request) {
         const ClaimLocks same = command_of(std::move(request), *session, turn_.wall());
         if (!is_same(*known, same)) {
             clients_.refuse(token, ClaimRefusal::claim_reused, *session);
-        } else if (known->is_held && leases_.is_in_doubt()) {
-            answer_claim_later(token, *session, claim);
         } else if (known->is_held) {
             clients_.answer(token, *known);
         } else if (turn_.has_room(token)) {
@@ -223,19 +239,6 @@ void Locks::serve(RequestToken token, ClaimRequest&& request) {
     budget_.add(weight::of_claim(command.locks));
     claiming_.emplace(*session, claim);
     clients_.wait(token, *session, claim, turn_.propose(std::move(command)), limit);
-}
-
-/// Another leader may have given its locks to others.
-void Locks::answer_claim_later(RequestToken token, const SessionId& session,
-                               const std::string& claim) {
-    turn_.after_commit(token, IfLost::nothing, Xid{}, [this, token, session, claim] {
-        leases_.end_doubt();
-        if (const ClaimRecord* known = state_.locks().find(session, claim)) {
-            clients_.answer(token, *known);
-        } else {
-            clients_.refuse(token, ClaimRefusal::claim_ended, session);
-        }
-    });
 }
 
 void Locks::serve(RequestToken token, ReleaseRequest&& request) {

@@ -72,7 +72,9 @@ private:
     /// Nothing: it has ended.
     void answer_session(RequestToken token, const SessionId& id, const LockTable::Session* session);
     void answer_done_later(RequestToken token, IfLost if_lost, std::string lock, std::string name);
-    void answer_claim_later(RequestToken token, const SessionId& session, const std::string& claim);
+    /// Whether the answer tells of a lease, and may leave without an entry of this request.
+    [[nodiscard]] bool relies_on_memory(const ClaimRequest& request) const;
+    void take_claim(RequestToken token, ClaimRequest&& request);
     void acknowledge_later(RequestToken token);
 
     Turn& turn_;

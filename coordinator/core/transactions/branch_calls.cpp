@@ -2,6 +2,7 @@
 
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/transactions/driver.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -35,6 +36,23 @@ constexpr std::string_view paused_error = "an operator has paused the participan
 bool must_park(const VolatileBranch& branch) {
     return (branch.lane->is_cut || branch.lane->is_paused) && branch.transaction->saga &&
            begins_work(branch.operation) && !(branch.spec.step && branch.spec.step->joined);
+}
+
+/// A step on hold would keep its locks for as long as the decision waits for a paused participant.
+/// Returns that participant's step, or null.
+const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
+    const VolatileTransaction& transaction = *hold.transaction;
+    if (hold.step != StepState::reserving || transaction.begin.joined) {
+        return nullptr;
+    }
+    for (const VolatileBranch& other : transaction.branches) {
+        if (other.lane->is_paused && !undoes(other) &&
+            (transaction.saga->plan.open(progress_of(transaction)) & step_bit(step_of(other))) !=
+                0) {
+            return &other;
+        }
+    }
+    return nullptr;
 }
 
 } // namespace
@@ -111,8 +129,14 @@ std::vector<ParticipantCall> BranchCalls::take() {
             if (branch.lane->is_paused && branch.last_error.empty()) {
                 branch.last_error = paused_error;
             }
+            if (branch.lane->is_paused) { // earlier undos wait for this one only for a while
+                branch.transaction->driver->woken(*branch.transaction);
+            }
+        } else if (const VolatileBranch* paused = paused_step_beside(branch)) {
+            put_off(branch, "an operator has paused participant '" +
+                                paused->spec.participant.value() + "'");
         } else if (brings_result && !live_.may_get_result(*branch.transaction)) {
-            wait_for_memory(branch);
+            put_off(branch, "the results of other sagas fill transactions.max_pending_size");
         } else {
             depart(branch, false, calls);
         }
@@ -120,11 +144,11 @@ std::vector<ParticipantCall> BranchCalls::take() {
     return calls;
 }
 
-void BranchCalls::wait_for_memory(VolatileBranch& branch) {
+void BranchCalls::put_off(VolatileBranch& branch, std::string_view why) {
     constexpr Duration half_pause = std::chrono::milliseconds{500};
     scheduler_.finished(branch);
     if (branch.last_error.empty()) {
-        branch.last_error = "the results of other sagas fill transactions.max_pending_size";
+        branch.last_error = why;
     }
     pause(branch, half_pause + jitter_.up_to(half_pause));
 }

@@ -70,7 +70,7 @@ public:
 private:
     void enqueue(VolatileBranch& branch);
     /// Instead of a call that the scheduler has given out.
-    void wait_for_memory(VolatileBranch& branch);
+    void put_off(VolatileBranch& branch, std::string_view why);
     void depart(VolatileBranch& branch, bool is_logged, std::vector<ParticipantCall>& calls);
     [[nodiscard]] bool fill(VolatileBranch& branch, ParticipantCall& call);
 

@@ -4,8 +4,11 @@
 // committed under this leadership. All reads of a turn share one entry, and any entry will do.
 // Decided outcomes never change (I4), so they are answered without waiting.
 
+#include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
 #include "coordinator/core/transactions/views.hpp"
+
+#include <algorithm>
 
 namespace concordat::core {
 namespace {
@@ -23,9 +26,37 @@ constexpr std::size_t max_left_to_peers = 10'000;
 /// The decided transaction does not have the branch that is asked for.
 bool is_foreign(const TransactionRecord& record, const InquiryRequest& request) {
     const auto& branches = record.begin.branches; // none are left when the record is forgotten
-    return request.branch && !branches.empty() &&
-           (request.branch->value() >= branches.size() ||
-            branches[request.branch->value()].participant != request.participant);
+    if (!request.branch || branches.empty()) {
+        return false;
+    }
+    const StepRun run = record.steps.empty() ? StepRun{.step = request.branch->value()}
+                                             : step_run_of(*request.branch);
+    return run.step >= branches.size() ||
+           request.participant !=
+               (run.undo ? who_undoes(branches[run.step]) : branches[run.step].participant);
+}
+
+/// The outcome of one run in a decided saga. Only a step on hold follows the decision. Any other
+/// run is in doubt when a reservation has not confirmed it yet, and the leader's next call ends it.
+std::optional<Outcome> outcome_of_run(const TransactionRecord& record, const StepRun& run,
+                                      VolatileTransaction* live) {
+    const Decide& decision = decision_of(record);
+    if (std::ranges::count(decision.without_effect, BranchNumber{run.step}) != 0) {
+        return Outcome::aborted;
+    }
+    if (record.begin.branches[run.step].step->hold) {
+        return run == StepRun{.step = run.step} ? decision.outcome : Outcome::aborted;
+    }
+    const StepRecord& known = record.steps[run.step];
+    if (known.how == StepEnd::settled || run.run < (run.undo ? known.undo_run : known.run)) {
+        return Outcome::aborted;
+    }
+    if (live != nullptr) {
+        const bool is_closed = action_of(*live, run.step).step == StepState::closed;
+        return is_closed && !run.undo ? std::optional{Outcome::aborted} : std::nullopt;
+    }
+    return run.undo == (decision.outcome == Outcome::aborted) ? Outcome::committed
+                                                              : Outcome::aborted;
 }
 
 } // namespace
@@ -101,9 +132,15 @@ void Transactions::serve(RequestToken token, const InquiryRequest& request) {
                          request.xid);
             return;
         }
-        turn_.reply(token,
-                    InquiryReply{request.xid,
-                                 is_foreign_branch ? Outcome::aborted : record->decision->outcome});
+        std::optional<Outcome> outcome = record->decision->outcome;
+        if (is_foreign_branch) {
+            outcome = Outcome::aborted;
+        } else if (request.branch && !record->steps.empty()) {
+            outcome =
+                outcome_of_run(*record, step_run_of(*request.branch),
+                               is_finished(record->state) ? nullptr : live_.find(request.xid));
+        }
+        turn_.reply(token, InquiryReply{request.xid, outcome});
         return;
     }
     if (VolatileTransaction* transaction = live_.find_known(request.xid)) {

@@ -27,6 +27,15 @@ bool is_committed_with_others(const TransactionRecord& record, const DecideReque
     return done != std::set<std::string_view>(request.steps->begin(), request.steps->end());
 }
 
+const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std::uint64_t key) {
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (key != 0 && branch.spec.enlist_key == key) {
+            return &branch;
+        }
+    }
+    return nullptr;
+}
+
 } // namespace
 
 /// Once what was proposed for it is applied.
@@ -67,6 +76,13 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
                      has_steps ? "a saga has steps instead of branches"
                                : "branches can no longer be enlisted",
                      request.xid);
+        return;
+    }
+    if (const VolatileBranch* known = enlisted_with(*transaction, request.branch.enlist_key)) {
+        if (turn_.has_room(token, true)) {
+            turn_.propose(ReadBarrier{}); // the first copy may not be committed yet
+            answer_later(token, transaction->xid, known->branch);
+        }
         return;
     }
     if (transaction->branches.size() >= options_.max_branches) {

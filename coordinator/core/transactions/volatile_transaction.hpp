@@ -113,7 +113,6 @@ struct VolatileBranch : QueuedCall {
     bool in_flight = false;         ///< the current attempt has been sent and not been answered
     bool may_be_prepared = false;   ///< some leader may have sent PREPARE
     bool heard_nothing = false;     ///< from the last call
-    bool only_refusals = true;      ///< one-phase: every answer so far was "later"
     bool may_have_arrived = false;  ///< a call that begins the work, since the last run was refused
     bool was_unsent = false;        ///< the last call: see CallResult::was_sent
     bool has_other_outcome = false; ///< than the decision, and the alarm is raised
@@ -159,6 +158,8 @@ struct VolatileTransaction {
     std::size_t result_bytes = 0;  ///< sagas: part of kept_bytes
     std::vector<VolatileBranch> branches;
     std::unique_ptr<Saga> saga; ///< sagas only
+    /// One-phase: an abort that waits until the branch is sealed.
+    std::unique_ptr<TurnedBack> wanted_abort;
     std::vector<Waiter> waiters;
     std::vector<CompactEvent> events;
     std::vector<std::string> details;

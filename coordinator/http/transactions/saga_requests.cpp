@@ -373,6 +373,8 @@ Decoded<core::AnswerRequest> decode_answer(std::string_view body) {
             read_text(reader, out.step, max_name_bytes);
         } else if (key == "undo") {
             out.undo = reader.boolean().value_or(false);
+        } else if (key == "call") {
+            out.call = reader.integer(0, INT64_MAX);
         } else if (key == "done") {
             is_done = reader.boolean().value_or(false);
         } else if (key == "result") {

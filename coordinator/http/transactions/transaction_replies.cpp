@@ -39,6 +39,9 @@ void append_branch(std::string& out, const core::BranchView& branch, std::uint64
     if (branch.is_undo) {
         writer.boolean("undo", true);
     }
+    if (branch.call) {
+        writer.number("call", *branch.call);
+    }
     if (branch.joined) {
         writer.key("joined");
         append_joined(out, *branch.joined);

@@ -307,6 +307,21 @@ core::Digest digest_of(const core::BeginRequest& request) {
                         [](const std::string& payload) { return wire::canonical_value(payload); })};
 }
 
+std::uint64_t enlist_key_of(std::string_view key, const core::BranchSpec& branch) {
+    if (key.empty()) {
+        return 0;
+    }
+    std::string content;
+    append_field(content, key);
+    append_field(content, branch.participant.value());
+    append_field(content, wire::canonical_value(*branch.payload));
+    std::uint64_t hash = 0;
+    for (const char byte : transport::sha256(content).substr(0, sizeof hash)) {
+        hash = hash << 8U | static_cast<unsigned char>(byte);
+    }
+    return hash | 1U;
+}
+
 core::Xid xid_of_key(std::string_view key, const core::Digest& digest, std::string_view caller) {
     constexpr std::size_t request_digits = 40;
     constexpr std::size_t caller_digits = 8;

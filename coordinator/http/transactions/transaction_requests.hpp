@@ -54,6 +54,10 @@ struct BallotBody {
 /// of it.
 [[nodiscard]] core::Digest digest_of(const core::BeginRequest& request);
 
+/// See BranchSpec::enlist_key. It is 0 only for an empty key. It covers the work too, because
+/// clients may send one key with all branches.
+[[nodiscard]] std::uint64_t enlist_key_of(std::string_view key, const core::BranchSpec& branch);
+
 /// Names the transaction of a request that has an Idempotency-Key and no xid: the same for the same
 /// request of the same caller, whoever answers it. Without a caller's name there is one for all.
 [[nodiscard]] core::Xid xid_of_key(std::string_view key, const core::Digest& digest,

@@ -257,6 +257,13 @@ void handle_enlist(Api& api, const ExchangePtr& exchange) {
         api.refuse(*exchange, std::move(branch.error()));
         return;
     }
+    std::vector<Complaint> complaints;
+    const std::string key = idempotency_key(exchange->request.headers, complaints);
+    if (!complaints.empty()) {
+        api.refuse(*exchange, std::move(complaints));
+        return;
+    }
+    branch->enlist_key = enlist_key_of(key, *branch);
     api.ask<render_enlisted>(exchange, core::EnlistRequest{std::move(*xid), std::move(*branch)});
 }
 

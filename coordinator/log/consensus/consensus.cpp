@@ -19,6 +19,7 @@ Consensus::~Consensus() = default;
 namespace {
 
 constexpr Peer nobody = std::numeric_limits<Peer>::max();
+constexpr Term most_terms_skipped_alone = 1'000'000;
 
 std::vector<VotingMember> members_of(const PersistedState& state) {
     const auto last = std::ranges::find(state.entries.rbegin(), state.entries.rend(),
@@ -31,16 +32,20 @@ std::vector<VotingMember> members_of(const PersistedState& state) {
 
 } // namespace
 
-bool Consensus::votes_alone(const std::vector<VotingMember>& members) const {
+bool is_only_voter(Peer peer, const std::vector<VotingMember>& members) {
     return std::ranges::count_if(members, &VotingMember::votes) == 1 &&
-           std::ranges::any_of(members, [this](const VotingMember& member) {
-               return member.votes && member.id == options_.id;
-           });
+           std::ranges::find(members, true, &VotingMember::votes)->id == peer;
 }
 
-/// Rule 9.
+bool Consensus::votes_alone(const std::vector<VotingMember>& members) const {
+    return is_only_voter(options_.id, members);
+}
+
+/// Rule 9. The disk may be an old copy, whose next terms name another history already.
 void Consensus::begin_own_term(Obligations& out) {
-    hard_state_ = {hard_state_.term + 1, options_.id};
+    const Term skipped =
+        options_.greeting_timeout_ms > 0 ? options_.seed % most_terms_skipped_alone : 0;
+    hard_state_ = {hard_state_.term + 1 + skipped, options_.id};
     out.emplace_back(PersistHardState{hard_state_});
 }
 

@@ -138,6 +138,7 @@ struct LostHistory {
 [[nodiscard]] std::string encode_configuration(std::vector<VotingMember> members);
 /// Nothing when the bytes are not a configuration.
 [[nodiscard]] std::optional<std::vector<VotingMember>> decode_configuration(std::string_view bytes);
+[[nodiscard]] bool is_only_voter(Peer peer, const std::vector<VotingMember>& members);
 /// The log with which every member of a new group starts.
 [[nodiscard]] PersistedState bootstrap_state(std::vector<VotingMember> members);
 

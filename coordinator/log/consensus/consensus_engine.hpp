@@ -73,6 +73,7 @@ struct Consensus::Engine {
     raft_update update{};
 
     explicit Engine(const ConsensusOptions& options) {
+        CONCORDAT_ASSERT(raft_version_number() == RAFT_VERSION_NUMBER);
         const std::string address = std::to_string(options.id);
         const int code = raft_init(&core, nullptr, nullptr, options.id, address.c_str());
         CONCORDAT_ASSERT(code == 0);

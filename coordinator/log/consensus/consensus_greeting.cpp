@@ -13,7 +13,7 @@
 //   - such a node votes for no log that is behind that of a connected voter: it may have been the
 //     only one who knew that the last entries of that log are committed
 //   - if some voters have not greeted it, it skips a random number of terms: it may have elected
-//     one of them, and one term must never name two histories
+//     one of them, and one term must never name two histories. An only voter always skips terms
 //   - who knows an entry to be committed follows no leader that lacks it, takes no snapshot
 //     of such a leader, and says so
 //
@@ -113,7 +113,7 @@ Obligations Consensus::greeted(Milliseconds now, Peer peer, const LogStanding& o
     greeting.last = std::min(greeting.last, other.last); // it may have lost what was not synced
     greeting.committed = std::max(greeting.committed, other.committed);
     if (contradicts_committed(other.committed)) {
-        diverges(peer, other.committed.index, out);
+        diverges(peer, std::min(other.committed.index, committed_here()), out);
     } else if (!diverged_.contains(peer)) {
         told_committed_ = std::max(told_committed_, other.committed);
     }
@@ -126,6 +126,10 @@ Obligations Consensus::greeted(Milliseconds now, Peer peer, const LogStanding& o
     }
     if (went_back(peer, other)) {
         resign(out); // else the core never takes back what it believes a member to have
+        return out;
+    }
+    if (role_ == Role::leader && votes_alone(members_) && last_position() < told_committed_) {
+        resign(out); // the group has grown since this disk was copied
     }
     return out;
 }
@@ -160,8 +164,12 @@ Term Consensus::known_term_of(Index index) const {
 }
 
 bool Consensus::contradicts_committed(Position entry) const {
-    const Term own = entry.index <= committed_here() ? known_term_of(entry.index) : 0;
-    return own != 0 && entry.term != 0 && own != entry.term; // a term is 0 where it is not known
+    const Index committed = committed_here();
+    const Term own = known_term_of(std::min(entry.index, committed));
+    if (own == 0 || entry.term == 0) { // not known
+        return false;
+    }
+    return entry.index <= committed ? entry.term != own : entry.term < own; // terms never fall
 }
 
 /// Neither history can catch up with the other. The one with a majority goes on, even if the other
@@ -215,6 +223,7 @@ bool Consensus::misses_committed(Peer leader, const AppendEntries& message, Obli
         }
     }
     if (lost != 0) {
+        lost = std::min(lost, committed_here());
         lost_ = LostHistory{leader, lost};
         diverges(leader, lost, out);
     } else if (lost_ && lost_->leader != leader) {

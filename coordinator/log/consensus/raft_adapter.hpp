@@ -19,3 +19,6 @@ extern "C" {
 #include <raft.h>
 }
 #undef static_assert
+
+static_assert(RAFT_VERSION_NUMBER == 2201,
+              "Consensus writes libraft's own fields, and was read against version 0.22.1 only");

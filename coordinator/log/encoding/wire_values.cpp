@@ -150,6 +150,7 @@ void put(const core::BranchSpec& branch, wire::BranchSpec& out) {
     if (branch.call_timeout) {
         out.set_call_timeout_ns(branch.call_timeout->count());
     }
+    out.set_enlist_key(branch.enlist_key);
     if (branch.step) {
         put(*branch.step, *out.mutable_step());
     }
@@ -257,6 +258,7 @@ core::BranchSpec extract(wire::BranchSpec& branch) {
     if (branch.has_call_timeout_ns()) {
         result.call_timeout = core::Duration{branch.call_timeout_ns()};
     }
+    result.enlist_key = branch.enlist_key();
     if (branch.has_step()) {
         result.step = std::make_shared<const core::Step>(get(branch.step()));
     }

@@ -155,6 +155,7 @@ private:
     unasked_change(const std::vector<VotingMember>& next) const;
     void hear_departure(const Introduction& other);
     void watch_histories();
+    [[nodiscard]] Index members_known_through() const;
     void follow_configuration();
     void hear_members(const KnownMembers& known_members);
     [[nodiscard]] bool is_told_of(Peer member) const;

@@ -52,7 +52,15 @@ void Replica::greeted(Peer peer, const LogStanding& other, const KnownMembers& k
     } else if (knows_more_.insert_or_assign(peer, other.committed.index).second) {
         spdlog::error("decision log: node {} {}", node_of(peer), trouble_with(peer));
     }
-    fulfil(engine_->greeted(time(), peer, other));
+    LogStanding believed = other;
+    if (is_only_voter(peer, known_members.members) &&
+        known_members.index < engine_->configuration_index() &&
+        other.committed.index > standing().committed.index) {
+        // It has missed that the group has grown. No election waits for what it has decided alone.
+        believed.committed = {};
+        believed.last = {};
+    }
+    fulfil(engine_->greeted(time(), peer, believed));
 }
 
 std::string Replica::trouble_with(Peer peer) const {

@@ -61,11 +61,19 @@ bool Replica::is_told_of(Peer member) const {
                                [member](const Told& told) { return told.member.id == member; });
 }
 
+/// Up to this entry the own log says who the members are. An only voter with an old disk may have
+/// written other entries where its group has grown, and must meet that group to notice it.
+Index Replica::members_known_through() const {
+    return is_only_voter(self(), engine_->members())
+               ? std::min(engine_->configuration_index(), engine_->applied_index())
+               : engine_->applied_index();
+}
+
 void Replica::hear_members(const KnownMembers& known_members) {
     const bool concerns_this_node =
         founding_ || std::ranges::find(known_members.members, self(), &VotingMember::id) !=
                          known_members.members.end();
-    if (!concerns_this_node || known_members.index <= engine_->applied_index()) {
+    if (!concerns_this_node || known_members.index <= members_known_through()) {
         return;
     }
     for (const VotingMember& member : known_members.members) {
@@ -82,8 +90,8 @@ void Replica::hear_members(const KnownMembers& known_members) {
 }
 
 void Replica::follow_configuration() {
-    std::erase_if(told_, [applied = engine_->applied_index()](const Told& told) {
-        return told.index <= applied;
+    std::erase_if(told_, [through = members_known_through()](const Told& told) {
+        return told.index <= through;
     });
     if (std::vector<VotingMember> known = others(); known != others_) {
         others_ = std::move(known);

@@ -1,5 +1,6 @@
 {{- if .Values.metrics.prometheusRule.enabled }}
 {{- $job := printf "{namespace=%q,service=%q}" .Release.Namespace (include "concordat.name" .) }}
+{{- $services := printf "{namespace=%q}" .Release.Namespace }}
 {{- $runbook := .Values.metrics.prometheusRule.runbookUrl }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -33,6 +34,13 @@ spec:
           annotations:
             summary: A participant refused or lost a branch whose commit was decided
             runbook_url: {{ $runbook }}#concordatheuristicoutcome
+        - alert: ConcordatBranchInDoubt
+          expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds{{ $services }}) > 300
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: A branch at a service has had no outcome for five minutes, and keeps its locks
+            runbook_url: {{ $runbook }}#concordatbranchindoubt
         - alert: ConcordatTransactionsNeedAttention
           expr: max by (job, group) (concordat_transactions_needing_attention{{ $job }}) > 0
           for: 5m

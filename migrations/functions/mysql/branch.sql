@@ -231,6 +231,9 @@ SQL SECURITY INVOKER BEGIN
                                     JSON_VALUE(body, '$.ballot.proposer'), proposal, answer);
         ELSEIF operation = 'seal' THEN
             CALL concordat_step_answer(the_xid, the_branch, known, detail, TRUE, answer);
+            IF answer IS NULL AND known = 'reserved' THEN -- after 500 the leader's pauses grow
+                SET answer = '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';
+            END IF;
         ELSEIF known IN ('committed', 'aborted') THEN
             SET answer = CONCAT('{"status": 200, "outcome": "', known, '"}');
         ELSEIF operation = 'learn' THEN

@@ -5,16 +5,23 @@
 --   reserved, or begun   concordat_reservations_in_doubt()  the same, and it confirms or releases
 --   ended                concordat_outcomes()               the process that has prepared it runs its hooks
 --   ended long ago       concordat_forget()                 its rows are deleted
+--
+-- If more branches are in doubt than a list holds, it has the oldest and a random choice of the others. So branches that
+-- must go on waiting hide no other branch, and callers need no cursor.
+--
+-- After a leap of the clock all outcomes look old. So they are deleted only while some outcome's age lies between a
+-- quarter and a half of the retention. Either the leap was below that half, or that quarter has really passed since.
 
--- The 100 oldest prepared XA branches of at least this age: [{"xid", "branch", "age_ms", "context"}].
+-- Up to 100 prepared XA branches of at least this age, the oldest first: [{"xid", "branch", "age_ms", "context"}].
 CREATE PROCEDURE concordat_in_doubt(older_than_ms bigint, heard mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER this: BEGIN
     DECLARE tag varchar(58) CHARSET utf8mb4;
     DECLARE entry, entries longtext CHARSET utf8mb4;
-    DECLARE oldest CURSOR FOR
+    DECLARE oldest CURSOR FOR SELECT its_entry FROM (SELECT * FROM (
         SELECT CONCAT('{"xid": "', CONVERT(o.xid USING utf8mb4), '", "branch": ', o.branch,
                       ', "age_ms": ', TIMESTAMPDIFF(MICROSECOND, o.decided_at, UTC_TIMESTAMP(6)) DIV 1000,
-                      ', "context": ', COALESCE(b.context, o.context, 'null'), '}')
+                      ', "context": ', COALESCE(b.context, o.context, 'null'), '}') AS its_entry,
+               ROW_NUMBER() OVER (ORDER BY o.decided_at) AS place
           FROM (SELECT UNHEX(SUBSTRING(SUBSTRING_INDEX(line, ' ', -1), 3)) AS halves,
                        SUBSTRING_INDEX(SUBSTRING_INDEX(line, ' ', 2), ' ', -1) AS xid_bytes
                   FROM JSON_TABLE(heard, '$.rows[*]' COLUMNS (line varchar(300) CHARSET utf8mb4 PATH '$')) r WHERE line LIKE '1 %') listed
@@ -23,7 +30,7 @@ SQL SECURITY INVOKER this: BEGIN
           LEFT JOIN concordat_branch b ON b.xid = o.xid AND b.branch = o.branch
          WHERE o.outcome = 'committed' AND o.work IS NOT NULL
            AND o.decided_at <= UTC_TIMESTAMP(6) - INTERVAL 1000 * older_than_ms MICROSECOND
-         ORDER BY o.decided_at LIMIT 100;
+        ) waiting ORDER BY place > 1, RAND() LIMIT 100) chosen ORDER BY place;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
     CALL concordat_check(heard);
     IF heard IS NULL OR JSON_LENGTH(heard, '$.rows') = 0 THEN
@@ -50,15 +57,16 @@ CREATE PROCEDURE concordat_reservations_in_doubt(
     participants mediumtext CHARSET utf8mb4, older_than_ms bigint)
 SQL SECURITY INVOKER BEGIN
     DECLARE entry, entries longtext CHARSET utf8mb4;
-    DECLARE oldest CURSOR FOR
+    DECLARE oldest CURSOR FOR SELECT its_entry FROM (SELECT * FROM (
         SELECT CONCAT('{"xid": "', CONVERT(xid USING utf8mb4), '", "branch": ', branch,
                       ', "age_ms": ', TIMESTAMPDIFF(MICROSECOND, changed_at, UTC_TIMESTAMP(6)) DIV 1000,
                       ', "context": ', COALESCE(context, 'null'), ', "outcome": ',
-                      IF(state = 'aborted', '"aborted"', IF(state = 'reserved' AND is_one_phase, '"committed"', 'null')), '}')
+                      IF(state = 'aborted', '"aborted"', IF(state = 'reserved' AND is_one_phase, '"committed"', 'null')), '}') AS its_entry,
+               ROW_NUMBER() OVER (ORDER BY changed_at) AS place
           FROM concordat_reservation
          WHERE is_open = TRUE AND changed_at <= UTC_TIMESTAMP(6) - INTERVAL 1000 * older_than_ms MICROSECOND
            AND COALESCE(JSON_CONTAINS(participants, JSON_EXTRACT(context, '$.participant')), TRUE)
-         ORDER BY changed_at LIMIT 100;
+        ) waiting ORDER BY place > 1, RAND() LIMIT 100) chosen ORDER BY place;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
     CALL concordat_check(NULL);
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
@@ -111,6 +119,8 @@ END;
 CREATE PROCEDURE concordat_forget(keep_days int)
 SQL SECURITY INVOKER BEGIN
     DECLARE older datetime(6) DEFAULT UTC_TIMESTAMP(6) - INTERVAL keep_days DAY;
+    DECLARE a_half datetime(6) DEFAULT UTC_TIMESTAMP(6) - INTERVAL 12 * keep_days HOUR;
+    DECLARE a_quarter datetime(6) DEFAULT UTC_TIMESTAMP(6) - INTERVAL 6 * keep_days HOUR;
     DECLARE origin varchar(11) CHARSET utf8mb4;
     DECLARE the_xid varbinary(64);
     DECLARE the_branch, deleted int DEFAULT 0;
@@ -123,6 +133,9 @@ SQL SECURITY INVOKER BEGIN
     CALL concordat_check(NULL);
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     START TRANSACTION;
+    SELECT IF(keep_days = 0 OR EXISTS (SELECT 1 FROM concordat_outcome WHERE decided_at BETWEEN a_half AND a_quarter)
+              OR EXISTS (SELECT 1 FROM concordat_reservation WHERE is_open = FALSE AND changed_at BETWEEN a_half AND a_quarter),
+              older, NULL) INTO older;
     OPEN finished;
     LOOP
         FETCH finished INTO origin, the_xid, the_branch;

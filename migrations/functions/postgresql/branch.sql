@@ -175,6 +175,8 @@ BEGIN
                               ELSE jsonb_build_object('status', 200, 'outcome', known.state)::text END;
     ELSIF operation = 'learn' THEN
         RETURN '{"status": 200}';
+    ELSIF operation = 'seal' AND concordat_is_one_phase(branch.context) THEN -- after 500 the leader's pauses grow
+        RETURN '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';
     ELSIF operation = 'seal' THEN
         RETURN '{"status": 409, "reason": "the branch is prepared, for another transaction of this xid"}';
     ELSIF known.state <> 'prepared' THEN

@@ -44,6 +44,10 @@ BEGIN
         RETURN concordat_later();
     END IF;
     is_same := branch.payload IS NULL OR branch.payload IN (work, here) OR coalesce(branch.context::jsonb ->> 'digest' = here, false);
+    IF branch.payload IS NOT NULL AND concordat_is_one_phase(call) <> concordat_is_one_phase(branch.context) THEN
+        -- The C++ SDK of 0.5.0 stores a commit in one phase as a prepare without a capability.
+        is_same := is_same AND concordat_is_one_phase(call) AND coalesce(branch.context::jsonb ->> 'capability', '') = '';
+    END IF;
     UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
         context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
      WHERE (b.xid, b.branch) = (the_xid, the_branch);

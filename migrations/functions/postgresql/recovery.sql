@@ -5,6 +5,12 @@
 --   reserved, or begun   concordat_reservations_in_doubt()  the same, and it confirms or releases
 --   ended                concordat_outcomes()               the process that has prepared it runs its hooks
 --   ended long ago       concordat_forget()                 its rows are deleted
+--
+-- If more branches are in doubt than a list holds, it has the oldest and a random choice of the others. So branches that
+-- must go on waiting hide no other branch, and callers need no cursor.
+--
+-- After a leap of the clock all outcomes look old. So they are deleted only while some outcome's age lies between a
+-- quarter and a half of the retention. Either the leap was below that half, or that quarter has really passed since.
 
 -- Prepared branches that have heard nothing for so long, the oldest first: [{"xid", "branch", "age_ms", "context"}].
 -- `context` is what concordat_enter() was told.
@@ -20,23 +26,27 @@ BEGIN
                 FROM pg_prepared_xacts
                WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':')
                  AND substr(gid, start) ~ '^[A-Za-z0-9._-]{1,64}:[0-9]{1,5}$' AND prepared <= clock_timestamp() - older_than_ms * interval '1 ms'
-               ORDER BY prepared LIMIT at_most) p
+               ORDER BY row_number() OVER (ORDER BY prepared) > 1, random() LIMIT at_most) p
         LEFT JOIN concordat_branch b ON (b.xid, b.branch) = (p.xid, p.branch));
 END $$;
 
 -- Reservations that have heard nothing for so long, in the form of concordat_in_doubt(). `participants` is a JSON array
 -- of the names whose functions the service has. A branch that is refused and still needs its release has an "outcome".
+-- So has a commit in one phase that needs its confirmation.
 CREATE OR REPLACE FUNCTION concordat_reservations_in_doubt(
     participants text, older_than_ms integer DEFAULT 5000, at_most integer DEFAULT 100) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
     RETURN (SELECT coalesce(jsonb_agg(jsonb_build_object('xid', r.xid, 'branch', r.branch, 'context', r.context::jsonb,
-                'age_ms', (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint, 'outcome', o.outcome)
+                'age_ms', (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint,
+                'outcome', CASE WHEN o.outcome IS NULL AND concordat_is_one_phase(r.context) AND r.has_voted
+                                THEN 'committed' ELSE o.outcome END)
                 ORDER BY r.created_at), '[]')
-        FROM (SELECT * FROM concordat_branch b
+        FROM (SELECT xid, branch, context, created_at, NOT starts_with(coalesce(payload, ''), 'begun:') AS has_voted
+                FROM concordat_branch b
                WHERE b.reserved AND b.created_at <= clock_timestamp() - older_than_ms * interval '1 ms'
                  AND coalesce(participants::jsonb @> (b.context::jsonb -> 'participant'), true)
-               ORDER BY b.created_at LIMIT at_most) r
+               ORDER BY row_number() OVER (ORDER BY b.created_at) > 1, random() LIMIT at_most) r
         LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (r.xid, r.branch));
 END $$;
 
@@ -63,7 +73,7 @@ END $$;
 -- Removes rows of finished branches, for every hour. A PREPARE that is delayed for longer than `keep_days` would not
 -- find that its branch is refused. The result is the number of rows; at 1000 or more call it again.
 CREATE OR REPLACE FUNCTION concordat_forget(keep_days integer DEFAULT 30) RETURNS integer
-LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+LANGUAGE plpgsql SET search_path FROM CURRENT SET enable_seqscan = on AS $$
 DECLARE
     branches integer;
     outcomes integer;
@@ -74,6 +84,11 @@ BEGIN
            AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL) -- a promise holds until there is an outcome
            AND NOT EXISTS (SELECT FROM pg_prepared_xacts p WHERE p.gid = concordat_gid(b.xid, b.branch)) LIMIT 1000));
     GET DIAGNOSTICS branches = ROW_COUNT;
+    PERFORM set_config('enable_seqscan', 'off', true); -- the planner expects an early match, but the rows lie in order
+    IF keep_days > 0 AND NOT EXISTS (SELECT FROM concordat_outcome WHERE decided_at
+            BETWEEN now() - keep_days * interval '12 hours' AND now() - keep_days * interval '6 hours') THEN
+        RETURN branches;
+    END IF;
     DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(
         SELECT ctid FROM concordat_outcome WHERE decided_at < now() - keep_days * interval '1 day' LIMIT 1000));
     GET DIAGNOSTICS outcomes = ROW_COUNT;

@@ -6,6 +6,10 @@
 --   reserved  reserved; payload JSON              votes yes  confirms  releases
 --
 -- A reserved branch counts as prepared. A begun one has not voted, but may have an effect outside the database.
+-- A commit in one phase is decided once it is reserved: a seal waits for its confirmation, and recovery confirms it.
+
+CREATE OR REPLACE FUNCTION concordat_is_one_phase(call text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT coalesce(call::jsonb ->> 'operation' = 'commit-one-phase', false) $$;
 
 CREATE OR REPLACE FUNCTION concordat_is_reserved(the_xid text, the_branch integer) RETURNS boolean
 LANGUAGE plpgsql AS $$

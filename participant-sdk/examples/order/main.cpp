@@ -126,7 +126,9 @@ private:
     HttpResponse get_order(const std::string& id) {
         return example::in_database(service_, [&](pqxx::work& transaction) {
             const auto rows = transaction.exec_params(
-                "SELECT customer, sku, quantity, amount FROM customer_order WHERE id = $1", id);
+                "SELECT customer, sku, quantity, amount FROM customer_order"
+                " WHERE id IN ($1, $1 || '.2', $1 || '.3', $1 || '.4')", // any of its runs
+                id);
             if (rows.empty()) {
                 return example::answer(404, {{"error", "no such order"}});
             }
@@ -179,7 +181,8 @@ int main(int argc, char** argv) {
          .tables = schema,
          .postgres = {.after_commit = concordat::outbox::wake},
          .server = {.service = example::routes(
-                        [&api](const HttpRequest& request) { return (*api)(request); })}});
+                        [&api](const HttpRequest& request) { return (*api)(request); })},
+         .client = {.reserve_retry_xids = true}});
     api.emplace(service, inventory);
     service.work(place_order).setting("inventory", inventory, "participant that has the goods");
     return example::run(service, argc, argv);

@@ -61,6 +61,9 @@ struct ClientOptions {
     /// Hears why all coordinators have failed once more, before a call asks them again. It runs on
     /// any thread, and must neither block nor throw.
     std::function<void(const ClientError&)> on_retry{};
+    /// Set it if any client uses `conflict_retries`. Then no new xid may end like ".2", and get(),
+    /// wait() and abort() follow the runs.
+    bool reserve_retry_xids = false;
 };
 
 struct BranchOrder {

@@ -10,7 +10,7 @@
 // Steps are named by their places. A second run under the same xid gets the recorded results, so
 // the function must take the same steps for the same input and results.
 //
-// Threading: every member from any thread, but steps must begin in the same order in each run.
+// Threading: every member from any thread, but steps without a name must keep their order.
 // Ownership: copies of a Saga are the same run. The client must outlive their calls.
 // Errors: the function may go on after `refused`. After `stopped` or `aborted` every later step,
 // and Client::saga() itself, returns the same error.
@@ -50,10 +50,13 @@ public:
     };
 
     /// Runs a step and waits for it. Payload and result are JSON text. No result is `null`.
+    /// Steps whose order can change need a unique `name`.
     [[nodiscard]] TransactionResult<std::string> step(std::string participant, std::string payload,
-                                                      const Undo& undo) const;
+                                                      const Undo& undo,
+                                                      std::string name = {}) const;
     /// A step that is only prepared now, and commits or aborts with the saga.
-    [[nodiscard]] TransactionResult<void> hold(std::string participant, std::string payload) const;
+    [[nodiscard]] TransactionResult<void> hold(std::string participant, std::string payload,
+                                               std::string name = {}) const;
     [[nodiscard]] const Xid& xid() const noexcept;
     /// When the first run has opened the saga. Use it instead of the clock.
     [[nodiscard]] std::chrono::system_clock::time_point started() const noexcept;

@@ -34,6 +34,8 @@ struct TransactionError {
     Kind kind = Kind::unknown;
     std::string detail{}; ///< for people
     std::string xid{};
+    /// With `stopped`: an earlier run has committed, and its results are forgotten. Do not repeat.
+    bool already_committed = false;
 
     /// The result with which a function aborts its transaction.
     [[nodiscard]] static std::unexpected<TransactionError> refusal(std::string reason) {

@@ -15,7 +15,7 @@ coordinators = os.environ["CONCORDAT_COORDINATORS"].split(",")
 service = AsyncParticipants(
     AsyncpgStore(lambda: app.state.pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL")
 )
-transactions = AsyncClient(coordinators)
+transactions = AsyncClient(coordinators, reserve_retry_xids=True, require_outside=True)
 
 
 class Order(BaseModel):

@@ -3,6 +3,7 @@
 #include "participant-sdk/src/client/cut.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 #include "participant-sdk/src/client/exchange.hpp"
+#include "participant-sdk/src/client/runs.hpp"
 #include "participant-sdk/src/client/saga_run.hpp"
 
 #include <concordat/client.hpp>
@@ -42,13 +43,6 @@ ClientError runs_are_left(bool is_stopped, const std::string& xid) {
 
 std::string transaction_target(const Xid& xid) {
     return "/v1/transactions/" + xid.value();
-}
-
-// The answer for a transaction whose record is forgotten has no branches.
-bool is_refused_without_reason(const TransactionStatus& status) {
-    return status.outcome == Outcome::aborted &&
-           status.reason == name_of(vocabulary::DecisionReason::participant_refused) &&
-           status.branches.empty() && !is_conflict(status);
 }
 
 // Is what was waited for reached?
@@ -103,9 +97,40 @@ public:
                                       xid.value());
     }
 
+    [[nodiscard]] bool is_reserved(const Xid& xid) const {
+        return options_.reserve_retry_xids && client::run_number(xid) > 1;
+    }
+
+    [[nodiscard]] std::optional<Xid>
+    run_after(const ClientResult<TransactionStatus>& status) const {
+        return options_.reserve_retry_xids && status ? client::next_run(*status) : std::nullopt;
+    }
+
     StatusTask submit(Waiter& waiter, const Submission& submission) {
         const auto until = deadline_of(submission);
         const Xid first = submission.xid.value_or(Xid::random());
+        if (is_reserved(first)) {
+            co_return std::unexpected(invalid(client::xid_is_reserved, first.value()));
+        }
+        if (submission.conflict_retries > 0 && !options_.reserve_retry_xids) {
+            client::warn_of_unreserved_xids();
+        }
+        auto done = co_await repeat_after_conflicts(waiter, submission, first, until);
+        const auto failed_run = done ? std::nullopt : Xid::parse(done.error().xid);
+        if (failed_run && is_reserved(*failed_run)) {
+            if (done.error().code == "xid-reused") { // an abort may have taken the xid
+                auto status = co_await get(waiter, *failed_run, until);
+                if (status && status->outcome == Outcome::aborted && !run_after(status)) {
+                    co_return status;
+                }
+            }
+            done.error().xid = first.value(); // which the caller must repeat
+        }
+        co_return done;
+    }
+
+    StatusTask repeat_after_conflicts(Waiter& waiter, const Submission& submission,
+                                      const Xid& first, Clock::time_point until) {
         const auto xid_of = [&first](unsigned run) {
             return run == 1 ? first : Xid::parse(first.value() + "." + std::to_string(run));
         };
@@ -127,7 +152,7 @@ public:
             if (run == most_runs || !done) {
                 co_return done;
             }
-            if (is_refused_without_reason(*done)) {
+            if (client::is_refused_without_reason(*done)) {
                 // Why is forgotten with the record. If it was a conflict, the next run took place.
                 const Xid later = *xid_of(run + 1);
                 auto following = co_await get(waiter, later, until);
@@ -259,6 +284,18 @@ public:
         call.held = hold_back;
     }
 
+    ClientResult<TransactionStatus> abort(const Xid& xid, Clock::time_point until) {
+        Call call{.method = "POST",
+                  .target = transaction_target(xid) + "/abort",
+                  .body = "{}",
+                  .headers = {},
+                  .idempotent = true,
+                  .xid = xid.value(),
+                  .held = {}};
+        prefer(call, WaitFor::decision);
+        return finish(blocking(), call, xid, WaitFor::decision, until).take();
+    }
+
     ClientResult<BranchStatus> run_step(const Xid& xid, const StepOrder& step) {
         const Clock::time_point until = deadline();
         for (;;) {
@@ -344,6 +381,9 @@ void Client::submit_async(Submission submission, Callback callback, std::stop_to
 }
 
 ClientResult<TransactionStatus> Client::begin(const Submission& submission) {
+    if (submission.xid && impl_->is_reserved(*submission.xid)) {
+        return std::unexpected(invalid(client::xid_is_reserved, submission.xid->value()));
+    }
     return impl_->start(impl_->blocking(), submission, client::Mode::interactive, impl_->deadline())
         .take();
 }
@@ -399,20 +439,30 @@ Client::commit(const Xid& xid, const std::vector<std::string>& steps, WaitFor wa
 }
 
 ClientResult<TransactionStatus> Client::abort(const Xid& xid) {
-    Call call{.method = "POST",
-              .target = transaction_target(xid) + "/abort",
-              .body = "{}",
-              .headers = {},
-              .idempotent = true,
-              .xid = xid.value(),
-              .held = {}};
-    Impl::prefer(call, WaitFor::decision);
-    return impl_->finish(impl_->blocking(), call, xid, WaitFor::decision, impl_->deadline()).take();
+    const auto until = impl_->deadline();
+    auto status = impl_->abort(xid, until);
+    while (const auto run = impl_->run_after(status)) {
+        // The run may still come, so an empty transaction takes its xid.
+        const Submission blocker{.xid = run, .timeout = milliseconds{1}};
+        auto blocking =
+            impl_->start(impl_->blocking(), blocker, client::Mode::interactive, until).take();
+        status = impl_->abort(*run, until);
+        if (!blocking && !status && status.error().http_status == 404) {
+            blocking.error().effect = Effect::unknown;
+            return blocking;
+        }
+    }
+    return status;
 }
 
 TransactionResult<void> Client::run_saga(const Xid& xid,
                                          const std::function<TransactionResult<void>(Saga&)>& work,
                                          const TransactionOptions& options) {
+    if (impl_->is_reserved(xid)) {
+        return std::unexpected(TransactionError{.kind = TransactionError::Kind::not_begun,
+                                                .detail = client::xid_is_reserved,
+                                                .xid = xid.value()});
+    }
     return impl_->new_run(xid)->run(work, options);
 }
 
@@ -422,7 +472,16 @@ ClientResult<void> Client::run_cut(const std::function<void(const Cut&)>& work,
 }
 
 ClientResult<TransactionStatus> Client::get(const Xid& xid) {
-    return impl_->get(impl_->blocking(), xid, impl_->deadline()).take();
+    const auto until = impl_->deadline();
+    auto status = impl_->get(impl_->blocking(), xid, until).take();
+    while (const auto run = impl_->run_after(status)) {
+        auto later = impl_->get(impl_->blocking(), *run, until).take();
+        if (!later && later.error().code == "transaction-not-found") {
+            break;
+        }
+        status = std::move(later);
+    }
+    return status;
 }
 
 ClientResult<TransactionStatus> Client::wait(const Xid& xid, std::chrono::milliseconds limit) {
@@ -431,7 +490,8 @@ ClientResult<TransactionStatus> Client::wait(const Xid& xid, std::chrono::millis
     if (!status || status->outcome) {
         return status;
     }
-    auto decided = impl_->poll(impl_->blocking(), xid, *status, WaitFor::decision, until).take();
+    const Xid run = Xid::parse(status->xid).value_or(xid);
+    auto decided = impl_->poll(impl_->blocking(), run, *status, WaitFor::decision, until).take();
     if (!decided && decided.error().code == "outcome-unknown") {
         return status;
     }

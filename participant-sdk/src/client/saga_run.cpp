@@ -43,16 +43,33 @@ TransactionResult<void> SagaRun::open(const TransactionOptions& options) {
     if (status->outcome == Outcome::aborted) {
         return requests_.error(Kind::aborted, why_aborted(*status));
     }
+    is_forgotten_ = status->outcome == Outcome::committed && status->branches.empty();
     started_ = read_creation_time(answer->body);
     return {};
 }
 
 TransactionResult<std::string> SagaRun::step(StepOrder order) {
     std::unique_lock lock(mutex_);
+    if (!end_ && is_forgotten_) {
+        end_ = requests_
+                   .error(Kind::stopped,
+                          "the saga is already committed, and its results are forgotten")
+                   .error();
+        end_->already_committed = true;
+    }
+    const bool is_number = order.name.find_first_not_of("0123456789") == std::string::npos;
+    if (!end_ && !order.name.empty() && (is_number || !names_.insert(order.name).second)) {
+        end_ = requests_
+                   .error(Kind::stopped,
+                          "the step name " + order.name + " is a number, or is used twice")
+                   .error();
+    }
     if (end_) {
         return std::unexpected(*end_);
     }
-    order.name = std::to_string(++begun_);
+    if (order.name.empty()) {
+        order.name = std::to_string(++begun_);
+    }
     ++under_way_;
     lock.unlock();
     auto result = result_of(order);
@@ -117,16 +134,20 @@ TransactionResult<void> SagaRun::abort(const std::string& reason) const {
 } // namespace client
 
 TransactionResult<std::string> Saga::step(std::string participant, std::string payload,
-                                          const Undo& undo) const {
-    return run_->step({.participant = std::move(participant),
+                                          const Undo& undo, std::string name) const {
+    return run_->step({.name = std::move(name),
+                       .participant = std::move(participant),
                        .payload = std::move(payload),
                        .compensation = undo.compensation_,
                        .nothing_to_undo = !undo.compensation_});
 }
 
-TransactionResult<void> Saga::hold(std::string participant, std::string payload) const {
-    const auto held = run_->step(
-        {.participant = std::move(participant), .payload = std::move(payload), .hold = true});
+TransactionResult<void> Saga::hold(std::string participant, std::string payload,
+                                   std::string name) const {
+    const auto held = run_->step({.name = std::move(name),
+                                  .participant = std::move(participant),
+                                  .payload = std::move(payload),
+                                  .hold = true});
     return held ? TransactionResult<void>() : std::unexpected(held.error());
 }
 

@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 
 namespace concordat::client {
 
@@ -25,7 +26,7 @@ public:
     [[nodiscard]] TransactionResult<void>
     run(const std::function<TransactionResult<void>(Saga&)>& work,
         const TransactionOptions& options);
-    /// Gives the step its name.
+    /// Numbers a step that has no name.
     [[nodiscard]] TransactionResult<std::string> step(StepOrder order);
     [[nodiscard]] const Xid& xid() const noexcept { return requests_.xid(); }
     [[nodiscard]] std::chrono::system_clock::time_point started() const noexcept {
@@ -44,7 +45,9 @@ private:
     const InteractiveSaga requests_;
     const std::chrono::milliseconds deadline_;
     std::chrono::system_clock::time_point started_;
-    std::mutex mutex_; ///< guards what follows
+    bool is_forgotten_ = false; ///< committed, and its steps are no longer known
+    std::mutex mutex_;          ///< guards what follows
+    std::set<std::string> names_;
     std::size_t begun_ = 0;
     std::size_t under_way_ = 0;
     std::vector<std::string> done_;

@@ -194,7 +194,25 @@ forget_some(SessionPool& pool, std::span<const std::string_view> tables, std::st
 } // namespace
 
 std::expected<std::size_t, NotDone>
-forget(SessionPool& pool, std::span<const std::string_view> tables, std::string_view is_old) {
+forget(SessionPool& pool, std::span<const std::string_view> tables, std::string_view ended_at) {
+    const auto minutes = std::chrono::minutes(pool.options().outcome_retention).count();
+    if (minutes <= 0) {
+        return 0;
+    }
+    const auto ago = [minutes](int part) {
+        return fmt::format("UTC_TIMESTAMP(6) - INTERVAL {} MINUTE", minutes / part);
+    };
+    // migrations/functions/mysql/recovery.sql explains this guard against leaps of the clock.
+    const auto witness =
+        pool.ask({{fmt::format("SELECT 1 FROM {} WHERE {} BETWEEN {} AND {} LIMIT 1",
+                               tables.front(), ended_at, ago(2), ago(4))}});
+    if (!witness) {
+        return std::unexpected(nothing_done(witness.error()));
+    }
+    if (witness->front().rows.empty()) {
+        return 0;
+    }
+    const std::string is_old = fmt::format("{} < {}", ended_at, ago(1));
     const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(2);
     for (std::size_t total = 0;;) {
         auto count = forget_some(pool, tables, is_old);

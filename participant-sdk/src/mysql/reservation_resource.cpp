@@ -358,14 +358,7 @@ public:
 
     std::expected<std::size_t, NotDone> forget_finished() override {
         constexpr std::array<std::string_view, 1> tables{"concordat_reservation"};
-        const auto hours = pool_.options().outcome_retention.count();
-        if (hours <= 0) {
-            return 0;
-        }
-        return forget(
-            pool_, tables,
-            fmt::format("is_open = FALSE AND changed_at < UTC_TIMESTAMP(6) - INTERVAL {} HOUR",
-                        hours));
+        return forget(pool_, tables, "is_open = FALSE AND changed_at");
     }
 
     std::string problem() override { return check_.problem(pool_); }

@@ -231,12 +231,7 @@ public:
 
     std::expected<std::size_t, NotDone> forget_finished() override {
         constexpr std::array<std::string_view, 2> tables{"concordat_outcome", "concordat_branch"};
-        const auto hours = pool_.options().outcome_retention.count();
-        if (hours <= 0) {
-            return 0;
-        }
-        return forget(pool_, tables,
-                      fmt::format("decided_at < UTC_TIMESTAMP(6) - INTERVAL {} HOUR", hours));
+        return forget(pool_, tables, "decided_at");
     }
 
     std::string problem() override { return check_.problem(pool_); }

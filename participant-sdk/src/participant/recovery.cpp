@@ -73,7 +73,17 @@ std::size_t Recovery::look() {
     counters_.in_doubt = listed->size();
     counters_.oldest_in_doubt_ms = listed->empty() ? 0 : listed->front().age.count();
     std::vector<Case> cases = cases_of(std::move(*listed));
+    for (Case& one : cases) {
+        if (one.branch.context && one.branch.context->capability.empty()) {
+            end_if_decided_here(one);
+        }
+    }
     inquire(cases, Inquiry::first);
+    for (Case& one : cases) {
+        if (one.left_to_peers && !one.answered && !resource_.holds_locks()) {
+            end_if_decided_here(one);
+        }
+    }
     ask_peers(cases);
     inquire(cases, Inquiry::after_peers);
     run_ballots(cases);
@@ -132,6 +142,24 @@ std::vector<Recovery::Case> Recovery::cases_of(std::vector<InDoubtBranch>&& list
         cases.push_back(std::move(one));
     }
     return cases;
+}
+
+// The store decides a commit in one phase, whose call has no capability. It confirms a reserved one
+// when it is asked for the state. Any refused reservation may still need its release, and no group
+// has to remember a branch that has voted no.
+void Recovery::end_if_decided_here(Case& one) {
+    auto state = resource_.change_acceptor(one.branch.key, settled);
+    if (!state) {
+        one.trouble = std::move(state.error().reason);
+        one.answered = true;
+    } else if (state->state == BranchState::committed) {
+        one.ended = true;
+    } else if (state->state == BranchState::aborted) {
+        one.answered = true;
+        const auto done = delivery_.finish(one.branch.key, Outcome::aborted);
+        one.ended = done.has_value();
+        one.trouble = done ? "" : done.error().reason;
+    }
 }
 
 // One coordinator after the other, all branches at once: a coordinator that does not answer costs

@@ -72,6 +72,7 @@ private:
     void tell_of_store(std::string problem);
     [[nodiscard]] static Alarm alarm_about(const Case& one);
     [[nodiscard]] std::vector<Case> cases_of(std::vector<InDoubtBranch>&& listed) const;
+    void end_if_decided_here(Case& one);
     enum class Inquiry : std::uint8_t { first, after_peers };
     void inquire(std::vector<Case>& cases, Inquiry inquiry);
     [[nodiscard]] OutboundCall inquiry_of(const Case& one, const std::string& url,

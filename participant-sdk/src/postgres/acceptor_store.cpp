@@ -127,6 +127,11 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
     if (!is_free && !known.outcome && !known.prepared) {
         return std::unexpected(later("the branch is being worked on"));
     }
+    if (known.prepared && store::is_one_phase(row.text(0, 0))) {
+        NotDone unconfirmed = later("the branch waits for its confirmation");
+        unconfirmed.outcome = Outcome::committed;
+        return std::unexpected(std::move(unconfirmed));
+    }
     AcceptorState state = acceptor_of(row, known);
     const AcceptorState wanted = rule(state);
     // Its row lock is in the WAL, so that the commit waits behind what was read: see touch().

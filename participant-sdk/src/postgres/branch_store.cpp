@@ -20,9 +20,10 @@ namespace {
 constexpr std::size_t forget_batch = 1000;
 
 // Of concordat_branch: xid, branch, epoch, context, payload.
-Values row_of(const PrepareOrder& order, const std::string& work) {
+Values row_of(const PrepareOrder& order, const std::string& work,
+              wire::Operation operation = wire::Operation::prepare) {
     return {std::string(order.key.xid.value()), std::to_string(order.key.branch),
-            std::to_string(order.epoch), readable(store::encode_context(order.context)),
+            std::to_string(order.epoch), readable(store::encode_context(order.context, operation)),
             work.empty() ? std::nullopt : std::optional(readable(work))};
 }
 
@@ -114,20 +115,6 @@ NotDone not_voted(const SqlError& error) {
         result.kind = NotDone::Kind::refused;
     }
     return result;
-}
-
-std::expected<void, PostgresError> check_prefix(const PostgresOptions& options) {
-    // More than is documented: whoever has used it has branches of that name.
-    const auto is_allowed = [](char c) {
-        return c > ' ' && c <= '~' && c != ':' && c != '\'' && c != '\\';
-    };
-    constexpr std::size_t longest = 128;
-    const std::string& prefix = options.gid_prefix;
-    if (prefix.empty() || prefix.size() > longest || !std::ranges::all_of(prefix, is_allowed)) {
-        return std::unexpected(
-            PostgresError{{}, "gid_prefix must be 1 to 32 characters of A-Z, a-z, 0-9, _ and -"});
-    }
-    return {};
 }
 
 BranchStore::BranchStore(const PostgresOptions& options, SessionFactory sessions, Style style)
@@ -228,7 +215,8 @@ Command BranchStore::claim_new(const BranchKey& key) const {
         {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}};
 }
 
-Command BranchStore::upsert(const PrepareOrder& order, const std::string& work) {
+Command BranchStore::upsert(const PrepareOrder& order, const std::string& work,
+                            wire::Operation operation) {
     Command command{"INSERT INTO concordat_branch AS b (xid, branch, epoch, context, payload) "
                     "VALUES ($1::text, $2::integer, $3::bigint, $4::text, $5::text) ON CONFLICT "
                     "(xid, branch) DO UPDATE "
@@ -237,7 +225,7 @@ Command BranchStore::upsert(const PrepareOrder& order, const std::string& work) 
                     "AND coalesce(b.payload = excluded.payload, true) THEN excluded.context "
                     "ELSE coalesce(b.context, excluded.context) END, "
                     "payload = coalesce(b.payload, excluded.payload) RETURNING epoch, payload"};
-    command.values = row_of(order, work);
+    command.values = row_of(order, work, operation);
     return command;
 }
 
@@ -449,10 +437,15 @@ std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
         "WHERE p.gid = '{}:' || b.xid || ':' || b.branch) LIMIT {})); ",
         prefix_, forget_batch);
     if (outcome_retention_.count() > 0) {
-        statements += fmt::format("DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY("
-                                  "SELECT ctid FROM concordat_outcome "
-                                  "WHERE decided_at < now() - interval '{} hours' LIMIT {}))",
-                                  outcome_retention_.count(), forget_batch);
+        // migrations/functions/postgresql/recovery.sql explains the guard against leaps of the
+        // clock.
+        statements += fmt::format(
+            "SET LOCAL enable_seqscan = off; "
+            "DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY("
+            "SELECT ctid FROM concordat_outcome WHERE decided_at < now() - interval '{0} hours' "
+            "AND EXISTS (SELECT FROM concordat_outcome WHERE decided_at BETWEEN "
+            "now() - interval '{0} hours' / 2 AND now() - interval '{0} hours' / 4) LIMIT {1}))",
+            outcome_retention_.count(), forget_batch);
     }
     const auto answer = (*lease)->run(statements);
     if (!answer) {
@@ -483,8 +476,8 @@ std::string BranchStore::problem() {
         "CASE WHEN current_setting('server_version_num')::integer < 160000 THEN 'MEMBER' "
         "ELSE 'SET' END) IS NOT TRUE), "
         "to_regclass('concordat_branch') IS NOT NULL, quote_ident(session_user), "
-        "current_setting('transaction_read_only')",
-        quoted_literal(prefix_ + ':')));
+        "current_setting('transaction_read_only'), {}",
+        quoted_literal(prefix_ + ':'), sql_stored_prefix));
     if (!answer) {
         return answer.error().message;
     }
@@ -496,6 +489,12 @@ std::string BranchStore::problem() {
     }
     if (!row.is_true(0, 2)) {
         return "the branch tables are missing; apply the migrations of migrations/participant";
+    }
+    if (!row.is_null(0, 5) && row.text(0, 5) != prefix_ &&
+        prefix_ == PostgresOptions().gid_prefix) {
+        return fmt::format("the database has the gid prefix {}, and this process {}: "
+                           "restart it when its prepared branches have ended",
+                           row.text(0, 5), prefix_);
     }
     if (style_ == Style::reservation) {
         return {};

@@ -77,7 +77,9 @@ public:
     /// flushed by itself: every answer that relies on it flushes the WAL behind it.
     [[nodiscard]] static Commands remember(const PrepareOrder& order, const std::string& work);
     /// The same as one statement of a transaction that is open already.
-    [[nodiscard]] static Command upsert(const PrepareOrder& order, const std::string& work);
+    [[nodiscard]] static Command
+    upsert(const PrepareOrder& order, const std::string& work,
+           vocabulary::Operation operation = vocabulary::Operation::prepare);
     [[nodiscard]] Command begin() const;
     /// Begins the transaction of the service's work and claims the branch by writing its
     /// 'committed' row. The second command affects no row when the branch is finished, prepared, or
@@ -112,6 +114,7 @@ public:
     [[nodiscard]] std::expected<BranchFacts, SqlError>
     write_tombstone(Connection& connection, const BranchKey& key, std::string_view reason,
                     std::chrono::milliseconds lock_timeout) const;
+    /// A reserved commit in one phase must be confirmed first: "later", with the outcome committed.
     [[nodiscard]] std::expected<AcceptorState, NotDone>
     change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule);
     /// See Resource. Each is one statement, and the commit is shared.
@@ -149,7 +152,7 @@ template <class Public>
 class StoredBranches : public Public {
 public:
     std::expected<AcceptorState, NotDone>
-    change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule) final {
+    change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule) override {
         return store_.change_acceptor(key, rule);
     }
     std::vector<bool> accept_first(std::span<const BranchKey> keys) final {
@@ -195,8 +198,12 @@ inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_wo
 [[nodiscard]] Outcome outcome_of(std::string_view text);
 /// What a row (outcome, reason) of concordat_outcome says, or that there is none.
 [[nodiscard]] BranchFacts facts_of(const Rows& outcome);
-/// An error when `options` cannot name prepared transactions.
-[[nodiscard]] std::expected<void, PostgresError> check_prefix(const PostgresOptions& options);
+/// Checks the tables and the prefix. Options without a prefix of their own get the database's.
+[[nodiscard]] std::expected<void, PostgresError> fit_to_database(PostgresOptions& options);
+/// An SQL expression: the database's prefix, or NULL without the functions. It needs no rights.
+inline constexpr const char* sql_stored_prefix =
+    "(SELECT split_part(prosrc, chr(39), 2) FROM pg_proc "
+    "WHERE oid = to_regprocedure('concordat_gid_prefix()'))";
 /// How an error of the database is reported when nothing was, or may have been, done.
 [[nodiscard]] NotDone not_done(const SqlError& error, NotDone::Kind kind);
 /// Before anything was sent to the server that could last.

@@ -576,10 +576,7 @@ std::shared_ptr<PostgresResource> postgres::prepared_branches(const PostgresOpti
 
 std::expected<std::shared_ptr<PostgresResource>, PostgresError>
 PostgresResource::open(PostgresOptions options, PostgresWork work, PostgresWork undo) {
-    if (auto checked = postgres::check_prefix(options); !checked) {
-        return std::unexpected(checked.error());
-    }
-    if (auto checked = check_participant_schema(options.url, options.password_file); !checked) {
+    if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
     return postgres::prepared_branches(

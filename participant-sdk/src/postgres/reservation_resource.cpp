@@ -2,6 +2,7 @@
 #include "participant-sdk/src/postgres/branch_store.hpp"
 #include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/postgres/reserved_branches.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
 
@@ -31,15 +32,26 @@ struct LockedBranch {
     bool needs_release = false; ///< unless it is confirmed: reserved, or it may be
     std::string payload;
     std::uint64_t epoch = 0;
+    std::string context; ///< as it was before this call
 };
+
+// A prepare and a commit in one phase belong to different transactions. Version 0.5.0 has stored
+// the latter as a prepare without a capability.
+bool has_same_phases(const std::string& stored, wire::Operation operation) {
+    if (store::is_one_phase(stored)) {
+        return operation == wire::Operation::commit_one_phase;
+    }
+    return operation == wire::Operation::prepare ||
+           store::decode_context(stored).value_or(BranchContext{}).capability.empty();
+}
 
 class Reservations final : public postgres::StoredBranches<ReservationResource> {
 public:
-    Reservations(const PostgresOptions& options, ReservationWork work)
-        : StoredBranches(options, postgres::libpq_sessions(options), postgres::Style::reservation),
+    Reservations(const PostgresOptions& options, postgres::SessionFactory sessions,
+                 postgres::ReservedWork work, postgres::AfterCommit after_commit)
+        : StoredBranches(options, std::move(sessions), postgres::Style::reservation),
           work_(std::move(work)),
-          errors_(options.on_error),
-          after_commit_(postgres::on_libpq(options.after_commit)) {}
+          after_commit_(std::move(after_commit)) {}
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
         Attempt attempt{.order = order, .failure = postgres::not_voted};
@@ -62,7 +74,9 @@ public:
 
     // One local transaction would do if the service had one piece of work for it; it has two.
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        Attempt attempt{.order = order, .failure = nothing_done};
+        Attempt attempt{.order = order,
+                        .failure = nothing_done,
+                        .operation = wire::Operation::commit_one_phase};
         const auto vote = this->vote(attempt);
         if (!vote) {
             NotDone failure = vote.error();
@@ -86,6 +100,24 @@ public:
         return OnePhaseResult{Outcome::committed, {}};
     }
 
+    // A commit in one phase is decided once it is reserved, so a seal must learn that it is done.
+    std::expected<AcceptorState, NotDone> change_acceptor(const BranchKey& key,
+                                                          const AcceptorRule& rule) override {
+        auto state = store_.change_acceptor(key, rule);
+        if (state || state.error().outcome != Outcome::committed) {
+            return state;
+        }
+        const auto done = second_phase(
+            key, Outcome::committed,
+            [&](Connection& connection, LockedBranch& branch) -> std::expected<void, NotDone> {
+                if (branch.outcome == Outcome::aborted) {
+                    return std::unexpected(later("the branch has just been aborted"));
+                }
+                return confirm(connection, key, branch);
+            });
+        return done ? store_.change_acceptor(key, rule) : std::unexpected(done.error());
+    }
+
 private:
     using Failure = NotDone (*)(const postgres::SqlError&); ///< what an error makes of a vote
 
@@ -93,6 +125,7 @@ private:
     struct Attempt {
         const PrepareOrder& order;
         Failure failure;
+        wire::Operation operation = wire::Operation::prepare;
         bool has_lost_transaction = false; ///< through the work: the no needs another one
         bool is_put_off = false;           ///< by the work, which held the branch's lock
         postgres::Hooks hooks{};
@@ -101,15 +134,16 @@ private:
     std::expected<VoteCast, NotDone> vote(Attempt& attempt) {
         const PrepareOrder& order = attempt.order;
         const Failure failure = attempt.failure;
+        const std::string first =
+            postgres::sql_of({store_.upsert(order, order.payload, attempt.operation)});
         if (work_.release_when_begun) {
-            if (auto noted = note_begin(order, failure); !noted) {
+            if (auto noted = note_begin(attempt, first); !noted) {
                 return std::unexpected(std::move(noted.error()));
             }
         }
         const auto act = [&](Connection& connection, const LockedBranch& branch) {
             return reserve(connection, attempt, branch);
         };
-        const std::string first = postgres::sql_of({store_.upsert(order, order.payload)});
         auto vote = with_branch<VoteCast>(order.key, first, act, failure);
         if (!vote && attempt.has_lost_transaction) {
             vote = with_branch<VoteCast>(order.key, first, act, failure);
@@ -127,8 +161,8 @@ private:
         return vote;
     }
 
-    // Runs `act` in a transaction that holds the branch's lock. `first` is SQL sent before the
-    // branch is read. `act` ends the transaction; what it leaves open is rolled back.
+    // Runs `act` in a transaction that holds the branch's lock. `first` is one statement sent
+    // before the branch is read. `act` ends the transaction; what it leaves open is rolled back.
     template <class T, class Act>
     std::expected<T, NotDone> with_branch(const BranchKey& key, const std::string& first,
                                           const Act& act, Failure failure = nothing_done) {
@@ -139,12 +173,13 @@ private:
         const std::string begin = postgres::sql_of((*lease)->begin_guarded(store_.begin()));
         const postgres::Commands guard = (*lease)->set_guard();
         const auto read = (*lease)->run(
-            fmt::format("{} SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); {} "
+            fmt::format("{} SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); "
+                        "SELECT context FROM concordat_branch WHERE (xid, branch) = {}; {} "
                         "SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch "
                         "WHERE (xid, branch) = {}; "
                         "SELECT outcome, reason FROM concordat_outcome WHERE (xid, branch) = {}; "
                         "{}; {}",
-                        begin, store_.gid(key), first, sql_key(key), sql_key(key),
+                        begin, store_.gid(key), sql_key(key), first, sql_key(key), sql_key(key),
                         postgres::sql_begin_work, postgres::sql_of(guard)));
         if (!read) {
             return std::unexpected(failure(read.error()));
@@ -152,6 +187,11 @@ private:
         const postgres::Rows& row = (*read)[read->size() - guard.size() - 3];
         const postgres::Rows& outcome = (*read)[read->size() - guard.size() - 2];
         LockedBranch branch;
+        if (const postgres::Rows& before =
+                (*read)[read->size() - guard.size() - (first.empty() ? 4 : 5)];
+            before.size() == 1) {
+            branch.context = before.text(0, 0);
+        }
         if (row.size() == 1) {
             std::string_view payload = row.text(0, 1);
             branch.needs_release = row.is_true(0, 0);
@@ -172,7 +212,7 @@ private:
     template <class Act>
     std::expected<void, NotDone> second_phase(const BranchKey& key, Outcome outcome,
                                               const Act& act) {
-        if (auto pause = pauses_.pause_of(key, Clock::now())) {
+        if (auto pause = pauses_.pause_of(key, work_.now())) {
             return std::unexpected(std::move(*pause));
         }
         auto done = with_branch<void>(key, {}, act);
@@ -185,9 +225,10 @@ private:
 
     // Committed before `reserve` begins: whoever survives it knows that there may be something to
     // release.
-    std::expected<void, NotDone> note_begin(const PrepareOrder& order, Failure failure) {
+    std::expected<void, NotDone> note_begin(const Attempt& attempt, const std::string& upsert) {
+        const PrepareOrder& order = attempt.order;
         return with_branch<void>(
-            order.key, postgres::sql_of({store_.upsert(order, order.payload)}),
+            order.key, upsert,
             [&](Connection& connection,
                 const LockedBranch& branch) -> std::expected<void, NotDone> {
                 if (branch.outcome || branch.is_read_only || branch.needs_release ||
@@ -201,7 +242,7 @@ private:
                                           "WHERE (xid, branch) = {}; ",
                                           postgres::begun_mark, sql_key(order.key)));
             },
-            failure);
+            attempt.failure);
     }
 
     // `first` comes before what the work has put off is carried out.
@@ -241,9 +282,13 @@ private:
     }
 
     // What a vote that is no refusal leaves behind.
-    static std::string sql_vote(const PrepareOrder& order, const LockedBranch& branch, Vote vote) {
+    static std::string sql_vote(const Attempt& attempt, const LockedBranch& branch, Vote vote) {
+        const PrepareOrder& order = attempt.order;
         std::string statements;
-        if (vote == Vote::read_only) {
+        if (vote == Vote::read_only && attempt.operation == wire::Operation::commit_one_phase) {
+            statements = sql_outcome(order.key, Outcome::committed, {}) +
+                         postgres::sql_undone_by(order.key, order.payload);
+        } else if (vote == Vote::read_only) {
             statements = fmt::format("INSERT INTO concordat_outcome (xid, branch, outcome) "
                                      "VALUES ('{}', {}, 'read_only'); ",
                                      order.key.xid.value(), order.key.branch);
@@ -253,7 +298,8 @@ private:
                 "UPDATE concordat_branch SET payload = {}, context = {}, "
                 "reserved = false WHERE (xid, branch) = {}; ",
                 postgres::quoted_literal(order.payload),
-                postgres::quoted_literal(store::encode_context(order.context)), sql_key(order.key));
+                postgres::quoted_literal(store::encode_context(order.context, attempt.operation)),
+                sql_key(order.key));
         }
         if (vote == Vote::yes) {
             statements += fmt::format("UPDATE concordat_branch SET reserved = true, "
@@ -274,7 +320,8 @@ private:
         }
         // The payload of a branch that has an outcome is gone.
         const bool is_same_work =
-            branch.outcome || store::is_same_payload(branch.payload, order.payload);
+            branch.outcome || (store::is_same_payload(branch.payload, order.payload) &&
+                               has_same_phases(branch.context, attempt.operation));
         if (!is_same_work && (branch.reserved || branch.is_read_only)) {
             return std::unexpected(refused(postgres::other_work, std::nullopt));
         }
@@ -314,7 +361,7 @@ private:
             attempt.order.context.protocol == Protocol::three_phase) {
             vote.vote = Vote::yes; // needed as an acceptor
         }
-        const auto done = finish(connection, sql_vote(attempt.order, branch, vote.vote), first);
+        const auto done = finish(connection, sql_vote(attempt, branch, vote.vote), first);
         if (done) {
             return vote;
         }
@@ -326,9 +373,7 @@ private:
 
     // What is done at once is reserved first, and no table keeps its result until it is confirmed.
     postgres::Worked run_reserve(Connection& connection, const PrepareOrder& order) const {
-        postgres::Worked worked = postgres::run_work(
-            work_.reserve, errors_, connection,
-            {.key = order.key, .payload = order.payload, .is_step = order.is_step});
+        postgres::Worked worked = work_.reserve(connection, order);
         const bool undoes = order.key.branch >= wire::first_undo_branch;
         if (order.is_step && !undoes && !worked.vote.result.empty()) {
             worked.vote =
@@ -405,12 +450,11 @@ private:
                                "aborted, but release fails: ");
     }
 
-    std::expected<void, NotDone> call_and_finish(const PostgresSecondPhase& work,
+    std::expected<void, NotDone> call_and_finish(const postgres::ReservedWork::SecondPhase& work,
                                                  Connection& connection, const BranchKey& key,
                                                  const LockedBranch& branch,
                                                  const std::string& outcome, const char* trouble) {
-        postgres::Worked worked =
-            postgres::run_second_phase(work, errors_, connection, key, branch.payload);
+        postgres::Worked worked = work(connection, key, branch.payload);
         std::string failure = std::move(worked.vote.reason);
         if (worked.vote.vote == Vote::yes) {
             auto done = finish(connection, outcome + sql_settled(key));
@@ -422,28 +466,42 @@ private:
             }
             failure = std::move(done.error().reason);
         }
-        return std::unexpected(pauses_.failed(key, trouble + failure, Clock::now()));
+        return std::unexpected(pauses_.failed(key, trouble + failure, work_.now()));
     }
 
-    using Clock = store::RetryPauses::Clock;
-
-    const ReservationWork work_;
-    const postgres::ErrorSink errors_;
+    const postgres::ReservedWork work_;
     const postgres::AfterCommit after_commit_;
     store::RetryPauses pauses_;
 };
 
 } // namespace
 
+std::shared_ptr<ReservationResource> postgres::reserved_branches(const PostgresOptions& options,
+                                                                 SessionFactory sessions,
+                                                                 ReservedWork work,
+                                                                 AfterCommit after_commit) {
+    return std::make_shared<Reservations>(options, std::move(sessions), std::move(work),
+                                          std::move(after_commit));
+}
+
 std::expected<std::shared_ptr<ReservationResource>, PostgresError>
 ReservationResource::open(PostgresOptions options, ReservationWork work) {
-    if (auto checked = postgres::check_prefix(options); !checked) {
+    if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
-    if (auto checked = check_participant_schema(options.url, options.password_file); !checked) {
-        return std::unexpected(checked.error());
-    }
-    return std::make_shared<Reservations>(options, std::move(work));
+    const auto reserve = [function = std::move(work.reserve), errors = options.on_error](
+                             Connection& connection, const PrepareOrder& order) {
+        return postgres::run_work(
+            function, errors, connection,
+            {.key = order.key, .payload = order.payload, .is_step = order.is_step});
+    };
+    const auto second_phase = [&options](const PostgresSecondPhase& function) {
+        return std::bind_front(postgres::run_second_phase, function, options.on_error);
+    };
+    return postgres::reserved_branches(
+        options, postgres::libpq_sessions(options),
+        {reserve, second_phase(work.confirm), second_phase(work.release), work.release_when_begun},
+        postgres::on_libpq(options.after_commit));
 }
 
 } // namespace concordat

@@ -1,3 +1,4 @@
+#include "participant-sdk/src/postgres/branch_store.hpp"
 #include "participant-sdk/src/postgres/migrations.hpp"
 #include "participant-sdk/src/postgres/schema_upgrade.hpp"
 
@@ -12,6 +13,51 @@
 namespace concordat {
 
 using postgres::Urgency;
+
+namespace {
+
+std::expected<void, PostgresError> check_prefix(const PostgresOptions& options) {
+    // More than is documented: whoever has used it has branches of that name.
+    const auto is_allowed = [](char c) {
+        return c > ' ' && c <= '~' && c != ':' && c != '\'' && c != '\\';
+    };
+    constexpr std::size_t longest = 128;
+    const std::string& prefix = options.gid_prefix;
+    if (prefix.empty() || prefix.size() > longest || !std::ranges::all_of(prefix, is_allowed)) {
+        return std::unexpected(
+            PostgresError{{}, "gid_prefix must be 1 to 32 characters of A-Z, a-z, 0-9, _ and -"});
+    }
+    return {};
+}
+
+} // namespace
+
+std::expected<void, PostgresError> postgres::fit_to_database(PostgresOptions& options) {
+    if (auto checked = check_prefix(options); !checked) {
+        return checked;
+    }
+    auto checked = check_participant_schema(options.url, options.password_file);
+    if (!checked || options.gid_prefix != PostgresOptions().gid_prefix) {
+        return checked;
+    }
+    auto connection = connect_for_schema({options.url, options.password_file});
+    if (!connection) {
+        return std::unexpected(std::move(connection.error()));
+    }
+    // Nobody else would end the branches that are still prepared under the default.
+    const auto stored =
+        (*connection)
+            ->run(fmt::format("SELECT {} WHERE NOT EXISTS (SELECT FROM pg_prepared_xacts "
+                              "WHERE database = current_database() AND starts_with(gid, '{}:'))",
+                              sql_stored_prefix, options.gid_prefix));
+    if (!stored) {
+        return std::unexpected(PostgresError{stored.error().sqlstate, stored.error().message});
+    }
+    if (stored->front().size() == 1 && !stored->front().is_null(0, 0)) {
+        options.gid_prefix = stored->front().text(0, 0);
+    }
+    return check_prefix(options);
+}
 
 std::expected<void, PostgresError> apply_participant_schema(const std::string& url,
                                                             const std::string& password_file) {

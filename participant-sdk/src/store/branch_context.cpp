@@ -6,8 +6,9 @@
 
 namespace concordat::store {
 
-std::string encode_context(const BranchContext& context) {
+std::string encode_context(const BranchContext& context, vocabulary::Operation operation) {
     wire::BranchRequest request;
+    request.operation = operation;
     request.protocol = context.protocol;
     request.participant = context.participant;
     request.participants = context.peers;
@@ -16,6 +17,11 @@ std::string encode_context(const BranchContext& context) {
     request.capability = context.capability;
     request.coordinators = context.coordinators;
     return wire::encode(request);
+}
+
+bool is_one_phase(std::string_view text) {
+    const auto request = wire::decode_request("x", 0, text);
+    return request && request->operation == wire::Operation::commit_one_phase;
 }
 
 std::optional<BranchContext> decode_context(std::string_view text) {

@@ -6,6 +6,7 @@
 // Threading: pure.
 
 #include <concordat/resource.hpp>
+#include <concordat/vocabulary.hpp>
 
 #include <optional>
 #include <string>
@@ -13,7 +14,11 @@
 
 namespace concordat::store {
 
-[[nodiscard]] std::string encode_context(const BranchContext& context);
+[[nodiscard]] std::string
+encode_context(const BranchContext& context,
+               vocabulary::Operation operation = vocabulary::Operation::prepare);
+/// Whether the text is the context of a commit in one phase.
+[[nodiscard]] bool is_one_phase(std::string_view text);
 /// Nothing: the text is no context.
 [[nodiscard]] std::optional<BranchContext> decode_context(std::string_view text);
 

@@ -133,6 +133,7 @@ export class Readiness {
         url: process.env.SERVICE_URL,
         secretFile: process.env.CONCORDAT_SECRET_FILE,
         token: process.env.CONCORDAT_TOKEN,
+        client: { reserveRetryXids: true, requireOutside: true },
       }),
     }),
     TypeOrmModule.forFeature([Account]),

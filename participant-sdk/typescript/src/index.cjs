@@ -23,11 +23,19 @@ const {
   outsideTransaction,
 } = require("./shared/context.cjs");
 const { Conflict, Refused, TryLater } = require("./shared/errors.cjs");
-const { Aborted, NotBegun, OutcomeUnknown, SagaStopped, TransactionError } = require("./shared/outcomes.cjs");
+const {
+  Aborted,
+  AlreadyCommitted,
+  NotBegun,
+  OutcomeUnknown,
+  SagaStopped,
+  TransactionError,
+} = require("./shared/outcomes.cjs");
 const { ambient, withTransaction } = require("./shared/stores/ambient.cjs");
 
 module.exports = {
   Aborted,
+  AlreadyCommitted,
   Client,
   Conflict,
   CutError,

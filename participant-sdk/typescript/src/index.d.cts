@@ -69,9 +69,9 @@ export interface ParticipantOptions {
   grace?: number | undefined;
   /** Milliseconds for which `stop()` waits for prepared branches. Default: 10,000. */
   stopTimeout?: number | undefined;
-  /** Reads payloads, and writes results and events. Default: `JSON`, with a BigInt as a string. */
+  /** Reads payloads, and writes results and events. By default a BigInt is written as a string. */
   json?: Json | undefined;
-  /** A store on a second pool, for commits, aborts and recovery. Only a store without `openConnection` needs it. */
+  /** A store on a second pool, for decisions. It is needed behind a pooler, or without `openConnection`. */
   decisions?: Pick<Store<any>, "query"> | undefined;
   /** False for a service that has only sagas and reservations, and so needs no XA or PREPARE. Default: true. */
   preparedTransactions?: boolean | undefined;
@@ -392,6 +392,8 @@ export interface SagaOptions extends Omit<TransactionOptions, "name"> {
   signal?: AbortSignal | undefined;
 }
 export interface StepOptions<T> {
+  /** Steps whose order can change need a unique name. Default: the next number. */
+  name?: string;
   /** How the participant undoes the step: with the same payload, not at all, or with another payload. */
   compensation: "same" | "none" | { payload: unknown };
   /** Checks and converts the result. One that does not fit stops the run. */
@@ -407,7 +409,7 @@ export interface Saga {
   /** Runs a step, and returns its result. A step that an earlier run has finished gives what it gave then. */
   step<T = any>(participant: string, payload: unknown, options: StepOptions<T>): Promise<T>;
   /** Prepares a step, which commits or rolls back with the saga. */
-  hold(participant: string, payload: unknown, options?: { timeout?: number }): Promise<void>;
+  hold(participant: string, payload: unknown, options?: { timeout?: number; name?: string }): Promise<void>;
 }
 
 export interface ClientOptions {
@@ -417,7 +419,11 @@ export interface ClientOptions {
   tls?: SecureContextOptions | undefined;
   /** Milliseconds that a call may take, beyond the timeout of a saga. Default: 30,000. */
   deadline?: number | undefined;
-  /** Writes payloads and reads results. Default: `JSON`, with a BigInt as a string. */
+  /** For `conflictRetries`: no new xid may end like `.2`, and `status` and `abort` follow runs. */
+  reserveRetryXids?: boolean | undefined;
+  /** A submission or saga inside joined work rejects with `NotBegun`. By default the client warns once. */
+  requireOutside?: boolean | undefined;
+  /** Writes payloads and reads results. By default a BigInt is written as a string. */
   json?: Json | undefined;
 }
 
@@ -471,6 +477,8 @@ export class OutcomeUnknown extends TransactionError {}
 export class NotBegun extends TransactionError {}
 /** This run of a saga cannot go on, and has decided nothing. Another run may continue until the timeout. */
 export class SagaStopped extends TransactionError {}
+/** An earlier run has committed the saga, and the group has forgotten its results. Do not run it again. */
+export class AlreadyCommitted extends SagaStopped {}
 
 // Cuts
 

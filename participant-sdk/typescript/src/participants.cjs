@@ -37,6 +37,11 @@ const NOT_DONE = new Map([
 ]);
 const SHARED_POOL =
   "decisions use the application's pool, and stand still while it is full: pass a second store as `decisions`";
+const SHARED_POOLER =
+  "decisions share the sessions of a pooler with requests, " +
+  "so requests that wait for a prepared row can block its commit: " +
+  "give `decisions` a direct connection";
+const POOLER_WAIT = 5000;
 
 const notAuthorized = () => reply(401, "the secret is missing or wrong");
 
@@ -45,8 +50,10 @@ function typed(first, second) {
   if (typeof first === "function" && second === undefined) return first;
   if (typeof first !== "object" || "~standard" in first || typeof second !== "function")
     throw new TypeError("pass a function, or { payload: schema } and a function");
-  return async (tx, payload, result) =>
+  /** @type {Work} */
+  const work = async (tx, payload, result) =>
     second(tx, await validate(first.payload, payload, "payload"), await validate(first.result, result, "result"));
+  return Object.assign(work, { schemas: first });
 }
 
 /** @template Tx @implements {Declared<Tx>} */
@@ -180,11 +187,14 @@ class Participants {
 
   start() {
     if (this.#started) return;
-    const { log } = this.#protocol;
+    const { log, database } = this.#protocol;
     for (const warning of this.#warnings()) log.warn(`concordat: ${warning}`);
     this.#recovery.start();
-    this.#started = this.#installationProblem().then((problem) => {
+    this.#started = this.#installationProblem().then(async (problem) => {
       if (problem) log.error(`concordat: ${problem}`);
+      if (!("sharesPooler" in database)) return;
+      const probe = database.sharesPooler().then((isShared) => isShared && log.warn(`concordat: ${SHARED_POOLER}`));
+      await settlesWithin(probe, POOLER_WAIT); // readiness reports the problems of the database
     });
   }
 

@@ -110,6 +110,20 @@ def test_without_either_a_person_says_it(api, cluster, make, xid):
     assert [one["reason"] for one in api("GET", f"/v1/audit?object={xid}").json["actions"] if one["action"] == "answer"] == ["mail: done: in the outbox"]
 
 
+def test_a_repeated_answer_does_not_count_for_the_next_call(api, make, xid):
+    mail = make(functions(NEITHER))
+    mail.script("lost", "lost")
+    begin(api, xid, step(mail, "mail"))
+    first = in_doubt(api, xid)["branches"][0].get("call")
+    answer_when_quiet(api, xid, step="mail", done=False)
+    second = in_doubt(api, xid)["branches"][0].get("call")
+    said = [api.url, "txn", "answer", xid, "--step", "mail", "--reason", "books"]
+    assert "names another call" in command(*said, "--not-done", "--call", str(first)).stderr
+    assert f"--call {second}" in command(api.url, "txn", "get", xid).stdout
+    answer_when_quiet(api, xid, step="mail", done=False, call=second)
+    assert (ended(api, xid)["outcome"], len(mail.calls)) == ("committed", 3)
+
+
 def test_a_person_cannot_say_no_while_the_call_may_still_arrive(api, make, xid):
     mail, slow = make(functions(NEITHER)), make(functions(NEITHER, lingers="1h"))
     for service in (mail, slow):

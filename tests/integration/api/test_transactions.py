@@ -130,6 +130,34 @@ def test_interactive_transaction(api, make_participant):
     api.problem("POST", f"{path}/abort", 409, "already-decided", {})
 
 
+def test_an_enlistment_with_a_key_counts_once(api, make_participant):
+    """The key names the branch within its transaction."""
+    branch = {"participant": make_participant().name, "payload": {"x": 1, "y": 2}}
+    path = api("POST", "/v1/transactions", {"mode": "interactive"}).headers["location"]
+    answers = [api("POST", f"{path}/branches", branch, headers={"Idempotency-Key": key}) for key in "aab"]
+    assert [(one.status, len(one.json["branches"])) for one in answers] == [(201, 1), (201, 1), (201, 2)]
+    changes = [{"payload": {"y": 2, "x": 1}}, {"payload": 8}, {"participant": make_participant().name}]
+    answers = [api("POST", f"{path}/branches", branch | one, headers={"Idempotency-Key": "a"}) for one in changes]
+    assert [len(one.json["branches"]) for one in answers] == [2, 3, 4]
+    api("POST", f"{path}/abort", {})
+
+
+def test_an_operator_ends_a_single_branch_that_cannot_be_sealed(api, make_participant, xid):
+    """No answer proves that a copy of the call has not committed."""
+    only = make_participant()
+    for operation in ("commit-one-phase", "seal"):
+        only.script(operation, *[answer(401)] * 100)
+    path = f"/v1/transactions/{xid}"
+    api("PUT", path, transaction(only), {"Prefer": "respond-async"})
+    wait_until(lambda: only.of(xid), "it is called")
+    assert api("POST", f"{path}/abort", {}, {"Prefer": "respond-async"}).status == 202
+    wait_until(lambda: "seal" in [one.operation for one in only.of(xid)], "it is sealed")
+    word = {"step": "0", "reason": "not in the books"}
+    api.problem("POST", f"{path}/settle", 409, "nothing-to-settle", word)
+    ended = api("POST", f"{path}/settle", word | {"force": True})
+    assert (ended.status, ended.json["state"]) == (200, "aborted")
+
+
 def test_entity_tag(api, make_participant, xid):
     """The ETag is the log index; an unchanged transaction is 304 without a body."""
     one, two = make_participant(), make_participant()

@@ -263,6 +263,8 @@ def test_old_branches_are_forgotten_and_undecided_ones_are_not(database):
     table, column, aged = (("concordat_outcome", "decided_at", ["old"]) if database.style == "xa" else
                            ("concordat_reservation", "changed_at", ["old", "open"]))
     database.execute(*(f"UPDATE {table} SET {column} = {column} - INTERVAL 31 DAY WHERE xid = '{xid}' AND branch = 0" for xid in aged))
+    assert database.service(start=False, forget=True).run_to_its_end() == "forgot 0"  # the clock may have leapt
+    database.execute(f"UPDATE {table} SET {column} = {column} - INTERVAL 10 DAY WHERE xid = 'young' AND branch = 0")
     assert database.service(start=False, forget=True).run_to_its_end() == "forgot 1"
     assert [service.state(xid) for xid in ("open", "old", "young")] == ["prepared", "unknown", "aborted"]
 

@@ -73,7 +73,7 @@ def test_recovery_finds_what_a_reservation_has_left(database, page):
     assert page.answer("seal", "begun")["outcome"] == "aborted"
     assert page.call("enter_reservation", **begun, payload="{}") is None
     assert page.answer("commit-one-phase", "step", payload={"confirm": ["no SQL"]}, participant="x")["status"] == 500
-    assert page.answer("seal", "step")["status"] == 503
+    assert page.answer("seal", "step")["status"] == 500
     for name, outcome in (("seats", "aborted"), ("x", "committed")):
         listed = page.call("reservations_in_doubt", participants=json.dumps([name]), older_than_ms=0)
         assert [one["outcome"] for one in listed] == [outcome]
@@ -96,11 +96,11 @@ def test_a_ballot_proposes_the_highest_accepted_value_once(page):
     outbid, promise = (page.call("propose", xid="a", branch=0, overdue_ms=3000) for _ in range(2))
     assert [one["acceptor"] for one in promise["requests"]] == [1, 2, 3, 65535]
     assert tally(outbid, (1, {}), (2, {})) == tally(promise, (1, {}), (1, {}), (2, {"granted": False})) == {}
-    accept = tally(promise, (1, accepted("committed", 9)), (2, accepted("aborted", 10)))
-    body = {"ballot": {"round": 2, "proposer": 1}, "value": "aborted", "capability": "4f"}
+    accept = tally(promise, (1, accepted("aborted", 9)), (2, accepted("committed", 10)))
+    body = {"ballot": {"round": 2, "proposer": 1}, "value": "committed", "capability": "4f"}
     assert json.loads(accept["requests"][0]["body"]) == body
-    assert tally(promise, (1, accepted("committed", 9)), (3, {})) == tally(accept, (1, {})) == {}
-    assert tally(accept, (1, {}), (2, {})) == tally(outbid, (1, {"outcome": "aborted"})) == {"outcome": "aborted"}
+    assert tally(promise, (1, accepted("aborted", 9)), (3, {})) == tally(accept, (1, {})) == {}
+    assert tally(accept, (1, {}), (2, {})) == tally(outbid, (1, {"outcome": "committed"})) == {"outcome": "committed"}
     page.answer("abort", "a")
 
 
@@ -168,3 +168,14 @@ def test_readiness_names_each_remedy(database, page):
     assert ("ALTER TABLE legacy ENGINE = InnoDB" in problem(), problem(ignored='["legacy"]')) == (True, None)
     database.execute("DROP TABLE concordat_alarm")
     assert "concordat schema apply" in problem()
+
+
+def test_branches_that_wait_hide_no_other(page):
+    xids = [f"x{number:03}" for number in range(103)]
+    for xid in xids:
+        assert page.answer("prepare", xid, payload={})["vote"] == "yes"
+    lists = [[one["xid"] for one in page.in_doubt()] for _ in range(8)]
+    for xid in xids:
+        page.answer("commit", xid)
+    assert all(len(one) == 100 and one == sorted(one) and one[0] == xids[0] for one in lists)
+    assert set().union(*lists) == set(xids)

@@ -47,4 +47,5 @@ def test_service_needs_no_more_than_it_is_granted(shop: Database, style: str) ->
     assert service.commit("i").status == 200
     assert exchange(service.port, "GET", "/readyz").status == 200
     shop.execute("UPDATE concordat_outcome SET decided_at = now() - interval '1 year'")
-    wait_until(lambda: shop.execute("SELECT count(*) FROM concordat_outcome") == [(0,)], "old rows to be forgotten")
+    shop.execute("INSERT INTO concordat_outcome VALUES ('since', 0, 'aborted', '', now() - interval '10 days')")
+    wait_until(lambda: shop.execute("SELECT xid FROM concordat_outcome") == [("since",)], "old rows to be forgotten")

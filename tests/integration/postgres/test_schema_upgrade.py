@@ -57,7 +57,7 @@ def test_a_database_of_0_5_0_keeps_its_rows_and_works(empty_database, cluster, w
     """The released functions write the rows. This version finishes a prepared branch, and then upgrades."""
     database = empty_database
     database.execute(released.text("8b047cc", "migrations/participant.sql"))
-    assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(len(NAMES),)]
+    assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(22,)]
     work = "INSERT INTO item VALUES ('a', 1)"
     calls = Calls(database.url)
     with calls.connection:

@@ -200,3 +200,12 @@ func TestBadSettingsForJoiningNameTheRemedy(t *testing.T) {
 	contains(t, join(concordat.Options{Name: "shop"}, "/"), "set Options.Coordinators")
 	contains(t, join(concordat.Options{Name: "shop", Coordinators: nobody()}, "/orders/:id"), "write {id}")
 }
+
+func TestASubmissionInsideJoinedWorkNeedsOutside(t *testing.T) {
+	url, _ := coordinator(t, done)
+	strict := concordat.NewClient(url, concordat.ClientOptions{RequireOutside: true})
+	must(t, newJoiner(t).client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
+		contains(t, errorOf(strict.Submit(ctx, "inner", branches)), "would stay")
+		return errorOf(strict.Submit(concordat.Outside(ctx), "intended", branches))
+	}))
+}

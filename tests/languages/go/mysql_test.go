@@ -3,6 +3,7 @@ package tests
 // The tests whose names begin with TestServers need the servers of ../test_go_servers.py.
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -24,9 +25,12 @@ import (
 
 const takenSeats = "SELECT id FROM seats ORDER BY id"
 
+// The driver rejects this text. With an empty DSN it would dial its default server.
+const noDSN = "unset"
+
 var (
-	mysqlDSN   = os.Getenv("MYSQL_DSN")
-	limitedDSN = os.Getenv("LIMITED_DSN") // its user may only use the tables and procedures of that database
+	mysqlDSN   = cmp.Or(os.Getenv("MYSQL_DSN"), noDSN)
+	limitedDSN = cmp.Or(os.Getenv("LIMITED_DSN"), noDSN) // its user may only use that database
 )
 
 // openMySQL has one connection, so each statement meets what the one before has left in the session.

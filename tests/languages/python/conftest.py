@@ -17,7 +17,10 @@ collect_ignore = ["project"]
 
 @pytest.fixture(autouse=True)
 def patient_library(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Extends the fixed time limits of the library, so that a machine that stands still changes no result."""
+    """Extends the fixed time limits of the library, so that a machine that stands still changes no result.
+
+    test_time_limits.py tests the shipped values.
+    """
     from concordat_sdk import exchange, http_calls
 
     limits = "exchange.LONGEST_ATTEMPT", "exchange.LAST_ATTEMPT", "connections.WAIT_SECONDS"

@@ -5,13 +5,21 @@ import contextlib
 import concordat_sdk as sdk
 from concordat_sdk.store import resolved, run
 
-RESULTS = {sdk.Aborted: "aborted", sdk.OutcomeUnknown: "unknown", sdk.NotBegun: "not_begun", sdk.SagaStopped: "stopped"}
+RESULTS = {
+    sdk.Aborted: "aborted",
+    sdk.OutcomeUnknown: "unknown",
+    sdk.NotBegun: "not_begun",
+    sdk.SagaStopped: "stopped",
+    sdk.AlreadyCommitted: "stopped",
+}
 
 
 async def perform(saga, action, *arguments):
     match action:
         case "step":
             return await resolved(saga.step(*arguments, compensation=sdk.SAME_PAYLOAD))
+        case "named":
+            return await resolved(saga.step("peer", arguments[0], compensation=sdk.SAME_PAYLOAD, name=arguments[0]))
         case "hold":
             return await resolved(saga.hold(*arguments))
         case "or":

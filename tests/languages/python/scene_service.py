@@ -248,9 +248,9 @@ class Scenes:
             return 500, repr(error)
         return 200, "{}"
 
-    async def call_client(self, coordinators, deadline_ms, method, xid, **submission):
+    async def call_client(self, coordinators, deadline_ms, method, xid, reserve_retry_xids=False, **submission):
         kind = sdk.AsyncClient if self.application.is_async else sdk.Client
-        client = kind(coordinators, deadline=deadline_ms / 1000)
+        client = kind(coordinators, deadline=deadline_ms / 1000, reserve_retry_xids=reserve_retry_xids)
         try:
             done = await resolved(getattr(client, method)(xid, **(submission if method in ("submit", "start") else {})))
             done = await resolved(done.result()) if method == "start" else done

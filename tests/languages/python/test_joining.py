@@ -154,3 +154,16 @@ def test_old_functions_name_the_remedy(empty_url):
         assert "need newer functions" in service.problem()
         with pytest.raises(Aborted, match="need newer functions"), service.transaction():
             pytest.fail("the block has run")
+
+
+def test_a_submission_inside_joined_work_needs_outside(url, node, caplog):
+    node.answers = [(200, {"outcome": "committed"})]
+    strict = Client([node.url], require_outside=True)
+    with JoinedRehearsal(service := orders_on(url, name="orders")), service.transaction():
+        for begin in (strict.submit, strict.start, lambda xid: strict.saga(xid, print)):
+            with pytest.raises(NotBegun, match="outside"):
+                begin("inner")
+        with outside():
+            strict.submit("intended")
+        Client([node.url]).submit("warned")
+    assert (len(node.requests), caplog.text.count("would stay")) == (2, 1)

@@ -167,3 +167,34 @@ def test_a_django_project_joins_with_settings_alone(environment, database, coord
         wait_until(
             lambda: database.execute("SELECT balance FROM bank_account").fetchone() == (90,), "the balance has changed"
         )
+
+
+PRELOADED = """
+import threading
+
+
+def pre_fork(_server, _worker):
+    from django.db import connection
+
+    threads = any(thread.name.startswith("concordat") for thread in threading.enumerate())
+    print(f"threads={threads} pool={not connection.pool.closed}", flush=True)
+"""
+EARLY_START = """
+def when_ready(_server):
+    from concordat_sdk.django import get_service
+
+    get_service().start()
+"""
+
+
+@pytest.mark.parametrize("starts_early", [False, True])
+def test_workers_inherit_no_open_pool(environment, database, node, tmp_path, starts_early):
+    (tmp_path / "hooks.py").write_text(PRELOADED + EARLY_START * starts_early)
+    (tmp_path / "more.py").write_text("from joining_settings import *\nINSTALLED_APPS += ['django.contrib.postgres']")
+    environment |= {"PGDATABASE": database.info.dbname, "DJANGO_SETTINGS_MODULE": "more"}
+    environment |= {"SERVICE_URL": "http://127.0.0.1:{port}"}
+    options = "--preload", f"--config={tmp_path}/hooks.py", f"--pythonpath={tmp_path}"
+    with gunicorn(environment, *options) as (request, output):
+        wait_until(lambda: node.requests, "the service registers before its first request")
+        request("GET", "/")
+    assert f"threads={starts_early} pool=False" in output[0]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import logging
 import os
+import sys
 import uuid
+from types import SimpleNamespace
 
 import psycopg
 import pytest
@@ -83,6 +85,20 @@ def test_a_branch_that_cannot_be_ended_holds_up_no_other(url: str, database, nod
     assert rows(database) == [("a", 1), ("b", 1)]
 
 
+def test_an_alarm_is_not_repeated_when_its_branch_returns_to_a_full_list(url, monkeypatch, caplog):
+    service, starts = orders_on(url), [0, 1, 0]
+
+    async def in_doubt(_age):
+        first = starts.pop()
+        return [{"xid": "x", "branch": first + one, "age_ms": 61_000, "context": None} for one in range(100)]
+
+    monkeypatch.setattr(service._runtime.database, "in_doubt", in_doubt)
+    recovery = Recovery(service._runtime)
+    while starts:
+        run(recovery.poll())
+    assert caplog.text.count("in_doubt_too_long") == 101
+
+
 def test_a_stop_asks_for_its_branches_and_closes_its_connections(url: str, database, node: Node) -> None:
     service = orders_on(f"{url}?application_name=stopping", grace=3600, stop_timeout=60)
     node.answers = [(200, {"outcome": "committed"})]
@@ -121,6 +137,29 @@ def test_the_child_of_a_fork_recovers_on_connections_of_its_own(url: str) -> Non
             os._exit(status)
     assert os.waitpid(child, 0)[1] == 0
     assert service.problem() is None
+    service.stop()
+
+
+def test_a_worker_of_uwsgi_starts_anew_and_its_master_ends_no_reservation(url, monkeypatch):
+    """uWSGI runs only its own hook after a fork."""
+    uwsgi = SimpleNamespace(worker_id=lambda: 0, mule_id=lambda: 0)
+    monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
+    polled, service = [], orders_on(url)
+
+    async def poll(recovery):
+        polled.append(recovery)
+
+    monkeypatch.setattr(Recovery, "_end_reservations", poll)
+    service.reservation("seats", reserve=print, confirm=print, release=print)
+    service.start()
+    of_master = service._recovery
+    run(of_master.poll_reservations())
+    run(of_master.stop())
+    assert polled == []
+    uwsgi.worker_id, service._process = lambda: 1, 0
+    uwsgi.post_fork_hook()
+    wait_until(lambda: set(polled) - {of_master}, "the worker polls")
+    assert service._runtime is not of_master._runtime
     service.stop()
 
 

@@ -66,3 +66,11 @@ def test_a_blocking_client_does_not_commit_a_coroutine(node):
     node.answers = [OPENED]
     with pytest.raises(TypeError, match="async def"):
         Client([node.url]).saga("x", forgets_a_step)
+
+
+def test_a_conflict_keeps_its_kind(node):
+    conflict = 200, {"phase": "refused", "last_error": "retryable: locked"}
+    node.answers = [OPENED, conflict, (200, {"outcome": "aborted"})]
+    with pytest.raises(Aborted) as raised:
+        Client([node.url]).saga("x", lambda saga: saga.hold("rooms", 1))
+    assert raised.value.is_conflict

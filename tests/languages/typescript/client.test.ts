@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import http, { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, mock, test } from "node:test";
-import { Client, NotBegun, type Saga } from "concordat-sdk";
+import { Client, NotBegun, outsideTransaction, type Saga } from "concordat-sdk";
 import { z } from "zod";
 import { nobody } from "./database.js";
 
@@ -184,4 +184,19 @@ test("a forgotten await, a wrong result and a cancellation stop the run", async 
     });
   }
   assert.doesNotMatch(JSON.stringify(sent), /commit|abort/);
+});
+
+test("a submission inside joined work needs outsideTransaction()", async () => {
+answers = [[201, { state: "active" }], DONE];
+const client = new Client([url], { requireOutside: true });
+await client.joining("shop").transaction(async () => {
+await assert.rejects(client.submit("inner", BRANCHES), NotBegun);
+await assert.rejects(client.saga("inner", () => {}), NotBegun);
+await outsideTransaction(() => client.submit("intended", BRANCHES));
+});
+});
+
+test("the conflict of a step keeps its kind", async () => {
+answers = [[201, { state: "active" }], [200, { phase: "refused", last_error: "retryable: locked" }], [200, { outcome: "aborted" }]];
+await assert.rejects(new Client([url]).saga("x", (saga) => saga.hold("rooms", 1)), { isConflict: true });
 });

@@ -97,6 +97,16 @@ test("a lock is lost when the machine has slept", async (context) => {
   await once(lock.signal, "abort");
 });
 
+test("withLock reports a loss, but not an early release", async (context) => {
+  const { locks } = await node(context);
+  await locks.withLock("invoices", (lock) => lock.release());
+  function outlastLease() {
+    const later = Date.now() + 60_000;
+    context.mock.method(Date, "now", () => later);
+  }
+  await assert.rejects(locks.withLock("invoices", outlastLease), { code: "lock-lost" });
+});
+
 test("a follower sees each change once", async (context) => {
   const { locks } = await node(context);
   const tokens = [];

@@ -95,6 +95,43 @@ test("decisions run with the settings that the application gives its connections
   await own.end();
 });
 
+test("a long integer arrives exactly, or is refused before the work", async () => {
+  const seen: unknown[] = [];
+  const note = (_: unknown, payload: unknown) => void seen.push(payload);
+  const functions = { reserve: note, confirm: note, release: note, releaseWhenBegun: true };
+  const service = serviceWith(note)
+    .on("exact", { payload: z.bigint() }, note)
+    .on("float", { payload: z.number() }, note);
+  service.reservation("seats", { payload: z.bigint(), ...functions }).reservation("untyped", functions);
+  async function send(participant: string, payload: string, parse = (text: string) => text, branch = 0) {
+    const body = `{"operation": "commit-one-phase", "epoch": 1, "participant": "${participant}", "payload": ${payload}}`;
+    const path = `/${randomUUID()}/${branch}/commit-one-phase`;
+    let reply = { status: 0, body: "" };
+    await until(async () => (reply = await service.serve("POST", path, {}, parse(body))).status !== 503);
+    return reply.body;
+  }
+  const id = 9007199254740993n;
+  for (const name of ["orders", "float", "untyped"]) assert.match(await send(name, `${id}`), /invalid payload/);
+  assert.match(await send("orders", `${id}`, JSON.parse), /has rounded/);
+  for (const name of ["exact", "seats"]) await send(name, `${id}`);
+  const ordinary = [0.1 + 0.2, 1e20, 6.02e23, 2 ** 53 - 1, `"${id}`];
+  await send("orders", JSON.stringify(ordinary));
+  assert.deepEqual(seen.splice(0), [id, id, id, ordinary]);
+
+  const nanoseconds = 1767225600001 * 1e6;
+  service.on("coerced", { payload: z.coerce.bigint() }, note);
+  await send("orders", `${nanoseconds}`, JSON.parse);
+  for (const name of ["orders", "float", "exact", "coerced"]) await send(name, `${nanoseconds}`);
+  assert.deepEqual(seen.splice(0), [nanoseconds, nanoseconds, nanoseconds, 1767225600001000000n, 1767225600001000000n]);
+
+  service.undo("orders", note).undo("float", { payload: z.number(), result: z.number() }, note);
+  service.undo("exact", { payload: z.bigint() }, note);
+  const undo = `{"compensates": "a", "branch": 0, "payload": ${id}, "result": ${id}}`;
+  await send("orders", undo, JSON.parse, 32768);
+  for (const name of ["orders", "float", "exact"]) await send(name, undo, undefined, 32768);
+  assert.deepEqual(seen, [Number(id), Number(id), Number(id), id]);
+});
+
 test("a function has a typed payload, an event and hooks", () =>
   withOrders(async () => {
     const [log, sent] = [recorder(), [] as string[]];

@@ -20,6 +20,7 @@ export const told = (call: Promise<unknown>) =>
 function act(saga: Saga, [name, first, second]: Action): Promise<unknown> {
   const actions: Record<string, () => Promise<unknown>> = {
     step: () => saga.step(first, second, { compensation: "same" }),
+    named: () => saga.step("peer", first, { compensation: "same", name: first }),
     hold: () => saga.hold(first, second),
     or: () => act(saga, first).catch((error) => (error instanceof Refused ? act(saga, second) : Promise.reject(error))),
     swallow: () => act(saga, first).catch(() => null),

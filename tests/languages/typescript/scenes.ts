@@ -144,8 +144,9 @@ async function callClient({
   steps,
   wait_for,
   conflict_retries,
+  reserve_retry_xids,
 }: any) {
-  const client = new Client(coordinators, { deadline: deadline_ms });
+  const client = new Client(coordinators, { deadline: deadline_ms, reserveRetryXids: reserve_retry_xids });
   const submission = { ...(steps ? { steps } : { branches }), waitFor: wait_for, conflictRetries: conflict_retries };
   const calls = {
     submit: () => client.submit(xid, submission),

@@ -147,6 +147,13 @@ DECIDING = [
         (expression(DRIVER, "!transaction.decision_proposed && !transaction.one_phase_sent",
                     "!transaction.decision_proposed"),)),
     Mutant(
+        "one_phase_aborted_after_later", "P12", "'later' to one copy of a call lets the deadline abort without a seal",
+        "world", ("I4",),
+        (statement(ANSWERS, "transaction.one_phase_sent = branch.may_have_arrived;", """
+            transaction.one_phase_sent = branch.may_have_arrived &&
+                !(branch.tries == 1 && transaction.begin_ticket != 0 &&
+                  std::holds_alternative<CallResult::Later>(result.answer));"""),)),
+    Mutant(
         "forgotten_early", "C15", "a finished transaction is forgotten as soon as the next one is finished",
         "world", ("I", "assertion"),
         (expression(TABLE, "std::max<std::size_t>(1, limits_.finished_transactions)", "1U"),)),
@@ -173,13 +180,12 @@ LEARNING = [
             inquire_later(token, request.xid);""", """
             turn_.reply(token, InquiryReply{request.xid, Outcome::aborted});"""),)),
     Mutant(
-        "late_answer_counted", "M1", "the answer to an earlier operation counts for the current one",
-        "world", ("C8", "I1", "I2", "assertion: !call.queued", "assertion: !transaction.decision_proposed",
-                  "assertion: may_follow(branch.step"),
-        (expression(CALLS, """
-            !branch.in_flight || attempt != branch.attempt ||
-            result.key.operation != branch.operation || !transaction->is_live()""",
-                    "!transaction->is_live()"),)),
+        "late_answer_counted", "M1", "a late answer to PRE-COMMIT acknowledges the COMMIT",
+        "world", ("C8",),
+        (expression(CALLS, "result.key.operation != branch.operation", "false"),
+         expression(CALLS, "attempt != branch.attempt", """
+            attempt != branch.attempt &&
+            !(result.key.operation == Operation::pre_commit && branch.operation == Operation::commit)"""))),
 ]
 
 ENDING = [
@@ -266,6 +272,11 @@ REPEATING = [
         "core", ("C15", "assertion: is_new"),
         (expression(BEGIN, "state_.transactions().is_closed(xid) || live_.find_known(xid) != nullptr", "false"),
          expression(BEGIN, "parse_server_xid(xid)", "decltype(parse_server_xid(xid)){}"))),
+    Mutant(
+        "enlisted_twice", "I6", "a repeated enlistment adds a second branch",
+        "world", ("I6",),
+        (expression(_TRANSACTIONS + "requests.cpp", "branch.spec.enlist_key == key", "false"),),
+        others_ignored=True),
     Mutant(
         "key_not_kept", "I8", "an idempotency key is forgotten as soon as BEGIN is applied",
         "core", ("I8",),

@@ -96,7 +96,7 @@ CUTS: list[Mutant] = [
         "K3",
         "the hold of a dead caller never ends",
         "cuts",
-        ("I5",),
+        ("I5", "overdue"),
         (expression(HOLD, "turn_.now() + request.limit", "turn_.now() + request.limit + std::chrono::hours{1}"),),
     ),
     Mutant(

@@ -51,6 +51,14 @@ ACCEPTORS = [
                     "false"),),
         others_ignored=True),
     Mutant(
+        "reserved_step_sealed", "S6", "a seal takes a step that is reserved and not yet confirmed for one that was never done",
+        "world", ("S1", "S3", "S4", "S6"),
+        (expression(STORED_ACCEPTORS, "store::is_one_phase(row.text(0, 0))", "false"),
+         expression("coordinator/core/transactions/saga/participant_steps.cpp",
+                    "branch.spec.step && branch.spec.step->hold ? run_closed(branch, {}, true) : ask_for_result(branch)",
+                    "run_closed(branch, {}, true)")),
+        others_ignored=True),
+    Mutant(
         "answers_before_the_flush", "Q1", "what a participant stores may be lost when its database crashes",
         "world", ("I", "S1"),
         (expression(BRANCHES, '"SET LOCAL synchronous_commit = off"',
@@ -58,7 +66,7 @@ ACCEPTORS = [
          expression(BRANCHES, _NEW_ROW, _NEW_ROW.replace("true", "false")))),
     Mutant(
         "group_promise_not_logged", "Q1", "the coordinator group's promise is not in the log",
-        "world", ("I1", "I4", "nodes that applied the same entries"),
+        "world", ("Q1",),
         (statement(ACCEPTOR, "turn_.propose(command_of(request, turn_.wall()));", """
             if constexpr (std::is_same_v<Request, AcceptRequest>) {
                 turn_.propose(command_of(request, turn_.wall()));
@@ -102,7 +110,7 @@ ANSWERING = [
             return vote_no(reason);"""),)),
     Mutant(
         "refused_prepare_counts", "I2", "a PREPARE TRANSACTION that the database refused counts as prepared",
-        "world", ("I",),
+        "world", ("I", "S5"),
         (statement(RESOURCE, """
             return end_with_no(connection, key,
                                no_room ? "resource: " + reason + " (max_prepared_transactions)"

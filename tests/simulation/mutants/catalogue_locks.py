@@ -47,7 +47,7 @@ LOCKS = [
     Mutant(
         "new_leader_forgets_renewals", "L5", "a new leader counts leases from the opening of the sessions",
         "world", ("L5",),
-        (expression(LEASES, "begin(session, options_.lease_slack)", "begin(session, -session.opened->ttl)"),)),
+        (expression(LEASES, "begin(session, slack)", "begin(session, -session.opened->ttl)"),)),
     Mutant(
         "clocks_are_trusted", "L5", "a lease is as long for the coordinators as for its holder, whose clock is being slowed",
         "world", ("L5",),
@@ -56,6 +56,10 @@ LOCKS = [
         "lease_of_the_first_open", "L5", "who opens his session again, because he has heard nothing, has not renewed it",
         "world", ("L5",),
         (expression(OFFICE, "leases_.renew(*known) != nullptr", "true"),)),
+    Mutant(
+        "old_acknowledgements_renew", "L5", "a leader renews leases for as long as it hears acknowledgements, however old they are",
+        "world", ("L5",),
+        (expression(LEASES, "turn_.now() - turn_.confirmed_at() > confirmation_lasts", "false"),)),
     Mutant(
         "session_leaves_its_locks", "L6", "a session that is not renewed keeps its locks",
         "world", ("I5",),

@@ -43,7 +43,11 @@ CONSENSUS_MUTANTS = [
     Mutant(
         "only_voter_keeps_its_term", "R9", "a node that votes alone leads again in the term of its last life",
         "restore", ("two nodes applied different entries", "I"),
-        (statement(CONSENSUS, "hard_state_ = {hard_state_.term + 1, options_.id};", ""),)),
+        (statement(CONSENSUS, "hard_state_ = {hard_state_.term + 1 + skipped, options_.id};", ""),)),
+    Mutant(
+        "only_voter_skips_no_terms", "C24", "an only voter with an old disk leads in a term that it has used before",
+        "operators", ("another history",),
+        (expression(CONSENSUS, "options_.seed % most_terms_skipped_alone", "Term{0}"),)),
     Mutant(
         "applied_before_committed", "I3", "entries are applied before a majority has them",
         "world", ("I3", _TWO_HISTORIES),
@@ -89,7 +93,7 @@ CONSENSUS_MUTANTS = [
         (expression(FOUNDING, "admitted_id(self_, incarnation_)", "self_"),)),
     Mutant(
         "old_disk_believed_to_be_the_new_one", "C24", "a leader goes on from what a disk had before it went back",
-        "world", ("I5",),
+        "operators", ("I5",),
         (expression(GREETING, "*other.durable < match", "false"),)),
     Mutant(
         "old_disk_elects_a_shorter_log", "C24", "a node that has just started ignores the better log of a connected voter",

@@ -50,6 +50,20 @@ SAGAS: list[Mutant] = [
         (statement(RUNNER, "seal(transaction, plan.to_seal(now, silent_steps(transaction)) & ~plan.on_hold());",
                    "seal(transaction, plan.to_seal(now, silent_steps(transaction)));"),)),
     Mutant(
+        "parked_saga_never_woken", "S9", "a saga whose step on hold waits at a paused participant outlasts its deadline",
+        "cuts", ("overdue",),
+        (statement(RUNNER, """
+            start_compensation(transaction, now);
+            wake_when_stuck(transaction);""", "start_compensation(transaction, now);"),)),
+    Mutant(
+        "undos_in_any_order", "S4", "an undo waits only for the later steps that have used its result",
+        "world", ("S4: before s", "S4: it takes effect after"),
+        (statement("coordinator/core/transactions/saga/plan.cpp", "needed |= after_[i];", "needed |= uses_[i];"),)),
+    Mutant(
+        "undo_stuck_at_first_failure", "S4", "one failed call of an undo lets the earlier undos begin",
+        "world", ("S4: before s", "S4: it takes effect after"),
+        (expression(RUNNER, "turn_.now() - branch.since >= options_.silence_holds_up", "true"),)),
+    Mutant(
         "ended_before_hold_is", "S2", "a saga ends before what was on hold is confirmed",
         "world", ("S",),
         (expression("coordinator/core/transactions/saga/plan.cpp", "now.held == 0", "true"),)),

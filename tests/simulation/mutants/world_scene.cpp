@@ -7,6 +7,8 @@ void run_world(std::uint64_t seed) {
     static_cast<void>(
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::lost_majority));
     static_cast<void>(simulation::World(seed, simulation::Bug::none).run());
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::slow_leader));
 }
 
 void run_restore(std::uint64_t seed) {
@@ -16,8 +18,8 @@ void run_restore(std::uint64_t seed) {
 
 void run_operators(std::uint64_t seed) {
     using simulation::Course;
-    for (const Course course :
-         {Course::old_leader_disk, Course::restored_everywhere, Course::founded_beside_old_disks}) {
+    for (const Course course : {Course::old_leader_disk, Course::restored_everywhere,
+                                Course::founded_beside_old_disks, Course::only_voter_disk}) {
         static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
     }
 }

@@ -172,6 +172,39 @@ TEST_F(Locks, survive_a_leader_that_stood_still) {
     EXPECT_FALSE(is_open(session));
 }
 
+// The acknowledgement took so long that another node may lead by now.
+TEST_F(Locks, are_extended_by_no_answer_that_rests_on_an_old_entry) {
+    const auto opening = [&](const char* key) {
+        ClaimRequest request = claim({}, key);
+        request.opens = OpenSessionRequest{key, "tester", 10s, 0s, {}};
+        request.wait_limit = 0s;
+        return request;
+    };
+    const SessionId holder = ask<ClaimReply>(opening("holds")).session;
+    core.request(next_token(), opening("waits"));
+    turn();
+    const RequestToken given_up = next_token();
+    core.request(given_up, opening("in-flight"));
+    Actions slow = core.take_actions();
+    core.forget_request(given_up);
+    pass(2s);
+    core.request(next_token(), opening("in-flight"));
+    core.advance(now, {});
+    core.apply(LogIndex{++index}, std::move(slow.append));
+    core.request(next_token(), RenewSessionRequest{holder});
+    core.request(next_token(), OpenSessionRequest{"holds", "tester", 10s, 0s, {}});
+    core.request(next_token(), opening("holds"));
+    core.request(next_token(), opening("waits"));
+    core.request(next_token(), claim(holder, "holds"));
+    core.request(next_token(), claim(SessionId{"s-of-the-next-leader"}, "one"));
+    core.advance(now, {});
+    Actions fresh = core.take_actions();
+    EXPECT_EQ(fresh.replies.size(), 0U);
+    core.apply(LogIndex{++index}, std::move(fresh.append));
+    core.advance(now, {});
+    EXPECT_EQ(core.take_actions().replies.size(), 7U);
+}
+
 TEST_F(Locks, tell_those_who_watch_when_a_holder_has_moved) {
     const SessionId session = open("first");
     static_cast<void>(ask<ClaimReply>(claim(session, "one")));

@@ -208,7 +208,7 @@ TEST_F(ParticipantCallerTest, shows_each_participant_its_secret) {
     EXPECT_EQ(shown(), std::set<std::string>{"none"});
 }
 
-// Who is not let in has had no effect, so a transaction of one branch can still be aborted.
+// A call that is not let in has had no effect.
 TEST_F(ParticipantCallerTest, takes_a_refused_secret_for_no_effect) {
     answer_ = [](const transport::Request&) {
         transport::Response response;

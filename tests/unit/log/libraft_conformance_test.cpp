@@ -85,9 +85,8 @@ raft_entry entry_of(raft_term term, void* batch) {
 }
 
 TEST(LibraftConformance, is_the_version_that_was_examined) {
-    // Anything but 0.22 has another event interface until proven otherwise.
-    EXPECT_EQ(RAFT_VERSION_MAJOR, 0);
-    EXPECT_EQ(RAFT_VERSION_MINOR, 22);
+    // Only the static library has this function.
+    EXPECT_EQ(raft_version_number(), 2201);
 }
 
 TEST(LibraftConformance, hands_the_batch_back_when_it_takes_entries) {

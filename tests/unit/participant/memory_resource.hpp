@@ -20,6 +20,7 @@ public:
         std::optional<BranchContext> context;
         std::uint64_t epoch = 0;
         int prepared_times = 0;
+        bool needs_release = false; ///< a reservation that has begun, and was refused
     };
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
@@ -72,7 +73,8 @@ public:
         }
         std::vector<InDoubtBranch> found;
         for (const auto& [key, branch] : branches) {
-            if (branch.acceptor.state == BranchState::prepared && found.size() < limit) {
+            if ((branch.acceptor.state == BranchState::prepared || branch.needs_release) &&
+                found.size() < limit) {
                 found.push_back({key, age, branch.context});
             }
         }
@@ -102,6 +104,7 @@ private:
             state = wanted;
         }
         if (state == wanted) {
+            branches[key].needs_release = false;
             return {};
         }
         NotDone refused{NotDone::Kind::refused, "the branch is not there", {}, {}};

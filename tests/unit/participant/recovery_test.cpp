@@ -212,6 +212,17 @@ TEST_F(RecoveryTest, tells_a_restored_group_that_no_peer_knows) {
     EXPECT_EQ(stores[0]->state_of(key_of("y", 0)), BranchState::committed);
 }
 
+TEST_F(RecoveryTest, releases_a_refused_reservation_that_the_group_does_not_know) {
+    (void)stores[0]->prepare({key_of("x", 0), 1, "{}", context(Protocol::two_phase)});
+    auto& branch = stores[0]->branches[key_of("x", 0)];
+    branch.acceptor.state = BranchState::aborted;
+    branch.needs_release = true;
+    network.coordinators[coordinator] = {404, R"({"code":"transaction-not-found"})"};
+    network.participants.clear();
+    EXPECT_EQ(look(), 1U);
+    EXPECT_FALSE(branch.needs_release);
+}
+
 // Purpose: two-phase: a peer that does not know the branch promises nothing: its PREPARE may still
 // arrive, so nothing follows from it.
 TEST_F(RecoveryTest, takes_an_unknown_branch_of_a_peer_for_no_answer) {

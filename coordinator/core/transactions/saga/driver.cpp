@@ -233,11 +233,13 @@ bool SagaDriver::is_stuck(const VolatileBranch& branch) const {
     const bool is_refused = branch.step == StepState::undoing &&
                             (transaction.saga->needs_help & step_bit(step_of(branch))) != 0 &&
                             !may_pass(branch.refusal, branch.run);
-    const bool is_silent =
-        (branch.step == StepState::undoing || branch.step == StepState::closing ||
-         branch.step == StepState::reserving) &&
-        (branch.plain || !branch.last_error.empty()) &&
-        turn_.now() - branch.since >= options_.silence_holds_up;
+    // A pause keeps a step on hold from being called, but not from being released.
+    const bool is_awaited_hold =
+        branch.step == StepState::reserving && (branch.tries > 0 || !transaction.decision_proposed);
+    const bool is_silent = (branch.step == StepState::undoing ||
+                            branch.step == StepState::closing || is_awaited_hold) &&
+                           (branch.plain || !branch.last_error.empty()) &&
+                           turn_.now() - branch.since >= options_.silence_holds_up;
     return is_refused || is_silent;
 }
 
@@ -251,9 +253,11 @@ SagaProgress SagaDriver::progress(const VolatileTransaction& transaction) const 
 
 /// No participant says that the saga cannot be committed, but it need not wait for that: those that
 /// are silent are sealed when they answer, and undone.
-bool SagaDriver::may_give_up(const VolatileTransaction& transaction,
-                             const SagaProgress& now) const {
+bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgress now) const {
     const SagaPlan& plan = transaction.saga->plan;
+    if (const auto& why = transaction.saga->turned_back; why && turn_.now() >= why->gives_up_at) {
+        now.stuck = plan.all(); // also steps that are parked, queued or not begun
+    }
     // A group that is lost may have committed it. A person may know.
     const bool may_be_committed = plan.open(now) != 0 && state_.is_restored() &&
                                   !plan.decides_first() && !is_own(transaction, state_.epoch());
@@ -292,6 +296,7 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
         decide(transaction, Outcome::aborted);
     } else if (transaction.saga->turned_back) {
         start_compensation(transaction, now);
+        wake_when_stuck(transaction);
     } else {
         start(transaction, plan.to_start(now, false));
     }
@@ -454,6 +459,7 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
     }
     TurnedBack& why = transaction.saga->turned_back.emplace();
     why.reason = reason;
+    why.gives_up_at = turn_.now() + options_.silence_holds_up;
     why.detail = std::move(detail);
     live_.note(transaction, EventKind::turned_back, nullptr, why.detail);
     advance(transaction);

@@ -106,8 +106,7 @@ private:
     void start_compensation(VolatileTransaction& transaction, const SagaProgress& now);
     [[nodiscard]] bool is_stuck(const VolatileBranch& branch) const;
     [[nodiscard]] SagaProgress progress(const VolatileTransaction& transaction) const;
-    [[nodiscard]] bool may_give_up(const VolatileTransaction& transaction,
-                                   const SagaProgress& now) const;
+    [[nodiscard]] bool may_give_up(const VolatileTransaction& transaction, SagaProgress now) const;
     void advance(VolatileTransaction& transaction);
     void start(VolatileTransaction& transaction, StepSet steps);
     [[nodiscard]] bool was_never_called(const VolatileBranch& branch) const;
@@ -125,6 +124,7 @@ private:
     void decide(VolatileTransaction& transaction, Outcome outcome);
     void end(VolatileTransaction& transaction);
 
+    void take_answer(VolatileBranch& branch, CallResult& result);
     void found(VolatileBranch& branch, StepResult&& finding);
     void again_later(VolatileBranch& branch, CallResult& result);
     void lacks_result(VolatileBranch& branch, std::string why);

@@ -65,12 +65,20 @@ StepResult ParticipantSteps::answered(VolatileBranch& branch, CallResult& result
 }
 
 StepResult ParticipantSteps::step_answered(VolatileBranch& branch, CallResult& result) {
+    // The call may stand in for a seal. Then a refusal must not begin another run.
+    const bool seals = branch.step == StepState::closing || is_being_settled(branch);
+    const auto refused = [&](std::string& reason) {
+        return seals ? run_closed(branch, std::move(reason), false) : refusal_of(std::move(reason));
+    };
     if (auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
+        if (seals) {
+            return seal_answered(branch, result);
+        }
         return decided->outcome == Outcome::committed ? effect_of(branch, *decided)
                                                       : refusal_of(std::move(decided->reason));
     }
     if (auto* vote = std::get_if<CallResult::Voted>(&result.answer)) {
-        return vote->vote == Vote::no ? refusal_of(std::move(vote->reason))
+        return vote->vote == Vote::no ? refused(vote->reason)
                                       : StepResult{.kind = StepResult::Kind::done};
     }
     auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
@@ -78,7 +86,7 @@ StepResult ParticipantSteps::step_answered(VolatileBranch& branch, CallResult& r
         return no_answer();
     }
     if (refusal->outcome != Outcome::committed) {
-        return refusal_of(std::move(refusal->reason));
+        return refused(refusal->reason);
     }
     // Something else was done under this name. It stays so, whatever is answered here.
     live_.note(*branch.transaction, EventKind::alarm, &branch, std::move(refusal->reason));
@@ -134,7 +142,10 @@ StepResult ParticipantSteps::confirmed_or_released(VolatileBranch& branch, CallR
 
 StepResult ParticipantSteps::seal_answered(VolatileBranch& branch, CallResult& result) {
     if (std::holds_alternative<CallResult::Refused>(result.answer)) {
-        return run_closed(branch, "prepared for another transaction of this xid", true);
+        // It is prepared for another transaction of this xid. Or it is reserved and not confirmed
+        // yet, at a participant before 0.6.0. The step's own call tells the two apart.
+        return branch.spec.step && branch.spec.step->hold ? run_closed(branch, {}, true)
+                                                          : ask_for_result(branch);
     }
     if (std::holds_alternative<CallResult::NotKnown>(result.answer)) {
         calls_.start(branch, Operation::learn);

@@ -100,13 +100,18 @@ void SagaDriver::watch_plain_calls(VolatileTransaction& transaction) {
     }
 }
 
-/// Nothing else may happen until others need not wait for a plain service any more.
+/// A plain service or a paused participant may cause no event before the saga stops waiting for it.
 void SagaDriver::wake_when_stuck(VolatileTransaction& transaction) {
+    if (const auto& why = transaction.saga->turned_back;
+        why && !transaction.decision_proposed && turn_.now() < why->gives_up_at) {
+        life_.wake_at(transaction, why->gives_up_at);
+    }
     for (const VolatileBranch& branch : transaction.branches) {
-        const bool is_awaited =
-            branch.step == StepState::closing || branch.step == StepState::undoing;
+        const bool is_awaited = branch.step == StepState::closing ||
+                                branch.step == StepState::undoing ||
+                                branch.step == StepState::reserving;
         if (const Instant stuck_at = branch.since + options_.silence_holds_up;
-            branch.plain && is_awaited && turn_.now() < stuck_at) {
+            (branch.plain || branch.lane->is_paused) && is_awaited && turn_.now() < stuck_at) {
             life_.wake_at(transaction, stuck_at);
         }
     }

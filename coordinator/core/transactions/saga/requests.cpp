@@ -245,6 +245,12 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
     } else if (refusal = check_branch(step); !refusal) {
         refusal = sagas_.check_step(step, calls_.metadata_of(transaction));
     }
+    if (!refusal && registry_.latest(step.participant)->paused &&
+        (transaction.saga->plan.on_hold() & ~progress_of(transaction).closed) != 0) {
+        refusal = rejected(RejectCode::participant_paused,
+                           "an operator has paused participant '" + step.participant.value() +
+                               "', and the saga's steps on hold would keep their locks");
+    }
     if (!refusal) {
         refusal = budget_.check(weight::of(step));
     }
@@ -269,6 +275,19 @@ void Transactions::serve(RequestToken token, SettleRequest&& request, bool confi
         } else {
             reject_unknown_xid(turn_, token, request.xid, confirmed,
                                [&] { confirm(token, std::move(request)); });
+        }
+        return;
+    }
+    if (transaction->stage == Stage::one_phase && !transaction->decision_proposed &&
+        request.force && request.step == "0") {
+        if (turn_.has_room(token)) { // the operator's word stands in for the seal
+            transaction->one_phase_sent = false;
+            transaction->branches.front().may_be_prepared = false;
+            registry_.audit(std::move(request.who), "settle", request.xid.value(),
+                            "0: " + request.why);
+            transaction->driver->abort(*transaction, DecisionReason::operator_aborted,
+                                       std::move(request.why));
+            answer_later(token, request.xid);
         }
         return;
     }

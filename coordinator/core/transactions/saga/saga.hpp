@@ -16,11 +16,12 @@
 
 namespace concordat::core {
 
-/// Why a saga begins no further step.
+/// Why a saga begins no further step, or a single branch is sealed.
 struct TurnedBack {
     DecisionReason reason = DecisionReason::deadline_passed;
     std::string detail;
     std::vector<ParticipantName> because_of;
+    Instant gives_up_at{}; ///< sagas: from then on the abort waits for no step but the pivot
 };
 
 /// What an operator says of a step.

@@ -84,12 +84,15 @@ std::optional<std::string> SagaDriver::answer(VolatileBranch& branch, AnswerRequ
         }
         return std::nullopt; // by the same request, or another person
     }
+    const std::string description = std::string(request.undo ? "undo " : "") +
+                                    (request.is_done ? "done: " : "not done: ") + request.why;
+    if (request.call && !request.is_done && *request.call != name_of_call(*branch.plain)) {
+        return what + ": the answer names another call than the latest one; look again";
+    }
     auto finding = plain_.answered(branch, request);
     if (!finding) {
         return what + ": " + finding.error();
     }
-    const std::string description = std::string(request.undo ? "undo " : "") +
-                                    (request.is_done ? "done: " : "not done: ") + request.why;
     live_.note(*branch.transaction, EventKind::step_answered, &branch, description);
     registry_.audit(std::move(request.who), "answer", request.xid.value(),
                     request.step + ": " + description);

@@ -42,7 +42,26 @@ void SagaDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
     }
 }
 
+/// A 409 without an outcome may only say that a later leader has called. That leader may have done
+/// this run, so the refusal counts once the log has confirmed this leadership.
 void SagaDriver::answered(VolatileBranch& branch, CallResult& result) {
+    const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
+    if (refusal == nullptr || refusal->outcome || branch.plain ||
+        branch.operation != Operation::commit_one_phase ||
+        branch.transaction->stage != Stage::delivering) {
+        take_answer(branch, result);
+        return;
+    }
+    turn_.after_commit([this, result, attempt = branch.attempt, step = branch.step]() mutable {
+        VolatileTransaction* still = live_.find(result.key.xid);
+        VolatileBranch* same = still == nullptr ? nullptr : find(*still, result.key.branch);
+        if (same != nullptr && same->attempt == attempt && same->step == step && !same->queued) {
+            take_answer(*same, result);
+        }
+    });
+}
+
+void SagaDriver::take_answer(VolatileBranch& branch, CallResult& result) {
     branch.refusal = kind_of_refusal(result.answer);
     StepResult finding =
         branch.plain ? plain_.answered(branch, result) : participants_.answered(branch, result);

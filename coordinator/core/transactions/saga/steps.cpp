@@ -27,6 +27,13 @@ std::optional<std::uint16_t> find_step(const VolatileTransaction& transaction,
     return std::nullopt;
 }
 
+std::uint64_t name_of_call(const PlainCalls& calls) {
+    const Duration times = std::max(calls.announced_at, calls.open_since).time_since_epoch() +
+                           calls.no_late_call_after.time_since_epoch();
+    return static_cast<std::uint64_t>(times / std::chrono::microseconds{1}) +
+           static_cast<std::uint64_t>(calls.stage);
+}
+
 bool has_sealing_undo(VolatileTransaction& transaction, std::size_t step) {
     const VolatileBranch& undo = undo_of(transaction, step);
     return undo.plain && undo.plain->function->seals &&

@@ -57,6 +57,9 @@ inline constexpr std::uint16_t conflict_runs = 3;
     return refusal == RefusalKind::conflict && next_run <= conflict_runs;
 }
 
+/// See BranchView::call. It changes with each call, when that fails or is accepted, and with the
+/// leader. The run would not do, because one run has many calls.
+[[nodiscard]] std::uint64_t name_of_call(const PlainCalls& calls);
 /// See PlainFunction::seals. Only the step's own service can promise that.
 [[nodiscard]] bool has_sealing_undo(VolatileTransaction& transaction, std::size_t step);
 /// An abort does the same whether the step, one of a plain service, has happened or not.

@@ -1,6 +1,7 @@
 #include "coordinator/core/transactions/saga/view.hpp"
 
 #include "coordinator/core/transactions/saga/records.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
 
 namespace concordat::core {
 namespace {
@@ -106,6 +107,9 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
             if ((known->saga->in_doubt & step_bit(i)) != 0) {
                 branch.phase = BranchPhase::in_doubt;
                 branch.is_undo = &shown == &undo;
+                if (shown.plain) {
+                    branch.call = name_of_call(*shown.plain);
+                }
             }
             branch.needs_help =
                 ((known->saga->needs_help | known->saga->in_doubt) & step_bit(i)) != 0;

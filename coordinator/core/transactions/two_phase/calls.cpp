@@ -10,6 +10,8 @@ namespace concordat::core {
 namespace {
 
 constexpr Duration contention_lasts = std::chrono::hours{1};
+/// A participant that serves no sagas may fail every seal. One try in so many is the call itself.
+constexpr std::uint32_t tries_per_repeated_call = 8;
 
 /// With them participants find out the outcome among themselves.
 std::vector<Peer> peers_of(const VolatileBranch& branch, const ReplicatedState& state) {
@@ -63,9 +65,13 @@ void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
             one_phase_answered(branch, result);
         }
         return;
+    case Operation::seal:
+        if (!is_settled) {
+            seal_answered(branch, result);
+        }
+        return;
     case Operation::pre_commit:
     case Operation::learn:
-    case Operation::seal:
         return; // other protocols
     }
 }
@@ -118,8 +124,8 @@ void TwoPhaseDriver::voted(VolatileBranch& branch, Vote vote, std::string reason
     }
 }
 
-/// Once a call may have reached the participant its outcome is unknown until it answers, so it is
-/// asked again and neither deadline nor client can abort.
+/// Once a call was sent, only the participant knows the outcome. Not even "later" proves anything:
+/// a proxy may have repeated the call, and the other copy may still commit.
 void TwoPhaseDriver::one_phase_answered(VolatileBranch& branch, CallResult& result) {
     VolatileTransaction& transaction = *branch.transaction;
     if (std::holds_alternative<CallResult::Done>(result.answer)) {
@@ -136,17 +142,33 @@ void TwoPhaseDriver::one_phase_answered(VolatileBranch& branch, CallResult& resu
             voted(branch, Vote::no, std::move(decided->reason));
         }
     } else {
-        if (std::holds_alternative<CallResult::Later>(result.answer) && branch.only_refusals) {
-            // Every call so far was turned away without effect.
-            transaction.one_phase_sent = false;
-            branch.may_be_prepared = false;
-        } else {
-            branch.only_refusals = false;
-        }
+        transaction.one_phase_sent = branch.may_have_arrived;
+        branch.may_be_prepared = transaction.one_phase_sent;
         calls_.again_later(branch, result);
-        if (turn_.now() >= transaction.deadline && may_abort(transaction)) {
-            deadline_passed(transaction);
+        if (const auto& wanted = transaction.wanted_abort) {
+            branch.operation = Operation::seal;
+            abort(transaction, wanted->reason, wanted->detail);
         }
+    }
+}
+
+void TwoPhaseDriver::seal_answered(VolatileBranch& branch, CallResult& result) {
+    VolatileTransaction& transaction = *branch.transaction;
+    const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
+    if (decided == nullptr) {
+        const bool has_failed = std::holds_alternative<CallResult::Later>(result.answer) ||
+                                std::holds_alternative<CallResult::Unknown>(result.answer);
+        calls_.again_later(branch, result);
+        // If the participant cannot seal, only the call itself tells the outcome.
+        if (!has_failed || (result.was_sent && branch.tries % tries_per_repeated_call == 0)) {
+            branch.operation = Operation::commit_one_phase;
+        }
+    } else if (decided->outcome == Outcome::committed) {
+        acknowledged(branch, VoteState::committed);
+    } else {
+        branch.may_be_prepared = false;
+        decide(transaction, Outcome::aborted, transaction.wanted_abort->reason,
+               transaction.wanted_abort->detail);
     }
 }
 

@@ -165,7 +165,7 @@ VolatileTransaction& TwoPhaseDriver::take_over(const TransactionRecord& record) 
         VolatileBranch& branch = life_.add_branch(transaction, spec);
         // An earlier leader may have asked it already.
         branch.may_be_prepared = !is_queued;
-        branch.only_refusals = is_queued;
+        branch.may_have_arrived = !is_queued;
     }
     if (is_queued) {
         transaction.stage = Stage::queued;
@@ -198,6 +198,18 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
                            std::string detail) {
     if (may_abort(transaction)) {
         decide(transaction, Outcome::aborted, reason, std::move(detail));
+    } else if (transaction.stage == Stage::one_phase && !transaction.decision_proposed &&
+               !transaction.wanted_abort) {
+        transaction.wanted_abort =
+            std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
+        VolatileBranch& branch = transaction.branches.front();
+        branch.tries = 0;
+        if (!branch.in_flight) { // otherwise its answer may make the seal needless
+            branch.operation = Operation::seal;
+            if (branch.retry != 0) {
+                calls_.again_now(branch);
+            }
+        }
     }
 }
 
@@ -216,7 +228,7 @@ void TwoPhaseDriver::deadline_passed(VolatileTransaction& transaction) {
         return;
     }
     live_.note(transaction, EventKind::deadline_passed);
-    if (may_abort(transaction)) {
+    if (may_abort(transaction) || transaction.stage == Stage::one_phase) {
         abort(transaction, DecisionReason::deadline_passed,
               transaction.stage == Stage::open ? "neither committed nor aborted in time"
               : transaction.stage == Stage::queued

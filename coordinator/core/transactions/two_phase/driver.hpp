@@ -82,6 +82,7 @@ private:
 
     void prepare_answered(VolatileBranch& branch, CallResult& result);
     void one_phase_answered(VolatileBranch& branch, CallResult& result);
+    void seal_answered(VolatileBranch& branch, CallResult& result);
     void delivery_answered(VolatileBranch& branch, CallResult& result);
     void acknowledged(VolatileBranch& branch, VoteState state);
     void alarm(VolatileBranch& branch, std::string detail);

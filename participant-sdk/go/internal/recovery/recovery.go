@@ -27,7 +27,10 @@ const (
 	forgetInterval = time.Hour
 	untrackAfter   = 10 * time.Second // for a branch without hooks that another replica may have ended
 	DoubtsPerRound = 100
+	mostLogged     = 100_000
 )
+
+var errTooLong = errors.New("in_doubt_too_long: no coordinator or participant knows the outcome after a minute")
 
 // Results of an inquiry that are no outcome.
 const (
@@ -129,7 +132,12 @@ func (r *Recovery) logOnce(ctx context.Context, subject string, err error) {
 		delete(r.logged, subject)
 	} else if ctx.Err() == nil && r.logged[subject] != err.Error() {
 		r.logged[subject] = err.Error()
-		r.options.Log.Warn("concordat: " + subject + ": " + err.Error())
+		level := slog.LevelWarn
+		if errors.Is(err, errTooLong) {
+			level = slog.LevelError
+			r.metrics.Count(participant.AlarmsMetric)
+		}
+		r.options.Log.Log(ctx, level, "concordat: "+subject+": "+err.Error())
 	}
 }
 
@@ -140,6 +148,9 @@ func (r *Recovery) endAll(ctx context.Context, branches []participant.Doubt) {
 		current[subject] = true
 		r.logOnce(ctx, subject, r.end(ctx, branch))
 	}
+	if len(branches) >= DoubtsPerRound && len(r.logged) <= mostLogged {
+		return // a full list may leave out branches that are still in doubt
+	}
 	maps.DeleteFunc(r.logged, func(subject, _ string) bool {
 		return strings.Contains(subject, "/") && !current[subject]
 	})
@@ -149,7 +160,7 @@ func (r *Recovery) end(ctx context.Context, branch participant.Doubt) error {
 	outcome, source, err := r.outcomeOf(ctx, branch)
 	if shared.OperationFor[outcome] == "" {
 		if err == nil && branch.Age() > reportAfter {
-			err = errors.New("prepared for more than a minute, and no coordinator or participant knows the outcome")
+			err = errTooLong
 		}
 		return err
 	}

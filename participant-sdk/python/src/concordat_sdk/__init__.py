@@ -17,7 +17,16 @@ from concordat_sdk.joining.scope import current_xid, outgoing_call, outside
 from concordat_sdk.mysql.schema import mysql_schema_statements
 from concordat_sdk.options import Options
 from concordat_sdk.participants import AsyncParticipants, Participants
-from concordat_sdk.results import Aborted, Committed, NotBegun, OutcomeUnknown, SagaStopped, Status, TransactionError
+from concordat_sdk.results import (
+    Aborted,
+    AlreadyCommitted,
+    Committed,
+    NotBegun,
+    OutcomeUnknown,
+    SagaStopped,
+    Status,
+    TransactionError,
+)
 from concordat_sdk.saga import SAME_PAYLOAD, AsyncSaga, Saga
 from concordat_sdk.sql import schema_sql
 from concordat_sdk.store import AsyncStore, Store
@@ -25,6 +34,7 @@ from concordat_sdk.store import AsyncStore, Store
 __all__ = [
     "SAME_PAYLOAD",
     "Aborted",
+    "AlreadyCommitted",
     "AsyncClient",
     "AsyncEvents",
     "AsyncGroups",

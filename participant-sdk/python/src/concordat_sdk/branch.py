@@ -9,6 +9,7 @@ import inspect
 from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
 from typing import Any, TypeVar
 
+from concordat_sdk._internal import numbers
 from concordat_sdk.calls import Call
 from concordat_sdk.concurrency import run
 from concordat_sdk.database import Database
@@ -48,7 +49,7 @@ class Branch:
         self.is_step = "concordat-results" in call.headers
         self.is_undo = call.is_undo
         has_results = self.is_step and isinstance(call.payload, dict) and call.payload.keys() == {"payload", "results"}
-        self.results: dict[str, Any] = call.payload["results"] if has_results else {}
+        self.results: dict[str, Any] = numbers.for_types(call.payload["results"]) if has_results else {}
         self._headers = call.headers
         self._state = state
 

@@ -9,6 +9,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from concordat_sdk._internal import numbers
+
 FIRST_UNDO_BRANCH = 32768
 MAX_BODY = 1 << 20  # no call of a coordinator is longer
 ORDERS = ("prepare", "commit", "abort", "commit-one-phase", "learn", "seal", "pre-commit")
@@ -86,7 +88,7 @@ def read_call(method: str, path: str, headers: Mapping[str, str], body: bytes) -
     if method != ("GET" if operation == "status" else "POST"):
         return rejection(405, "another method is needed")
     try:
-        members = json.loads(body or b"{}")
+        members = numbers.loads(body or b"{}")
         if operation in ORDERS and (members["operation"] != operation or type(members["epoch"]) is not int):
             raise ValueError("operation or epoch")
         capability = members.get("capability") or headers.get("concordat-capability")

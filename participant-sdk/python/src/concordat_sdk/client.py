@@ -39,6 +39,9 @@ class Client:
     `coordinators` has the base URLs of all nodes. `token` is for coordinators with an access file, and `tls` for those
     behind https://. A call takes at most `deadline` seconds, plus the timeout of a saga. Raises ValueError or TypeError
     for invalid URLs. Operators see `name` as the caller of joined transactions.
+
+    Set `reserve_retry_xids` if any client uses `conflict_retries`. Then no new xid may end like `.2`, and `status` and
+    `abort` follow the runs. With `require_outside`, a submission or saga inside joined work raises NotBegun.
     """
 
     def __init__(
@@ -49,8 +52,12 @@ class Client:
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
+        reserve_retry_xids: bool = False,
+        require_outside: bool = False,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, _request, _pause)
+        self._exchange._reserves_runs = reserve_retry_xids
+        self._exchange._requires_outside = require_outside
         self._member = Member(name, False, lambda _: self._exchange)
 
     def transaction(
@@ -141,8 +148,12 @@ class AsyncClient:
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
+        reserve_retry_xids: bool = False,
+        require_outside: bool = False,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, http_calls.request_async, asyncio.sleep)
+        self._exchange._reserves_runs = reserve_retry_xids
+        self._exchange._requires_outside = require_outside
         self._member = Member(name, True, lambda _: self._exchange)
 
     def transaction(

@@ -14,6 +14,7 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
+from concordat_sdk._internal import numbers
 from concordat_sdk.errors import message
 
 DATES = (datetime.datetime, datetime.date, datetime.time)
@@ -90,8 +91,9 @@ def _adapter(kind: type) -> Any:
 
 
 def _decode_pydantic(value: Any, kind: type, path: str) -> Any:
+    text = json.dumps(numbers.for_types(value, [kind]))  # strict models take dates only from JSON
     try:
-        return _adapter(kind).validate_json(json.dumps(value))  # strict models take dates only from JSON
+        return _adapter(kind).validate_json(text)
     except ValueError as error:
         raise DecodeError(f"{path}.{message(error)}") from None
 
@@ -134,6 +136,7 @@ def _decode_key(key: str, kind: Any, path: str) -> Any:
 
 
 def _decode_scalar(value: Any, kind: Any, path: str) -> Any:
+    value = numbers.for_types(value, [kind] if kind is Decimal else [])
     if kind in (int, str, bool, types.NoneType):
         return _expect(value, kind, path)
     try:

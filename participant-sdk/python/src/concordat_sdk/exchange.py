@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import enum
+import logging
 import random
 import re
 import ssl
@@ -12,7 +14,9 @@ from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
 from concordat_sdk import codec, tracing
+from concordat_sdk._internal import runs
 from concordat_sdk.http_calls import Response, base_urls, bearer
+from concordat_sdk.joining.scope import current_xid
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
 LONGEST_PAUSE = 2.0
@@ -22,6 +26,7 @@ HOLD_SECONDS = 2  # a node that works answers 202 after this time
 LAST_HOLD_SECONDS = 1  # for the one request after a commit that is not complete
 LAST_ATTEMPT = 3.0
 BUSY = (408, 425, 429)  # the only statuses from 400 to 499 that another attempt can change
+_NESTED = "this transaction would stay if the joined transaction around it aborts: begin it in concordat_sdk.outside()"
 XID = re.compile(r"[A-Za-z0-9._-]{1,64}")
 
 
@@ -147,31 +152,67 @@ class Exchange:
         self._transport = request
         self._pause = pause
         self._first = 0  # the node that answered last
+        self._reserves_runs = False  # the client's reserve_retry_xids
+        self._requires_outside = self._has_warned = False
+
+    def _check_new(self, xid: str, conflict_retries: int = 0) -> None:
+        if current_xid() and not self._has_warned:
+            if self._requires_outside:
+                raise NotBegun(xid, _NESTED)
+            self._has_warned = True
+            logging.getLogger("concordat").warning("%s: %s", xid, _NESTED)
+        if self._reserves_runs:
+            runs.refuse_reserved(xid)
+        elif conflict_retries:
+            runs.warn_unreserved()
 
     async def submit(self, transaction: Transaction) -> Committed:
         """Runs the transaction, and runs it again after conflicts."""
+        if not transaction.is_begun:
+            self._check_new(transaction.xid, transaction.conflict_retries)
         end = time.monotonic() + self.deadline + transaction.extra_seconds
         with tracing.span("submit transaction", {"concordat.xid": transaction.xid}):
             status = await self._run(transaction, end)
             for run in range(2, transaction.conflict_retries + 2):
                 # An earlier call may have begun this run, and a later call can. So no failure makes the conflict final.
                 following = replace(transaction, xid=f"{transaction.xid}.{run}", is_begun=True)
-                if not await self._runs_again(status, following.xid, run, end):
-                    break
-                status = await self._run(following, end)
+                try:
+                    if not await self._runs_again(status, following.xid, run, end):
+                        break
+                    status = await self._run(following, end)
+                except OutcomeUnknown as error:
+                    if not self._reserves_runs:
+                        raise
+                    return result_of(await self._read_blocked(transaction.xid, error, end))
         return result_of(status)
+
+    async def _read_blocked(self, first_xid: str, error: OutcomeUnknown, end: float) -> Status:
+        """Returns the state of a run whose xid an abort has taken. Otherwise the caller must repeat the first xid."""
+        with contextlib.suppress(OutcomeUnknown):
+            status = await self._read(error.xid, end)
+            if status and status.outcome == "aborted" and not runs.next_xid(status):
+                return status
+        raise OutcomeUnknown(first_xid, error.reason) from None
 
     async def start(self, transaction: Transaction) -> Transaction:
         """Begins the transaction, and returns it for a later `submit`."""
+        self._check_new(transaction.xid, transaction.conflict_retries)
         with tracing.span("begin transaction", {"concordat.xid": transaction.xid}):
             await self._run(replace(transaction, wait_for="begun"), time.monotonic() + self.deadline)
         wait_for = None if transaction.wait_for == "begun" else transaction.wait_for
         return replace(transaction, wait_for=wait_for, is_begun=True)
 
     async def status(self, xid: str, end: float | None = None) -> Status | None:
-        """Reads the state of a transaction."""
+        """Reads the state of a transaction, or of its last run."""
         check_xid(xid)
-        progress = await self._repeat("GET", xid, "", None, end or time.monotonic() + self.deadline, lambda _: True)
+        end = end or time.monotonic() + self.deadline
+        status = await self._read(xid, end)
+        while self._reserves_runs and (run := runs.next_xid(status)) and (later := await self._read(run, end)):
+            status = later
+        return status
+
+    async def _read(self, xid: str, end: float) -> Status | None:
+        progress = await self._repeat("GET", xid, "", None, end, lambda _: True)
         if progress.status is None and progress.rejection != "transaction-not-found":
             raise OutcomeUnknown(xid, progress.why)
         return progress.status
@@ -180,9 +221,17 @@ class Exchange:
         """Aborts a transaction, unless it is decided."""
         check_xid(xid)
         end = time.monotonic() + self.deadline
+        status = await self._abort(xid, end)
+        while self._reserves_runs and (run := runs.next_xid(status)):
+            blocking = await self._repeat("PUT", run, "", runs.BLOCKER, end, lambda _: True)  # the run may still come
+            if (status := await self._abort(run, end)) is None:
+                raise OutcomeUnknown(xid, blocking.why)
+        return status
+
+    async def _abort(self, xid: str, end: float) -> Status | None:
         progress = await self._repeat("POST", xid, "/abort", "{}", end, _is_decided)
         if progress.rejection == "already-decided":
-            return await self.status(xid)
+            return await self._read(xid, time.monotonic() + self.deadline)
         if progress.rejection == "transaction-not-found":
             return None
         if progress.status is None or not _is_decided(progress.status):
@@ -242,8 +291,7 @@ class Exchange:
             await self.back_off(run, end)  # so that the transactions do not meet again
             return True
         # A forgotten record has no reason. If it was a conflict, the next run has taken place.
-        is_forgotten = status.answer.get("reason") == "participant_refused" and not status.answer.get("branches")
-        return is_forgotten and await self.status(next_xid, end) is not None
+        return runs.is_reason_forgotten(status) and await self._read(next_xid, end) is not None
 
     async def _repeat(
         self, method: str, xid: str, suffix: str, body: str | None, end: float, is_reached: Callable[[Status], bool]

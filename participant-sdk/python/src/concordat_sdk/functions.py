@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from concordat_sdk import codec
+from concordat_sdk._internal import numbers
 from concordat_sdk.errors import Refused
 
 log = logging.getLogger("concordat")
@@ -29,7 +30,7 @@ class Function:
 
     def __call__(self, handle: Any, *values: Any) -> Any:
         """Converts the values to the annotated types and calls the function. Raises Refused if they do not fit."""
-        arguments = list(values)
+        arguments = [numbers.for_types(value) for value in values]
         for number, (name, kind) in enumerate(zip(("payload", "result"), self._types[: len(values)], strict=False)):
             if codec.has_model(kind) and not (name == "result" and values[number] is None):
                 try:

@@ -53,10 +53,20 @@ class _Groups(Generic[C]):
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
+        reserve_retry_xids: bool = False,
+        require_outside: bool = False,
     ) -> None:
         self._groups = checked(groups)
         self._clients: dict[Group, C] = {
-            group: self._kind(group.coordinators, token=token, tls=tls, deadline=deadline) for group in self._groups
+            group: self._kind(
+                group.coordinators,
+                token=token,
+                tls=tls,
+                deadline=deadline,
+                reserve_retry_xids=reserve_retry_xids,
+                require_outside=require_outside,
+            )
+            for group in self._groups
         }
         self._member = Member(
             name,

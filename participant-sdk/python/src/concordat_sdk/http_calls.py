@@ -9,7 +9,6 @@ import asyncio
 import functools
 import http.client
 import io
-import json
 import socket
 import ssl
 import urllib.error
@@ -18,6 +17,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
+
+from concordat_sdk._internal import numbers
 
 NOT_SENT = (ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError)  # no connection was made
 MAX_ANSWER = 64 << 20
@@ -180,7 +181,7 @@ def _within_limit(size: int) -> int:
 
 def _response(parts: SplitResult, status: int, text: bytes) -> Response:
     try:
-        body = json.loads(text.removeprefix(b"\xef\xbb\xbf") or b"{}")
+        body = numbers.loads(text or b"{}")
     except ValueError:
         body = None
     return Response(status, body if isinstance(body, dict) else {}, f"{parts.netloc} answered {status}")

@@ -33,7 +33,8 @@ class Options(TypedDict, total=False):
     deadline: the seconds for which a joined transaction repeats a request that no coordinator answers. Default: 30.
     grace: the seconds after which the service asks for the outcome of a prepared branch. Default: 5.
     stop_timeout: the seconds that stop() waits for branches that this process has prepared. Default: 10.
-    decision_store: a store on a second pool, for decisions. Only a store that opens no connections itself needs it.
+    decision_store: a store on a second pool, for decisions. It is needed behind a pooler such as PgBouncer, and with
+        a store that opens no connections itself.
     prepared_transactions: False for a service that has only sagas and reservations. It then needs neither
         max_prepared_transactions on PostgreSQL, nor XA on MySQL. Default: True.
     ignored_tables: tables on MySQL that are not InnoDB, and that no branch writes.

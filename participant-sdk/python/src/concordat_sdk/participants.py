@@ -10,6 +10,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Unpack
 
 from concordat_sdk import web
+from concordat_sdk._internal import forks
 from concordat_sdk.batches import Batches
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
@@ -55,6 +56,7 @@ class Participants(Service[Tx]):
         TypeError if `url` or `coordinators` is invalid.
         """
         if self._start():
+            forks.start_in_workers(self.start)
             run(self._log_problems())
             self._store.release_thread()
 
@@ -133,8 +135,16 @@ class Participants(Service[Tx]):
         self._resume_after_fork()
         return self._runtime
 
+    def _defer_start(self) -> bool:
+        """In the master of a server, leaves the start to the workers, and returns True."""
+        self._check_url()
+        is_deferred = forks.start_in_workers(self.start)
+        self._was_started |= is_deferred
+        return is_deferred
+
     def _resume_after_fork(self) -> None:
         """A child has no threads. It starts them at its first request, so children that never serve have none."""
+        self._leave_parent()
         if self._was_started and self._recovery is None:
             self._start()
 

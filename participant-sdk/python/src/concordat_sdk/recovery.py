@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from concordat_sdk import metrics
+from concordat_sdk._internal import forks, poolers
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.errors import message
 from concordat_sdk.inquiry import Inquiry
@@ -21,6 +22,9 @@ PAUSE_WHILE_STOPPING = 0.2
 JOIN_SECONDS = 1.0
 HOUR = 3600
 REPORT_AFTER_MS = 60_000
+_TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute"
+_FULL_LIST = 100  # such a list may leave out branches that are still in doubt
+_MOST_TROUBLES = 100_000
 OPERATIONS = {"committed": "commit", "aborted": "abort"}
 
 
@@ -47,7 +51,12 @@ class Recovery:
         self._runtime.connections.keeps_idle = True
         self._jobs = [self._runtime.scheduler.spawn(lambda: self._repeat(self.poll))]
         if self._serves:
-            self._jobs.append(self._runtime.scheduler.spawn(lambda: self._repeat(self.poll_reservations)))
+            self._jobs.append(self._runtime.scheduler.spawn(self._run_beside_requests))
+
+    async def _run_beside_requests(self) -> None:
+        if not forks.is_master():
+            await poolers.warn_if_shared(self._runtime.database.store, self._runtime.connections)
+        await self._repeat(self.poll_reservations)
 
     async def stop(self) -> None:
         """Ends the loops, and closes the connections for decisions."""
@@ -72,8 +81,8 @@ class Recovery:
         await self._attempt("tasks", "branches in doubt", self._end_prepared(inquiry))
 
     async def poll_reservations(self) -> None:
-        """Confirms or releases the reservations in doubt."""
-        if self._runtime.functions.reservations and self._runtime.database.is_current:
+        """Confirms or releases the reservations in doubt. That opens the pool, which workers must not inherit."""
+        if self._runtime.functions.reservations and self._runtime.database.is_current and not forks.is_master():
             await self._attempt("tasks", "reservations in doubt", self._end_reservations())
 
     async def _repeat(self, poll: Callable[[], Awaitable[None]]) -> None:
@@ -102,7 +111,9 @@ class Recovery:
             troubles.pop(subject, None)
         except Exception as error:  # noqa: BLE001 - the next poll may succeed
             if troubles.get(subject) != message(error):
-                log.warning("%s: %s", subject, message(error))
+                if is_alarm := message(error) == _TOO_LONG:
+                    self._runtime.metrics.record(metrics.ALARMS)
+                log.log(logging.ERROR if is_alarm else logging.WARNING, "%s: %s", subject, message(error))
             troubles[subject] = message(error)
 
     async def _end_prepared(self, inquiry: Inquiry) -> None:
@@ -141,7 +152,9 @@ class Recovery:
         self._runtime.metrics.record(metrics.IN_DOUBT, value=len(ages))
         self._runtime.metrics.record(metrics.OLDEST, value=max(ages, default=0) / 1000)
         by_name = {f"{branch['xid']}/{branch['branch']}": branch for branch in branches}
-        self._troubles[kind] = {name: text for name, text in self._troubles.get(kind, {}).items() if name in by_name}
+        troubles = self._troubles.get(kind, {})
+        if len(branches) < _FULL_LIST or len(troubles) > _MOST_TROUBLES:
+            self._troubles[kind] = {name: text for name, text in troubles.items() if name in by_name}
         for name, branch in by_name.items():
             if not self._stopped.is_set():
                 await self._attempt(kind, name, self._end(branch, inquiry, end))
@@ -158,6 +171,4 @@ class Recovery:
             if reply.status == 200 and source:
                 self._runtime.metrics.record(metrics.RECOVERED, source)
         elif branch["age_ms"] > REPORT_AFTER_MS:
-            raise TimeoutError(
-                "prepared for more than a minute, and neither coordinators nor participants know the outcome"
-            )
+            raise TimeoutError(_TOO_LONG)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
 from concordat_sdk import codec
+from concordat_sdk._internal import numbers
 from concordat_sdk.errors import CONFLICT_MARK
 
 T = TypeVar("T")
@@ -53,6 +54,10 @@ class SagaStopped(TransactionError):
     """This run of a saga's function has decided nothing. Another run can continue until the saga's timeout."""
 
 
+class AlreadyCommitted(SagaStopped):
+    """An earlier run has committed the saga, and the group has forgotten its results. Do not run it again."""
+
+
 @dataclass(frozen=True)
 class Committed:
     """The result of `submit`.
@@ -72,7 +77,7 @@ class Committed:
 
     def result_of(self, step: str, kind: type[T]) -> T:
         """Returns a step's result as this type. Raises KeyError if there is none, or ValueError if it does not fit."""
-        result: T = codec.decode(self.results[step], kind, step)
+        result: T = codec.decode((self.results | _results_in(self.answer))[step], kind, step)
         return result
 
 
@@ -94,11 +99,15 @@ class Status:
     answer: dict[str, Any]
 
 
+def _results_in(answer: Mapping[str, Any]) -> dict[str, Any]:
+    return {one["step"]: one["result"] for one in answer.get("branches") or () if "step" in one and "result" in one}
+
+
 def read_status(xid: str, answer: Mapping[str, Any]) -> Status:
     """Reads a coordinator's document of a transaction."""
     outcome = answer.get("outcome") or "undecided"
     completed = outcome != "undecided" and answer.get("state", outcome) == outcome
-    results = {one["step"]: one["result"] for one in answer.get("branches") or () if "step" in one and "result" in one}
+    results = numbers.for_types(_results_in(answer))
     reason = (answer.get("detail") or answer.get("reason") or "") if outcome == "aborted" else ""
     conflict = answer.get("conflict", None if answer.get("reason") == "participant_refused" else False)
     is_conflict = outcome == "aborted" and Aborted(xid, reason, conflict).is_conflict

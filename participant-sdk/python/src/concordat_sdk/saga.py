@@ -1,4 +1,4 @@
-"""A saga as a function. Steps are named by their order, so all runs with one xid share one history."""
+"""A saga as a function. Steps have names, by default their numbers, so all runs with one xid share one history."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from typing import Any, NoReturn, TypeVar, overload
 
 from concordat_sdk import codec, tracing
 from concordat_sdk.concurrency import call_function, run
-from concordat_sdk.errors import Refused
+from concordat_sdk.errors import CONFLICT_MARK, Conflict, Refused
 from concordat_sdk.exchange import Exchange, check_xid
 from concordat_sdk.http_calls import Response
 from concordat_sdk.interactive import Interactive
 from concordat_sdk.results import (
     Aborted,
+    AlreadyCommitted,
     NotBegun,
     OutcomeUnknown,
     SagaStopped,
@@ -48,16 +49,22 @@ class _Run:
         self._transaction = transaction
         self._lock = threading.Lock()
         self._count = 0
+        self._names: set[str] = set()
         self._under_way: set[str] = set()
         self._done: list[str] = []
         self._ending: TransactionError | None = None
 
-    def step(self, participant: str, payload: Any, members: Mapping[str, Any], kind: Any) -> Coroutine[Any, Any, Any]:
+    def step(
+        self, participant: str, payload: Any, members: Mapping[str, Any], kind: Any, given: str | None
+    ) -> Coroutine[Any, Any, Any]:
         """Names the step at once, and returns the coroutine that performs it."""
         with self._lock:
-            name = str(self._count + 1)
+            if given and (given.isdecimal() or given in self._names):
+                self.stop(SagaStopped(self.xid, f"the step name {given} is a number, or is used twice"))
+            name = given or str(self._count + 1)
             step = codec.encode({"name": name, "participant": participant, "payload": payload, **members})
-            self._count += 1
+            self._count += not given
+            self._names.add(name)
             self._under_way.add(name)
         return self._perform(name, f"step {name} ({participant})", step, kind)
 
@@ -79,7 +86,7 @@ class _Run:
             if not all(isinstance(one, Refused) for one in leaves):  # an outer saga has stopped
                 raise
             self._require_decision(await self._transaction.abort(str(leaves[0])), "aborted")
-            raise Aborted(self.xid, str(leaves[0]), False) from leaves[0]
+            raise Aborted(self.xid, str(leaves[0]), isinstance(leaves[0], Conflict)) from leaves[0]
         if ending := self._close():
             raise ending
         response = await self._transaction.commit(self._done)
@@ -107,7 +114,8 @@ class _Run:
         with self._lock:
             self._under_way.remove(name)
             if phase == "refused":
-                raise Refused(response.body.get("last_error") or f"{title} was refused")
+                reason = response.body.get("last_error") or f"{title} was refused"
+                raise (Conflict if reason.startswith(CONFLICT_MARK) else Refused)(reason)
             self._done.append(name)
         return codec.decode(response.body.get("result"), kind, f"the result of {title}")
 
@@ -151,42 +159,50 @@ class Saga(_Saga):
     """
 
     @overload
-    def step(self, participant: str, payload: Any, *, compensation: Any) -> Any: ...
+    def step(self, participant: str, payload: Any, *, compensation: Any, name: str | None = None) -> Any: ...
 
     @overload
-    def step(self, participant: str, payload: Any, *, compensation: Any, result_type: type[T]) -> T: ...
+    def step(
+        self, participant: str, payload: Any, *, compensation: Any, name: str | None = None, result_type: type[T]
+    ) -> T: ...
 
-    def step(self, participant: str, payload: Any, *, compensation: Any, result_type: Any = Any) -> Any:
+    def step(
+        self, participant: str, payload: Any, *, compensation: Any, name: str | None = None, result_type: Any = Any
+    ) -> Any:
         """Performs a step, unless an earlier run has, and returns its result. Raises Refused.
 
         `compensation` is SAME_PAYLOAD, another payload for the undo, or None if there is nothing to undo. Raises
-        ValueError if the result does not fit `result_type`.
+        ValueError if the result does not fit `result_type`. Steps whose order can change need a unique `name`.
         """
-        return run(self._run.step(participant, payload, _undone_with(compensation), result_type))
+        return run(self._run.step(participant, payload, _undone_with(compensation), result_type, name))
 
-    def hold(self, participant: str, payload: Any) -> None:
+    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> None:
         """Prepares or reserves work, which then commits or aborts with the saga. Raises Refused."""
-        run(self._run.step(participant, payload, {"hold": True}, Any))
+        run(self._run.step(participant, payload, {"hold": True}, Any, name))
 
 
 class AsyncSaga(_Saga):
     """What the function of `AsyncClient.saga` gets. A step is named when it is called, not when it is awaited."""
 
     @overload
-    def step(self, participant: str, payload: Any, *, compensation: Any) -> Coroutine[Any, Any, Any]: ...
+    def step(
+        self, participant: str, payload: Any, *, compensation: Any, name: str | None = None
+    ) -> Coroutine[Any, Any, Any]: ...
 
     @overload
     def step(
-        self, participant: str, payload: Any, *, compensation: Any, result_type: type[T]
+        self, participant: str, payload: Any, *, compensation: Any, name: str | None = None, result_type: type[T]
     ) -> Coroutine[Any, Any, T]: ...
 
-    def step(self, participant: str, payload: Any, *, compensation: Any, result_type: Any = Any) -> Any:
+    def step(
+        self, participant: str, payload: Any, *, compensation: Any, name: str | None = None, result_type: Any = Any
+    ) -> Any:
         """Performs a step as `Saga.step` does. Cancelling it stops the run."""
-        return self._run.step(participant, payload, _undone_with(compensation), result_type)
+        return self._run.step(participant, payload, _undone_with(compensation), result_type, name)
 
-    def hold(self, participant: str, payload: Any) -> Coroutine[Any, Any, None]:
+    def hold(self, participant: str, payload: Any, *, name: str | None = None) -> Coroutine[Any, Any, None]:
         """Prepares or reserves work as `Saga.hold` does."""
-        return self._run.step(participant, payload, {"hold": True}, Any)
+        return self._run.step(participant, payload, {"hold": True}, Any, name)
 
 
 async def run_saga(
@@ -199,6 +215,7 @@ async def run_saga(
 ) -> Any:
     """Opens the saga, and runs the function once with an object of this kind."""
     check_xid(xid)
+    exchange._check_new(xid)
     transaction = Interactive(exchange, xid)
     with tracing.span("run saga", {"concordat.xid": xid}):
         opened = await transaction.open(timeout, metadata)
@@ -207,7 +224,12 @@ async def run_saga(
         result_of(read_status(xid, opened.body))  # raises Aborted
         this_run = _Run(transaction, xid)
         saga = kind(this_run, datetime.datetime.fromisoformat(opened.body["created_at"]))
-        return await this_run.finish(lambda: call_function(function, saga, kind is AsyncSaga))
+        try:
+            return await this_run.finish(lambda: call_function(function, saga, kind is AsyncSaga))
+        except SagaStopped as error:
+            if error.xid == xid and opened.body.get("outcome") == "committed" and not opened.body.get("branches"):
+                raise AlreadyCommitted(xid, "the saga is already committed, and its results are forgotten") from None
+            raise
 
 
 def _undone_with(compensation: Any) -> dict[str, Any]:

@@ -36,6 +36,7 @@ OUTER_TRANSACTION = "the work of a branch needs a transaction of its own, but th
 HOOK_SECONDS = 60  # that a test waits for hooks
 
 _services: weakref.WeakSet[Service[Any]] = weakref.WeakSet()
+_fork_locks: dict[int, threading.Lock] = {}  # by process, because an inherited lock may be taken
 _inherited: list[Runtime] = []  # closing their connections in a child would end the sessions of the parent
 
 
@@ -65,12 +66,27 @@ class Service(Generic[Tx]):
             store.enable_joining()
         self._was_started = False
         self._reset()
+        self._process = os.getpid()
         _services.add(self)
 
     def _reset(self) -> None:
         self._runtime = Runtime(self._store, self._settings, self._functions, self.metrics)
         self._recovery: Recovery | None = None
         self._start_lock = threading.RLock()
+
+    def _leave_parent(self) -> None:
+        """Replaces what the child of a fork has inherited. uWSGI forks without running Python's hooks."""
+        if (process := os.getpid()) == self._process:
+            return
+        with _fork_locks.setdefault(process, threading.Lock()):
+            if process != self._process:
+                _inherited.append(self._runtime)
+                self.metrics.reset()
+                self._reset()
+                self._process = process
+
+    def _check_url(self) -> None:
+        check_url(self._settings.url, [url for urls in self._settings.nodes_by_group().values() for url in urls])
 
     def _active_runtime(self) -> Runtime:
         return self._runtime
@@ -137,10 +153,11 @@ class Service(Generic[Tx]):
 
     def _start(self) -> bool:
         """Starts recovery. Returns False if it runs already."""
+        self._leave_parent()
         with self._start_lock:
             if self._recovery is not None:
                 return False
-            check_url(self._settings.url, [url for urls in self._settings.nodes_by_group().values() for url in urls])
+            self._check_url()
             recovery = Recovery(self._runtime)
             recovery.start()
             self._recovery, self._was_started, self._runtime.branches.is_stopping = recovery, True, False
@@ -157,6 +174,7 @@ class Service(Generic[Tx]):
             log.warning("%s branches at a time can take all %s connections of the pool: %s", prepares, limit, remedy)
 
     async def _stop(self) -> None:
+        self._leave_parent()
         branches, end = self._runtime.branches, time.monotonic() + self._settings.stop_timeout
         branches.is_stopping, self._was_started = True, False
         if recovery := self._recovery:
@@ -248,9 +266,7 @@ class Service(Generic[Tx]):
 
 def _after_fork() -> None:
     for service in _services:
-        _inherited.append(service._runtime)
-        service.metrics.reset()
-        service._reset()
+        service._leave_parent()
 
 
 if hasattr(os, "register_at_fork"):

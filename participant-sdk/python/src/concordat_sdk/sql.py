@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Sequence
 from importlib import resources
 from typing import Any
 
+from concordat_sdk._internal import numbers
 from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
 from concordat_sdk.database import INSTALL, Attempt, Database, SchemaInfo
 from concordat_sdk.errors import Unavailable, as_conflict, is_conflict, message, sqlstate
@@ -42,7 +43,7 @@ OUTCOMES_BY_STATE = """
 
 
 def _entry(call: Call) -> tuple[Value, ...]:
-    return call.xid, call.branch, call.context, json.dumps(call.payload)
+    return call.xid, call.branch, call.context, numbers.dumps(call.payload)
 
 
 def _select(info: SchemaInfo, name: str, values: Sequence[Value]) -> str:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import enum
-import json
 from typing import Any
 
 from concordat_sdk import codec
+from concordat_sdk._internal import numbers
 from concordat_sdk.branch import BranchState
 from concordat_sdk.calls import Call
 from concordat_sdk.database import Attempt, Database
@@ -125,14 +125,14 @@ class ReservationWork(Work):
     def __init__(self, database: Database, call: Call, function: Function) -> None:
         super().__init__(database, call, function)
         self._prepares = False
-        self._payload = json.dumps(call.payload) if call.operation == "prepare" else None  # the function may change it
+        self._payload = numbers.dumps(call.payload) if call.operation == "prepare" else None  # the work may change it
 
     async def _claim(self, attempt: Attempt) -> bool:
         claimed = await attempt.claim_reservation(self.call)
         if claimed is None:
             return False
         if self.call.operation != "prepare":
-            self._arguments = [json.loads(claimed["payload"] or "null")]
+            self._arguments = [numbers.loads(claimed["payload"] or "null")]
         return True
 
     async def _leave(self, attempt: Attempt) -> None:

@@ -1,11 +1,14 @@
 // Starts transactions. An abort is an error, so that no caller takes it for a success.
 const { Joining } = require("../joining/joining.cjs");
+const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
+const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, hasConflictMark } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
+const { BLOCKER, checkNewXid, isReasonForgotten, nextXid, xidOfRun } = require("./runs.cjs");
 const { SagaRun } = require("./saga.cjs");
 
 /** @import { Request } from "../shared/coordinators/exchange.cjs" */
@@ -23,24 +26,28 @@ const { SagaRun } = require("./saga.cjs");
  * @property {boolean} isBegun an earlier call has begun the first run
  */
 
-/** @param {string} xid @param {number} run */
-const xidOfRun = (xid, run) => (run === 1 ? xid : `${xid}.${run}`);
-
-/** The group keeps only the outcome of an old transaction, which has no branches then. @param {Status} status */
-const isReasonForgotten = ({ answer, isConflict }) =>
-  !isConflict && answer.reason === "participant_refused" && !answer.branches?.length;
+const NESTED =
+  "this transaction would stay if the joined transaction around it aborts: begin it in outsideTransaction()";
 
 /** @implements {Declared} */
 class Client {
   #exchange;
   #deadline;
   #json;
+  #reservesRuns;
+  #requiresOutside;
+  #hasWarned = false;
 
   /** @param {Iterable<string>} coordinators @param {ClientOptions} [options] */
-  constructor(coordinators, { json = DEFAULT_JSON, ...options } = {}) {
+  constructor(
+    coordinators,
+    { json = DEFAULT_JSON, reserveRetryXids = false, requireOutside = false, ...options } = {},
+  ) {
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
+    this.#reservesRuns = reserveRetryXids;
+    this.#requiresOutside = requireOutside;
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Promise<Result>} */
@@ -65,6 +72,7 @@ class Client {
   /** @template T @param {string} xid @param {(saga: Saga) => T | PromiseLike<T>} work @param {SagaOptions} [options] */
   async saga(xid, work, options = {}) {
     checkXid(xid);
+    this.#checkNew(xid);
     const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
     return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
   }
@@ -82,13 +90,32 @@ class Client {
   /** @param {string} xid */
   async status(xid) {
     checkXid(xid);
-    return this.#read(xid, performance.now() + this.#deadline);
+    const end = performance.now() + this.#deadline;
+    let status = await this.#read(xid, end);
+    for (let run; this.#reservesRuns && (run = nextXid(status));) {
+      const later = await this.#read(run, end);
+      if (!later) break;
+      status = later;
+    }
+    return status;
   }
 
   /** @param {string} xid */
   async abort(xid) {
     checkXid(xid);
     const end = performance.now() + this.#deadline;
+    let status = await this.#abort(xid, end);
+    for (let run; this.#reservesRuns && (run = nextXid(status));) {
+      const block = { method: "PUT", path: `/v1/transactions/${run}`, body: BLOCKER }; // the run may still come
+      const blocking = await this.#exchange.request(block, end - performance.now());
+      status = await this.#abort(run, end);
+      if (!status) throw new OutcomeUnknown(xid, reasonOf(blocking));
+    }
+    return status;
+  }
+
+  /** @param {string} xid @param {number} end */
+  async #abort(xid, end) {
     const abort = { method: "POST", path: `/v1/transactions/${xid}/abort`, body: "{}" };
     let why = "there was no time";
     for await (const response of this.#exchange.attempts(abort, end)) {
@@ -98,6 +125,15 @@ class Client {
       why = reasonOf(response);
     }
     throw new OutcomeUnknown(xid, why);
+  }
+
+  /** @param {string} xid */
+  #checkNew(xid, conflictRetries = 0) {
+    checkNewXid(xid, this.#reservesRuns, conflictRetries);
+    if (currentPart()?.isClosed !== false || this.#hasWarned) return;
+    if (this.#requiresOutside) throw new NotBegun(xid, NESTED);
+    this.#hasWarned = true;
+    process.emitWarning(`${xid}: ${NESTED}`, "ConcordatWarning");
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Order} */
@@ -110,6 +146,7 @@ class Client {
       throw new NotBegun(xid, "conflictRetries must be a whole number from 0");
     if (!XID.test(xidOfRun(xid, conflictRetries + 1)))
       throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
+    this.#checkNew(xid, conflictRetries);
     const text = this.#json.stringify({
       ...(submission.steps && { protocol: "saga" }),
       ...rest,
@@ -122,16 +159,31 @@ class Client {
   /** @param {string} xid @param {Order} order @returns {Promise<Result>} */
   #result(xid, order) {
     return inSpan("submit transaction", { "concordat.xid": xid }, {}, async () => {
-      const status = await this.#repeatAfterConflicts(xid, order);
+      const end = performance.now() + order.limit;
+      const status = await this.#repeatAfterConflicts(xid, order, end).catch((error) =>
+        this.#readBlocked(xid, error, end),
+      );
       const { outcome, completed, results, answer } = status;
       if (outcome === "aborted") throw new Aborted(status.xid, status.reason ?? "aborted", status.isConflict);
       return { xid: status.xid, outcome, completed, results, answer };
     });
   }
 
-  /** @param {string} xid @param {Order} order */
-  async #repeatAfterConflicts(xid, order) {
-    const end = performance.now() + order.limit;
+  /**
+   * Returns the state of a run whose xid an abort has taken. Otherwise the caller must repeat the first xid.
+   * @param {string} firstXid
+   * @param {unknown} error
+   * @param {number} end
+   */
+  async #readBlocked(firstXid, error, end) {
+    if (!this.#reservesRuns || !(error instanceof OutcomeUnknown) || error.xid === firstXid) throw error;
+    const status = await this.#read(error.xid, end).catch(() => undefined);
+    if (status?.outcome === "aborted" && !nextXid(status)) return status;
+    throw new OutcomeUnknown(firstXid, error.message);
+  }
+
+  /** @param {string} xid @param {Order} order @param {number} end */
+  async #repeatAfterConflicts(xid, order, end) {
     let status = await this.#run(xid, order, end);
     for (let run = 2; run <= order.runs && status.outcome === "aborted"; run += 1) {
       const next = xidOfRun(xid, run);
@@ -189,7 +241,8 @@ class Client {
     const { state, reason, detail, conflict } = answer;
     const outcome = answer.outcome === "committed" || answer.outcome === "aborted" ? answer.outcome : "undecided";
     /** @type {Record<string, any>[]} */
-    const branches = (this.#json === DEFAULT_JSON ? answer : this.#json.parse(text)).branches ?? [];
+    const branches =
+      (this.#json === DEFAULT_JSON && !mayHaveLongInteger(text) ? answer : this.#json.parse(text)).branches ?? [];
     const steps = branches.filter((one) => "step" in one && "result" in one);
     return {
       xid,

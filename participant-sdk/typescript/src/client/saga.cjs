@@ -1,9 +1,9 @@
-// One run of a saga that is a function. Steps are named by their places, so all runs share one history or stop.
+// One run of a saga that is a function. Steps have names or numbers, so all runs share one history or stop.
 const { duration, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { abortedBy, checkCommitted } = require("../shared/coordinators/interactive.cjs");
-const { Refused, describe } = require("../shared/errors.cjs");
+const { CONFLICT_MARK, Conflict, Refused, describe } = require("../shared/errors.cjs");
 const { validate } = require("../shared/json.cjs");
-const { Aborted, OutcomeUnknown, SagaStopped } = require("../shared/outcomes.cjs");
+const { Aborted, AlreadyCommitted, OutcomeUnknown, SagaStopped } = require("../shared/outcomes.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Json, Saga, SagaOptions, Schema, StepOptions } from "../index.cjs" */
@@ -21,6 +21,8 @@ function compensationOf(compensation) {
 
 class SagaRun {
   #count = 0;
+  /** @type {Set<string>} */
+  #names = new Set();
   #underWay = 0;
   /** @type {string[]} */
   #done = [];
@@ -51,7 +53,11 @@ class SagaRun {
       await this.#commit();
       return value;
     } catch (error) {
-      throw error instanceof Refused ? await this.#abort(error) : error;
+      const ending = error instanceof Refused ? await this.#abort(error) : error;
+      const isForgotten = opened.outcome === "committed" && !opened.branches?.length;
+      if (isForgotten && ending instanceof SagaStopped && ending.xid === this.#xid)
+        throw new AlreadyCommitted(this.#xid, "the saga is already committed, and its results are forgotten");
+      throw ending;
     } finally {
       signal?.removeEventListener("abort", cancel);
       this.#stop("the function has ended");
@@ -81,10 +87,13 @@ class SagaRun {
   }
 
   /** @param {object} members @param {Omit<StepOptions<any>, "compensation">} options @returns {Promise<any>} */
-  #enqueue(members, { timeout, result }) {
-    const name = String(this.#count + 1);
+  #enqueue(members, { timeout, result, name: given }) {
+    if (given && (/^\d+$/.test(given) || this.#names.has(given)))
+      this.#stop(`the step name ${given} is a number, or is used twice`);
+    const name = given || String(this.#count + 1);
     const body = String(this.#json.stringify({ name, ...members, timeout: duration(timeout) }));
-    this.#count += 1;
+    if (!given) this.#count += 1;
+    this.#names.add(name);
     this.#underWay += 1;
     const step = this.#last.then(() => this.#step(name, body, result)).finally(() => (this.#underWay -= 1));
     this.#last = step.catch(ignore);
@@ -97,7 +106,8 @@ class SagaRun {
     const answer = await this.#group.awaitStep(this.#xid, body, signal);
     signal.throwIfAborted();
     const phase = answer.ok && answer.body.phase;
-    if (phase === "refused") throw new Refused(answer.body.last_error ?? "refused");
+    const reason = answer.body.last_error ?? "refused";
+    if (phase === "refused") throw new (reason.startsWith(CONFLICT_MARK) ? Conflict : Refused)(reason);
     if (!DONE.includes(phase)) {
       const aborted = await this.#abortBehind(answer);
       throw aborted ? this.#end(aborted) : this.#stop(`step ${name}: ${phase || reasonOf(answer)}`);
@@ -139,7 +149,7 @@ class SagaRun {
     const xid = this.#xid;
     const answer = await this.#group.abort(xid, cause.message || "refused");
     if (answer.ok && answer.body.outcome === "aborted")
-      return Object.assign(new Aborted(xid, cause.message, false), { cause });
+      return Object.assign(new Aborted(xid, cause.message, cause instanceof Conflict), { cause });
     if (answer.body.code === "already-decided") return new SagaStopped(xid, "another run has committed the saga");
     return new OutcomeUnknown(xid, `the abort of ${xid} got no answer: ${reasonOf(answer)}`);
   }

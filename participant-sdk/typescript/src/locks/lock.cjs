@@ -17,6 +17,7 @@ class LockError extends Error {
 class Lock {
   #lost = new AbortController();
   signal = this.#lost.signal;
+  #isReleasedInTime = false;
   #session;
   #id;
 
@@ -50,7 +51,13 @@ class Lock {
     return this.timeLeft > 0;
   }
 
+  /** Tells whether the lock has ended other than by its release. @param {Lock} lock */
+  static wasLost(lock) {
+    return !lock.isHeld && !lock.#isReleasedInTime;
+  }
+
   release() {
+    this.#isReleasedInTime ||= this.isHeld;
     this.#lost.abort(new LockError("lock-lost", "the lock was released"));
     return this.#session.release(this.#id);
   }

@@ -70,7 +70,10 @@ export class Locks implements AsyncDisposable {
   acquire(wanted: Wanted, options?: AcquireOptions): Promise<Lock>;
   /** Returns undefined if another claim holds one of the locks or waits for it. */
   tryAcquire(wanted: Wanted): Promise<Lock | undefined>;
-  /** Holds the locks while the work runs. A wait inside it gets "lock-deadlock" if that holder waits for these. */
+  /**
+   * Holds the locks while the work runs, and rejects with "lock-lost" if they were lost meanwhile. A wait inside it
+   * gets "lock-deadlock" if that holder waits for these.
+   */
   withLock<T>(wanted: Wanted, work: (lock: Lock) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T>;
   /**
    * Runs the work whenever this process gets the lock, until `close()`. The work must end when the lock's signal fires.

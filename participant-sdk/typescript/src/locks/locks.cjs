@@ -100,7 +100,12 @@ class Locks {
    * @param {AcquireOptions} [options]
    */
   async withLock(wanted, work, options) {
-    return this.#hold(await this.acquire(wanted, options), work);
+    const lock = await this.acquire(wanted, options);
+    return this.#hold(lock, async () => {
+      const value = await work(lock);
+      if (Lock.wasLost(lock)) throw new LockError("lock-lost", "the lock was lost before the work ended");
+      return value;
+    });
   }
 
   /** @param {string} name @param {(lock: Held) => unknown} work */
@@ -139,7 +144,7 @@ class Locks {
       await this.#request({ method: "POST", path, body: JSON.stringify({ name: key }), expects: "done" });
       return true;
     };
-    return this.withLock(name, unlessDone, options);
+    return this.acquire(name, options).then((lock) => this.#hold(lock, unlessDone));
   }
 
   /** @param {string} name */

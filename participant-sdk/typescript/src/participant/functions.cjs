@@ -2,7 +2,9 @@
 
 /** @import { Reservation } from "../index.cjs" */
 
-/** @typedef {(tx: any, payload: any, result?: any) => unknown} Work */
+/**
+ * @typedef {((tx: any, payload: any, result?: any) => unknown) & { schemas?: { payload?: any, result?: any } }} Work
+ */
 
 class Functions {
   /** @type {Map<string, Work>} */

@@ -1,7 +1,8 @@
 // A participant's side of the protocol. Each answer is the JSON text of a response.
 const { Refused, TryLater, Unavailable, describe } = require("../shared/errors.cjs");
 const { classify, explain, summarize, unavailable } = require("../shared/failures.cjs");
-const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { stringifyExactly } = require("../shared/integers.cjs");
+const { DEFAULT_JSON, acceptable } = require("../shared/json.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { Attempt } = require("./attempt.cjs");
@@ -10,7 +11,7 @@ const { databaseOf } = require("./database.cjs");
 const { Entries } = require("./entries.cjs");
 const { Functions } = require("./functions.cjs");
 const { PreparedBranches, nameOf } = require("./prepared_branches.cjs");
-const { isVote, isWork } = require("./routes.cjs");
+const { checkIntegers, isVote, isWork } = require("./routes.cjs");
 
 /** @import { Plan } from "./attempt.cjs" */
 /** @import { Entry } from "./database.cjs" */
@@ -69,7 +70,7 @@ class Protocol {
       body: JSON.stringify({ ...body, payload: undefined }),
       work: headers?.["concordat-work"]?.toString() || null,
       get payload() {
-        return json.stringify(payload) ?? "null";
+        return (json === DEFAULT_JSON ? stringifyExactly(payload) : json.stringify(payload)) ?? "null";
       },
     };
   }
@@ -138,10 +139,16 @@ class Protocol {
   }
 
   /** @param {Call} call @param {unknown} tx */
-  #work(call, tx) {
+  async #work(call, tx) {
     const name = this.functions.resolve(call.body.participant);
     const work = (isUndo(call) ? this.functions.undoes : this.functions.works).get(name);
-    const { payload } = call;
+    let { payload } = call;
+    if (!isUndo(call)) checkIntegers(call, work?.schemas?.payload);
+    else if (call.longIntegers === "exact")
+      payload = {
+        payload: await acceptable(work?.schemas?.payload, payload.payload),
+        result: await acceptable(work?.schemas?.result, payload.result),
+      };
     if (work) return awaitQueries(isUndo(call) ? work(tx, payload.payload, payload.result) : work(tx, payload));
     throw new Refused(`this service has no ${this.functions.names().includes(name) ? "undo" : "participant"} ${name}`);
   }

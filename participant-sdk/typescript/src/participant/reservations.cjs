@@ -1,17 +1,23 @@
 // Reservations: a prepare reserves, a commit confirms, and an abort releases. Each commits its work at once.
 const { TryLater } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
-const { validate } = require("../shared/json.cjs");
+const { DEFAULT_JSON, acceptable, validate } = require("../shared/json.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { isUndo } = require("./branch.cjs");
 const { nameOf } = require("./prepared_branches.cjs");
-const { isVote } = require("./routes.cjs");
+const { checkIntegers, isVote } = require("./routes.cjs");
 
 /** @import { Reservation } from "../index.cjs" */
 /** @import { Protocol } from "./protocol.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
 const OPERATIONS = ["prepare", "commit", "abort", "commit-one-phase"];
+
+/** @param {Call} call @param {Reservation<any, any>} reservation */
+async function payloadOf(call, { payload: schema }) {
+  checkIntegers(call, schema);
+  return validate(schema, call.payload, "payload");
+}
 
 class Reservations {
   #protocol;
@@ -48,7 +54,7 @@ class Reservations {
     const { releaseWhenBegun = false } = reservation;
     if (!(await protocol.database.isCurrent())) throw new TryLater(1000, await protocol.database.problem(true));
     // A payload that does not fit could never be released, so it does not count as begun.
-    const fits = await validate(reservation.payload, call.payload, "payload").then(
+    const fits = await payloadOf(call, reservation).then(
       () => true,
       () => false,
     );
@@ -84,6 +90,10 @@ class Reservations {
     const { json, prepared } = this.#protocol;
     const entry = { ...this.#protocol.entry(call) }; // before the function can change the payload
     let text = "null";
+    const stored = async () => {
+      const [schema, value] = [reservation.payload, json.parse(text)];
+      return validate(schema, json === DEFAULT_JSON ? await acceptable(schema, value) : value, "payload");
+    };
     const attempt = await this.#protocol.attempt(call, {
       claim: async (calls) => {
         const claim = await calls.claimReservation(entry);
@@ -91,8 +101,8 @@ class Reservations {
         return claim !== null;
       },
       work: async (tx) => {
-        const payload = name === "reserve" ? call.payload : json.parse(text);
-        await awaitQueries(reservation[name](tx, await validate(reservation.payload, payload, "payload")));
+        const payload = name === "reserve" ? payloadOf(call, reservation) : stored();
+        await awaitQueries(reservation[name](tx, await payload));
       },
       leave: (calls) => calls.leaveReservation(entry),
     });

@@ -1,4 +1,6 @@
 // Reads the HTTP calls of coordinators and of other participants.
+const { Refused } = require("../shared/errors.cjs");
+const { hasBigInt, mayBeRounded, mayHaveLongInteger, parseExactly } = require("../shared/integers.cjs");
 const { isObject } = require("../shared/json.cjs");
 
 /** @import { Json, Reply } from "../index.cjs" */
@@ -12,6 +14,7 @@ const { isObject } = require("../shared/json.cjs");
  * @property {number} branch
  * @property {Record<string, any>} body
  * @property {any} payload as the application's JSON mapper has read it
+ * @property {"exact" | "rounded" | undefined} [longIntegers] set if the payload may have integers beyond a number
  * @property {IncomingHttpHeaders} headers
  */
 
@@ -48,7 +51,7 @@ function readRoute(method, path) {
  * @param {any} content text, bytes, or what a framework has parsed
  * @param {string | undefined} order
  * @param {Json} [json] the application's mapper
- * @returns {Pick<Call, "body" | "payload"> | undefined}
+ * @returns {Pick<Call, "body" | "payload" | "longIntegers"> | undefined}
  */
 function readBody(content, order, json) {
   try {
@@ -56,10 +59,25 @@ function readBody(content, order, json) {
     const text = isRaw ? Buffer.from(/** @type {any} */ (content)).toString() || "{}" : undefined;
     const body = text === undefined ? (content ?? {}) : JSON.parse(text);
     if (!isObject(body) || (order && (body.operation !== order || !Number.isInteger(body.epoch)))) return undefined;
-    return { body, payload: (json ? json.parse(text ?? JSON.stringify(body)) : body).payload ?? null };
+    if (!json && text && mayHaveLongInteger(text))
+      return { body, payload: parseExactly(text).payload ?? null, longIntegers: "exact" };
+    const payload = (json ? json.parse(text ?? JSON.stringify(body)) : body).payload ?? null;
+    return { body, payload, longIntegers: !isRaw && mayBeRounded(body.payload) ? "rounded" : undefined };
   } catch {
     return undefined;
   }
+}
+
+/**
+ * Throws Refused if a function would get a rounded integer, or a BigInt that no schema has asked for.
+ * @param {Call} call
+ * @param {unknown} schema
+ */
+function checkIntegers({ longIntegers, payload }, schema) {
+  if (longIntegers === "rounded")
+    throw new Refused("invalid payload: a body parser has rounded an integer: pass the raw body, or send a string");
+  if (longIntegers && !schema && hasBigInt(payload))
+    throw new Refused("invalid payload: a number would round an integer: use a schema with a BigInt, or send a string");
 }
 
 /**
@@ -80,6 +98,7 @@ async function readStream(stream) {
   return size > LONGEST_BODY ? undefined : Buffer.concat(parts);
 }
 
+exports.checkIntegers = checkIntegers;
 exports.isVote = isVote;
 exports.isWork = isWork;
 exports.readBody = readBody;

@@ -5,7 +5,15 @@ const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { fence } = require("./fence.cjs");
 const { PgWork } = require("./pg_work.cjs");
-const { HAS_FUNCTION, PROBE_NAME, READ_PROBE, SET_PROBE, finishPrepared, functionCall } = require("./statements.cjs");
+const {
+  HAS_FUNCTION,
+  PROBE_NAME,
+  READ_PROBE,
+  SESSION,
+  SET_PROBE,
+  finishPrepared,
+  functionCall,
+} = require("./statements.cjs");
 
 /** @import { Entry, Query, Settings } from "../participant/database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
@@ -21,6 +29,7 @@ const NOT_HERE = ["42704", "0A000", "55000"];
 const SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation";
 const OWN_STORE = "on MySQL and MariaDB, use one of the package's stores or a subclass of it";
 const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --database URL";
+const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
 class PgDatabase {
   /** @type {SchemaInfo | undefined} */
@@ -48,6 +57,21 @@ class PgDatabase {
 
   get sharesPool() {
     return !this.#decisions && !this.#pool;
+  }
+
+  /** Two connections reach the same server process only through one pool of a pooler. */
+  async sharesPooler() {
+    const other = await this.store.openConnection?.();
+    const ofRequests = new Set();
+    try {
+      for (let round = 0; other && round < POOLER_ROUNDS; round += 1) {
+        ofRequests.add(await other.query(SESSION, [""]));
+        if (ofRequests.has(await this.#decide(SESSION, [""]))) return true;
+      }
+      return false;
+    } finally {
+      await other?.close();
+    }
   }
 
   /** Runs a statement of a decision. @type {Query} */

@@ -11,6 +11,7 @@ const PING = "SELECT $1::text";
 // A setting that is local to the transaction reaches the next statement only if there is a transaction.
 const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
 const READ_PROBE = "SELECT current_setting($1, true)";
+const SESSION = "SELECT pg_backend_pid() || $1::text";
 const PROBE_NAME = "concordat.probe";
 
 /**
@@ -114,6 +115,7 @@ exports.PING = PING;
 exports.PROBE_NAME = PROBE_NAME;
 exports.READ_PROBE = READ_PROBE;
 exports.ROLLBACK = ROLLBACK;
+exports.SESSION = SESSION;
 exports.SET_PROBE = SET_PROBE;
 exports.fenceStatements = fenceStatements;
 exports.finishPrepared = finishPrepared;

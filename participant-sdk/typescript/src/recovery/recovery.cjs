@@ -16,6 +16,9 @@ const { Registration, checkUrl } = require("./registration.cjs");
 const PAUSE = 1000;
 const HOUR = 3_600_000;
 const REPORTED_AFTER = 60_000;
+const TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute";
+const FULL_LIST = 100; // such a list may leave out branches that are still in doubt
+const MOST_LOGGED = 100_000;
 const KEPT_DAYS = 30;
 
 class Recovery {
@@ -100,7 +103,9 @@ class Recovery {
       this.#logged.delete(subject);
     } catch (error) {
       const text = describe(error);
-      if (this.#logged.get(subject) !== text) this.#protocol.log.warn(`concordat: ${subject}: ${text}`);
+      if (this.#logged.get(subject) === text) return;
+      if (text === TOO_LONG) this.#protocol.metrics.count("alarms");
+      this.#protocol.log[text === TOO_LONG ? "error" : "warn"](`concordat: ${subject}: ${text}`);
       this.#logged.set(subject, text);
     }
   }
@@ -134,8 +139,7 @@ class Recovery {
     /** @param {Doubt} doubt */
     const end = async (doubt) => {
       const found = doubt.outcome ? { outcome: doubt.outcome, by: undefined } : await inquiry.find(doubt);
-      if (!found && doubt.age_ms > REPORTED_AFTER)
-        throw new Error("prepared for more than a minute, and neither coordinators nor participants know the outcome");
+      if (!found && doubt.age_ms > REPORTED_AFTER) throw new Error(TOO_LONG);
       const answer = found && (await finish(found.outcome === "committed" ? "commit" : "abort", doubt));
       if (found?.by && answer && JSON.parse(answer).status === 200) this.#protocol.metrics.count("recovered", found.by);
     };
@@ -149,9 +153,10 @@ class Recovery {
 
   /** @param {"prepared" | "reserved"} kind @param {Doubt[]} doubts */
   #note(kind, doubts) {
-    const names = new Set(doubts.map(nameOf));
-    for (const name of this.#inDoubt[kind].map(nameOf)) if (!names.has(name)) this.#logged.delete(name);
     this.#inDoubt[kind] = doubts;
+    const names = new Set(this.#allInDoubt().map(nameOf));
+    if (names.size < FULL_LIST || this.#logged.size > MOST_LOGGED)
+      for (const name of this.#logged.keys()) if (name.includes("/") && !names.has(name)) this.#logged.delete(name);
     const ages = this.#allInDoubt().map((doubt) => doubt.age_ms / 1000);
     this.#protocol.metrics.set("inDoubt", ages.length);
     this.#protocol.metrics.set("oldestInDoubt", Math.max(0, ...ages));

@@ -32,6 +32,8 @@ class OutcomeUnknown extends TransactionError {}
 
 class SagaStopped extends TransactionError {}
 
+class AlreadyCommitted extends SagaStopped {}
+
 class NotBegun extends TransactionError {}
 
 /** @param {string} xid */
@@ -42,6 +44,7 @@ function checkXid(xid) {
 }
 
 exports.Aborted = Aborted;
+exports.AlreadyCommitted = AlreadyCommitted;
 exports.NotBegun = NotBegun;
 exports.OutcomeUnknown = OutcomeUnknown;
 exports.SagaStopped = SagaStopped;

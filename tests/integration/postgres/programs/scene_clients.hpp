@@ -43,6 +43,11 @@ inline TransactionResult<Json> act_in_saga(const Saga& saga, const Json& action)
     if (name == "step") {
         return typed_step(saga, action.at(1), action.at(2), Saga::Undo::same_payload());
     }
+    if (name == "named") {
+        return Json::parse(
+            saga.step("peer", action.at(1).dump(), Saga::Undo::same_payload(), action.at(1))
+                .value());
+    }
     if (name == "hold") {
         saga.hold(action.at(1), action.at(2).dump()).value();
     } else if (name == "or") {

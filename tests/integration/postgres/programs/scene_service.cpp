@@ -136,7 +136,9 @@ Submission submission_of(const Json& call) {
 
 ClientResult<TransactionStatus> ask(const Json& call, const Xid& xid) {
     const milliseconds deadline(call.at("deadline_ms").get<long>());
-    Client client({.coordinators = call.at("coordinators"), .deadline = deadline});
+    Client client({.coordinators = call.at("coordinators"),
+                   .deadline = deadline,
+                   .reserve_retry_xids = call.value("reserve_retry_xids", false)});
     const std::string method = call.at("method");
     if (method == "status") {
         return client.get(xid);
@@ -166,6 +168,7 @@ Json call_client(const Json& call) {
     }
     if (!done) {
         return {{"result", done.error().effect == Effect::none ? "not_begun" : "unknown"},
+                {"xid", done.error().xid},
                 {"error", done.error().detail}};
     }
     const std::optional<Outcome> outcome = done->outcome;

@@ -30,8 +30,9 @@ func outcome(xid string, value any, err error) any {
 type clientCall struct {
 	concordat.Submission
 	Coordinators []string
-	DeadlineMS   int `json:"deadline_ms"`
-	Retries      int `json:"conflict_retries"`
+	DeadlineMS   int  `json:"deadline_ms"`
+	Retries      int  `json:"conflict_retries"`
+	Reserves     bool `json:"reserve_retry_xids"`
 	Method, XID  string
 }
 
@@ -43,7 +44,8 @@ func newClient(coordinators []string, deadlineMS int) *concordat.Client {
 }
 
 func callClient(ctx context.Context, call clientCall) (any, error) {
-	result, err := call.perform(ctx, newClient(call.Coordinators, call.DeadlineMS))
+	options := concordat.ClientOptions{Deadline: milliseconds(call.DeadlineMS), ReserveRetryXIDs: call.Reserves}
+	result, err := call.perform(ctx, concordat.NewClient(strings.Join(call.Coordinators, ","), options))
 	var failure *concordat.TransactionError
 	if !errors.As(err, &failure) {
 		return result, err

@@ -33,6 +33,8 @@ func performInSaga(ctx context.Context, saga *concordat.Saga, a action, result *
 	switch a[0] {
 	case "step":
 		return saga.Step(ctx, a[1].(string), a[2], concordat.Compensation{}, result)
+	case "named":
+		return saga.NamedStep(ctx, a[1].(string), "peer", a[1], concordat.Compensation{}, result)
 	case "hold":
 		return saga.Hold(ctx, a[1].(string), a[2])
 	case "or":

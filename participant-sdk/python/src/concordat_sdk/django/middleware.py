@@ -36,8 +36,9 @@ class BranchesMiddleware:
         self._service = service or get_service()
         self._branches = view(self._service)
         if not hasattr(mail, "outbox"):  # a test must neither register, nor keep connections to its database
-            with ThreadPoolExecutor(1) as thread:  # an ASGI server loads the project in its loop, where queries fail
-                thread.submit(self._service.start).result()
+            if not self._service._defer_start():
+                with ThreadPoolExecutor(1) as thread:  # an ASGI server loads the project in its loop: queries fail
+                    thread.submit(self._service.start).result()
             atexit.register(self._service.stop)
 
     def __call__(self, request: HttpRequest) -> HttpResponse:

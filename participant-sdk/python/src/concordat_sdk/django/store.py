@@ -87,7 +87,12 @@ class DjangoStore:
         options = {name: value for name, value in model.settings_dict["OPTIONS"].items() if name != "pool"}
         connection = type(model)({**model.settings_dict, "OPTIONS": options, "AUTOCOMMIT": True}, self._using)
         connection.inc_thread_sharing()
-        connection.ensure_connection()
+        # Receivers of connection_created, such as django.contrib.postgres, query by the alias. That would use the pool.
+        connections[self._using] = connection
+        try:
+            connection.ensure_connection()
+        finally:
+            connections[self._using] = model
         return _DecisionConnection(connection)
 
     def configuration_problem(self) -> str | None:

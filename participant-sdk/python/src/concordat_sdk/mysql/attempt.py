@@ -7,6 +7,7 @@ import json
 from collections.abc import AsyncIterator
 from typing import Any
 
+from concordat_sdk._internal import numbers
 from concordat_sdk.calls import Call
 from concordat_sdk.database import Attempt, SchemaInfo
 from concordat_sdk.errors import EffectUnknown, error_number, is_connection_lost, message
@@ -57,7 +58,7 @@ class MysqlAttempt(Attempt):
         await self._commit()
 
     async def claim_reservation(self, call: Call) -> Any:
-        return await self._claim("claim_reservation", call, json.dumps(call.payload))
+        return await self._claim("claim_reservation", call, numbers.dumps(call.payload))
 
     async def leave_reservation(self, call: Call, payload: str | None) -> None:
         await self._call("leave_reservation", call.operation, call.xid, call.branch)

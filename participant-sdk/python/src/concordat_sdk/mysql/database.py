@@ -7,6 +7,7 @@ import logging
 from collections.abc import Sequence
 from typing import Any
 
+from concordat_sdk._internal import numbers
 from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.calls import Call, Reply, reply_of
 from concordat_sdk.database import Attempt, Database, SchemaInfo
@@ -46,7 +47,7 @@ class Mysql(Database):
         await self.schema_info()
         # The procedure commits, which would end the transaction of a test.
         if release_when_begun and not self.store.has_outer_transaction():
-            values = (call.xid, call.branch, call.context, call.work, json.dumps(call.payload))
+            values = (call.xid, call.branch, call.context, call.work, numbers.dumps(call.payload))
             is_free = await self.store.query(self._revisions.call("enter_reservation", values), values, None)
             return None if is_free else await self.answer(call)
         is_repeated = release_when_begun is None and call.body.get("attempt", 1) != 1

@@ -40,8 +40,11 @@ class SagaTest {
         }
         if (path.endsWith("/steps")) {
             return body.path("participant").asText().equals("flights")
-                    ? "{'phase': 'refused'}"
+                    ? "{'phase': 'refused', 'last_error': 'retryable: locked'}"
                     : "{'phase': 'done', 'result': {'id': 'H-9'}}";
+        }
+        if (path.endsWith("/abort")) {
+            return "{'outcome': 'aborted'}";
         }
         return path.endsWith("/commit") ? "{'outcome': 'committed'}" : "{'state': 'active'}";
     }
@@ -98,5 +101,25 @@ class SagaTest {
                 };
         assertThatThrownBy(() -> client.saga("x", hasty)).hasMessageContaining("still under way");
         assertThat(node.bodies("/commit")).isEmpty();
+    }
+
+    @Test
+    void aSagaInsideJoinedWorkNeedsAnOutsideBlock() {
+        client.joining("shop")
+                .transaction(
+                        "checkout",
+                        none -> {
+                            assertThatThrownBy(() -> client.saga("inner", this::trip))
+                                    .isInstanceOf(NotBegun.class);
+                            return TransactionContext.callOutside(
+                                    () -> client.saga("intended", this::trip));
+                        });
+    }
+
+    @Test
+    void theConflictOfAStepKeepsItsKind() {
+        Saga.Program<JsonNode, RuntimeException> fly =
+                saga -> saga.step("flights", 1, Compensation.SAME_PAYLOAD);
+        assertThatThrownBy(() -> client.saga("x", fly)).matches(e -> ((Aborted) e).isConflict());
     }
 }

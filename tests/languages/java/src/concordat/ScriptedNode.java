@@ -28,7 +28,8 @@ final class ScriptedNode implements AutoCloseable {
                         JsonNode body = Json.MAPPER.readTree(exchange.getRequestBody());
                         requests.add(Map.entry(path, body));
                         String answer = script.apply(path, body).replace('\'', '"');
-                        exchange.sendResponseHeaders(200, 0);
+                        exchange.sendResponseHeaders(
+                                body.path("joined").asBoolean() ? 201 : 200, 0);
                         exchange.getResponseBody().write(answer.getBytes(StandardCharsets.UTF_8));
                     }
                 });
@@ -36,7 +37,9 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     Client client() {
-        return new Client("http://127.0.0.1:" + server.getAddress().getPort());
+        return Client.builder("http://127.0.0.1:" + server.getAddress().getPort())
+                .requireOutside(true)
+                .build();
     }
 
     /** Returns the bodies that were sent to paths with this ending, without repetitions. */

@@ -22,6 +22,7 @@ final class ClientCalls {
         return Client.builder(
                         SceneService.JSON.convertValue(call.path("coordinators"), String[].class))
                 .deadline(Duration.ofMillis(call.path("deadline_ms").asLong(10_000)))
+                .reserveRetryXids(call.path("reserve_retry_xids").asBoolean())
                 .build();
     }
 

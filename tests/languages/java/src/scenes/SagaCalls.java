@@ -35,6 +35,10 @@ final class SagaCalls {
             case "step":
                 return saga.step(
                         action.path(1).asText(), action.path(2), Compensation.SAME_PAYLOAD);
+            case "named":
+                String name = action.path(1).asText();
+                return saga.namedStep(
+                        name, "peer", name, Compensation.SAME_PAYLOAD, JsonNode.class);
             case "hold":
                 saga.hold(action.path(1).asText(), action.path(2));
                 return null;

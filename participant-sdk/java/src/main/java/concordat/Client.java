@@ -3,27 +3,27 @@ package concordat;
 import com.fasterxml.jackson.databind.ObjectMapper;
 
 import concordat.internal.client.Cuts;
-import concordat.internal.client.Decisions;
 import concordat.internal.client.Exceptions;
 import concordat.internal.client.Exchange;
-import concordat.internal.client.Exchange.Message;
 import concordat.internal.client.RemoteCoordination;
+import concordat.internal.client.Runs;
 import concordat.internal.client.States;
 import concordat.internal.client.Submitter;
 import concordat.internal.client.Submitter.Encoded;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
+import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
-import concordat.internal.shared.Requests.Response;
 import concordat.internal.shared.Urls;
 
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 import javax.net.ssl.SSLContext;
@@ -41,10 +41,16 @@ public final class Client {
                     CutException::new,
                     LockException::new);
 
+    private static final String NESTED =
+            "this transaction would stay if the joined transaction around it aborts: "
+                    + "begin it in TransactionContext.callOutside()";
     private static final Pattern XID = Pattern.compile("[A-Za-z0-9._-]{1,64}");
 
     private final Exchange.Group group;
     private final PayloadCodec codec;
+    private final boolean reservesRuns;
+    private final boolean requiresOutside;
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
 
     /**
      * Creates a client with the base URLs of all coordinator nodes.
@@ -64,6 +70,8 @@ public final class Client {
                         new AtomicInteger(),
                         EXCEPTIONS);
         codec = options.codec;
+        reservesRuns = options.reservesRuns;
+        requiresOutside = options.requiresOutside;
     }
 
     /**
@@ -159,7 +167,8 @@ public final class Client {
     public Optional<TransactionState> status(String xid) {
         checkXid(xid);
         Exchange exchange = new Exchange(group, Duration.ZERO);
-        return group.await(xid, cancelling(exchange, States.status(exchange, xid)));
+        var state = reservesRuns ? Runs.status(exchange, xid) : States.status(exchange, xid);
+        return group.await(xid, cancelling(exchange, state));
     }
 
     /**
@@ -171,21 +180,8 @@ public final class Client {
      */
     public Optional<TransactionState> abort(String xid) {
         checkXid(xid);
-        Exchange exchange = new Exchange(group, Duration.ZERO).mayHaveBegun(true);
-        Predicate<Response> isFinal =
-                response ->
-                        isTooLate(response)
-                                || States.isNotFound(response)
-                                || (Exchange.isAccepted(response)
-                                        && response.body().hasNonNull("outcome"));
-        CompletableFuture<Optional<TransactionState>> state =
-                exchange.repeat(new Message("POST", xid, "/abort", "{}", 2), isFinal)
-                        .thenCompose(
-                                response ->
-                                        isTooLate(response)
-                                                ? States.status(exchange, xid)
-                                                : CompletableFuture.completedFuture(
-                                                        States.stateOf(xid, response)));
+        Exchange exchange = new Exchange(group, Duration.ZERO);
+        var state = reservesRuns ? Runs.abort(exchange, xid) : States.abort(exchange, xid);
         return group.await(xid, cancelling(exchange, state));
     }
 
@@ -230,7 +226,7 @@ public final class Client {
      */
     public <T, E extends Exception> T saga(
             String xid, TransactionOptions options, Saga.Program<T, E> program) throws E {
-        checkXid(xid);
+        checkNew(xid, 0);
         checkNotInterrupted(xid);
         return Saga.open(group, codec, xid, options).run(program);
     }
@@ -265,13 +261,28 @@ public final class Client {
         return XID.matcher(text).matches() && !text.equals(".") && !text.equals("..");
     }
 
-    private static boolean isTooLate(Response response) {
-        return response.code().equals(Decisions.ALREADY_DECIDED);
+    private void checkNew(String xid, int conflictRetries) {
+        checkXid(xid);
+        if (TransactionContext.xid().isPresent()) {
+            if (requiresOutside) {
+                throw new NotBegun(xid, NESTED);
+            } else if (!hasWarned.getAndSet(true)) {
+                Log.LOG.log(Level.WARNING, xid + ": " + NESTED);
+            }
+        }
+        if (reservesRuns && Runs.isReserved(xid)) {
+            throw new NotBegun(
+                    xid,
+                    "an xid that ends like .2 is reserved for a run after a conflict: "
+                            + "use the first xid, or another form");
+        } else if (!reservesRuns && conflictRetries > 0) {
+            Runs.warnUnreserved();
+        }
     }
 
     private Encoded encode(String xid, Submission what) {
         Encoded submission = what.encode(xid, codec);
-        checkXid(xid);
+        checkNew(xid, submission.conflictRetries());
         if (!XID.matcher(submission.xidOfRun(submission.conflictRetries() + 1)).matches()) {
             throw new NotBegun(xid, "the xid leaves no room for those of its repetitions");
         }
@@ -292,7 +303,11 @@ public final class Client {
 
     private CompletableFuture<Committed> carryOut(Encoded submission, boolean hasBegun) {
         Exchange exchange = new Exchange(group, submission.extraTime()).mayHaveBegun(hasBegun);
-        return cancelling(exchange, new Submitter(exchange, submission).submit());
+        CompletableFuture<Committed> result = new Submitter(exchange, submission).submit();
+        if (reservesRuns) {
+            result = result.exceptionallyCompose(e -> Runs.explain(exchange, submission.xid(), e));
+        }
+        return cancelling(exchange, result);
     }
 
     /**
@@ -319,6 +334,8 @@ public final class Client {
     public static final class Builder {
         private final List<String> coordinators;
         private String token;
+        private boolean reservesRuns;
+        private boolean requiresOutside;
         private SSLContext tls;
         private Duration deadline = Duration.ofSeconds(30);
         private PayloadCodec codec = JacksonCodec.DEFAULT;
@@ -345,6 +362,24 @@ public final class Client {
         /** Limits how long a call may take, without the timeout of a saga. The default is 30 s. */
         public Builder deadline(Duration time) {
             deadline = time;
+            return this;
+        }
+
+        /**
+         * Set it if any client uses conflict retries. Then no new xid may end like `.2`, and
+         * `status` and `abort` follow the runs.
+         */
+        public Builder reserveRetryXids(boolean isOn) {
+            reservesRuns = isOn;
+            return this;
+        }
+
+        /**
+         * Makes a submission or saga inside joined work throw {@link NotBegun}. By default the
+         * client warns once.
+         */
+        public Builder requireOutside(boolean isOn) {
+            requiresOutside = isOn;
             return this;
         }
 

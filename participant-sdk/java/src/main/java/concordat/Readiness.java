@@ -10,9 +10,11 @@ import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Secrets;
+import concordat.internal.postgres.Poolers;
 import concordat.internal.postgres.Postgres;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
 import java.util.Optional;
@@ -90,6 +92,10 @@ final class Readiness {
                     Level.WARNING,
                     "the pool has no connection to spare for commits, so waiting requests can block them: "
                             + "enlarge it, or set decisions() to a second pool");
+        } else if (dialects.installed().map(Postgres.class::isInstance).orElse(true)) {
+            Threads.named("concordat-pooler")
+                    .newThread(() -> Poolers.warnIfShared(pool, decisions))
+                    .start();
         }
         Pools.size(pool)
                 .filter(size -> size <= maxPrepares)

@@ -12,6 +12,7 @@ import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests.Response;
 
 import java.time.Instant;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -25,7 +26,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
  * same steps for the same results.
  *
  * <p>If the run cannot go on, a step throws an {@link Error} that unwinds the function. Catching it
- * changes nothing. Thread-safe, but steps from several threads have no repeatable order.
+ * changes nothing. Thread-safe, but steps from several threads need {@link #namedStep}.
  */
 public final class Saga {
     private static final Set<String> DONE = Set.of("done", "prepared", "committing", "committed");
@@ -50,6 +51,7 @@ public final class Saga {
     private final PayloadCodec codec;
     private final TransactionState opened;
     private final List<String> done = new CopyOnWriteArrayList<>();
+    private final Set<String> names = new HashSet<>();
     private int steps;
     private int underWay;
     private RuntimeException halt; // why no further step runs, or null
@@ -123,6 +125,25 @@ public final class Saga {
         take(describe(participant, payload).put("hold", true));
     }
 
+    /**
+     * Takes a step whose order can change. The name must be unique in the saga. It throws what
+     * {@link #step(String, Object, Compensation, Class)} does.
+     */
+    public <R> R namedStep(
+            String name,
+            String participant,
+            Object payload,
+            Compensation compensation,
+            Class<R> result) {
+        ObjectNode step = describe(participant, payload).put("name", name);
+        return Json.read(codec, take(step.set("compensation", compensation.encode(codec))), result);
+    }
+
+    /** Does what {@link #hold} does, with a name as in {@link #namedStep}. */
+    public void namedHold(String name, String participant, Object payload) {
+        take(describe(participant, payload).put("name", name).put("hold", true));
+    }
+
     private ObjectNode describe(String participant, Object payload) {
         return Json.object().put("participant", participant).set("payload", encode(codec, payload));
     }
@@ -146,7 +167,7 @@ public final class Saga {
     }
 
     private JsonNode take(ObjectNode step) {
-        String name = beginStep();
+        String name = beginStep(step.path("name").asText(""));
         String title = "step " + name + " (" + step.path("participant").asText() + ")";
         try {
             Response response = send(step.put("name", name));
@@ -190,10 +211,13 @@ public final class Saga {
         }
     }
 
-    private synchronized String beginStep() {
+    private synchronized String beginStep(String given) {
         checkRunning();
+        if (!given.isEmpty() && (given.matches("[0-9]+") || !names.add(given))) {
+            throw stop("the step name " + given + " is a number, or is used twice");
+        }
         underWay++;
-        return Integer.toString(++steps);
+        return !given.isEmpty() ? given : Integer.toString(++steps);
     }
 
     private synchronized void endStep() {
@@ -208,8 +232,13 @@ public final class Saga {
         }
     }
 
+    private SagaStopped stopped(String reason) {
+        boolean isForgotten = opened.committed() && opened.answer().path("branches").isEmpty();
+        return new SagaStopped(xid(), reason, isForgotten);
+    }
+
     private Unwind stop(String reason) {
-        return unwind(new SagaStopped(xid(), reason));
+        return unwind(stopped(reason));
     }
 
     private synchronized Unwind unwind(RuntimeException reason) {
@@ -253,7 +282,7 @@ public final class Saga {
     private void commit() {
         Response response = Decisions.commit(group, xid(), done);
         if (response.code().equals("steps-differ")) {
-            throw new SagaStopped(xid(), response.detail());
+            throw stopped(response.detail());
         }
         Decisions.checkCommitted(group, xid(), response);
     }
@@ -262,9 +291,10 @@ public final class Saga {
         Response response = Decisions.abort(group, xid());
         RuntimeException result;
         if (new TransactionState(xid(), response.body()).aborted()) {
-            result = new Aborted(xid(), refusal.getMessage(), false);
+            boolean isConflict = String.valueOf(refusal.getMessage()).startsWith("retryable: ");
+            result = new Aborted(xid(), refusal.getMessage(), isConflict);
         } else if (response.code().equals(Decisions.ALREADY_DECIDED)) {
-            result = new SagaStopped(xid(), "it was refused, but another run has committed");
+            result = stopped("it was refused, but another run has committed");
         } else {
             result = Decisions.unknown(group, xid(), response.detail());
         }

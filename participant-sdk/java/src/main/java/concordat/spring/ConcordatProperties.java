@@ -31,6 +31,8 @@ record ConcordatProperties(
         @DefaultValue("8") int maxPrepares,
         @DefaultValue("64") int maxQueued,
         boolean batches,
+        boolean reserveRetryXids,
+        boolean requireOutside,
         @DefaultValue("true") boolean preparedTransactions,
         @DefaultValue List<String> ignoredTables,
         @DefaultValue("5s") Duration grace,
@@ -58,12 +60,21 @@ record ConcordatProperties(
         return Client.builder(coordinators.toArray(String[]::new))
                 .token(token)
                 .tls(tls())
+                .reserveRetryXids(reserveRetryXids)
+                .requireOutside(requireOutside)
                 .deadline(deadline);
     }
 
     Groups newGroups(PayloadCodec codec) {
         return new Groups(
-                groups, client -> client.token(token).tls(tls()).deadline(deadline).codec(codec));
+                groups,
+                client ->
+                        client.token(token)
+                                .tls(tls())
+                                .deadline(deadline)
+                                .reserveRetryXids(reserveRetryXids)
+                                .requireOutside(requireOutside)
+                                .codec(codec));
     }
 
     /** Returns null where Java's own authorities are trusted. */

@@ -63,9 +63,8 @@ public final class Exchange {
                 throw exceptions.outcomeUnknown().apply(xid, "the thread was interrupted");
             } catch (ExecutionException e) {
                 if (e.getCause() instanceof TransactionException failure) {
-                    failure.fillInStackTrace(); // the caller's stack says more than that of a
-                    // pool's
-                    // thread
+                    // The caller's stack says more than that of a pool's thread.
+                    failure.fillInStackTrace();
                     throw failure;
                 }
                 throw new IllegalStateException(e.getCause());

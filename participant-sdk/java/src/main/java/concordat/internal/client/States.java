@@ -20,6 +20,28 @@ public final class States {
                 .thenApply(response -> stateOf(xid, response));
     }
 
+    public static CompletableFuture<Optional<TransactionState>> abort(
+            Exchange exchange, String xid) {
+        return exchange.mayHaveBegun(true)
+                .repeat(new Message("POST", xid, "/abort", "{}", 2), States::endsAbort)
+                .thenCompose(
+                        response ->
+                                isTooLate(response)
+                                        ? status(exchange, xid)
+                                        : CompletableFuture.completedFuture(
+                                                stateOf(xid, response)));
+    }
+
+    private static boolean endsAbort(Response response) {
+        return isTooLate(response)
+                || isNotFound(response)
+                || (Exchange.isAccepted(response) && response.body().hasNonNull("outcome"));
+    }
+
+    private static boolean isTooLate(Response response) {
+        return response.code().equals(Decisions.ALREADY_DECIDED);
+    }
+
     public static boolean isNotFound(Response response) {
         return response.code().equals("transaction-not-found");
     }

@@ -1,6 +1,5 @@
 package concordat.internal.client;
 
-import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Committed;
@@ -121,16 +120,11 @@ public final class Submitter {
         exchange.mayHaveBegun(true); // another call with the same xid may do the next run
         if (state.conflict()) {
             return exchange.backoff(run + 1).thenCompose(none -> run(run + 1));
-        } else if (!isForgottenRefusal(state.answer())) {
+        } else if (!Runs.isReasonForgotten(state)) {
             return aborted;
         }
         // The group remembers only the abort. If that was a conflict, the next run has taken place.
         return States.status(exchange, submission.xidOfRun(run + 1))
                 .thenCompose(next -> next.isPresent() ? run(run + 1) : aborted);
-    }
-
-    private static boolean isForgottenRefusal(JsonNode answer) {
-        return answer.path("reason").asText().equals("participant_refused")
-                && answer.path("branches").isEmpty();
     }
 }

@@ -125,6 +125,10 @@ public final class Metrics {
         }
     }
 
+    public void countAlarm() {
+        alarms.increment();
+    }
+
     public void countOverload() {
         notDone.get("overloaded").increment();
     }

@@ -41,6 +41,12 @@ public final class Recovery {
     private static final Duration LONGEST_JOIN = Duration.ofSeconds(5);
     private static final int LONG_IN_DOUBT_MS = 60_000;
     private static final int MOST_RESERVATIONS = 100;
+    private static final int MOST_TROUBLES = 100_000;
+    private static final String TOO_LONG =
+            "in_doubt_too_long: no coordinator or participant knows the outcome after a minute";
+
+    /** Such a list may leave out branches that are still in doubt. */
+    private static final int FULL_LIST = 100;
 
     /**
      * `url` is the service's own, or null. With `groups` there are no `coordinators`, so inquiries
@@ -183,7 +189,11 @@ public final class Recovery {
         } catch (Exception e) {
             String trouble = Failure.of(e).reason();
             if (!trouble.equals(troubles.put(what, trouble)) && stopped.getCount() > 0) {
-                Log.LOG.log(Level.WARNING, what + ": " + trouble);
+                boolean isAlarm = TOO_LONG.equals(e.getMessage());
+                if (isAlarm) {
+                    metrics.countAlarm();
+                }
+                Log.LOG.log(isAlarm ? Level.ERROR : Level.WARNING, what + ": " + trouble);
             }
         }
     }
@@ -206,15 +216,16 @@ public final class Recovery {
             keys.add(key);
             attempt(key, () -> end(branch, isReservation, inquiries));
         }
-        troubles.keySet().removeIf(what -> what.contains("/") && !keys.contains(what));
+        if (keys.size() < FULL_LIST || troubles.size() > MOST_TROUBLES) {
+            troubles.keySet().removeIf(what -> what.contains("/") && !keys.contains(what));
+        }
     }
 
     private void end(JsonNode branch, boolean isReservation, Inquiries inquiries) throws Exception {
         Optional<Inquiries.Decision> decision = inquiries.decisionFor(branch);
         if (decision.isEmpty()) {
             if (branch.path("age_ms").asLong() > LONG_IN_DOUBT_MS) {
-                throw new Failure.Explained(
-                        "prepared for more than a minute, and neither coordinators nor participants know the outcome");
+                throw new Failure.Explained(TOO_LONG);
             }
             return;
         }

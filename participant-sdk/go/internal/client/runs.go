@@ -1,0 +1,41 @@
+package client
+
+import (
+	"log/slog"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+// Blocker is a transaction that takes an xid, and aborts at once.
+const Blocker = `{"protocol": "2pc", "mode": "interactive", "timeout": "1ms"}`
+
+const ReservedXID = "an xid that ends like .2 is reserved for a run after a conflict: " +
+	"use the first xid, or another form"
+
+// RunNumber ends the xid of a run that follows a conflict.
+var RunNumber = regexp.MustCompile(`\.([2-9]|[1-9][0-9]{1,8})$`)
+
+var WarnUnreserved = sync.OnceFunc(func() {
+	slog.Warn("concordat: conflict retries take the xids XID.2, XID.3 and so on, which other transactions must not have: " +
+		"set ReserveRetryXIDs on each client")
+})
+
+// IsReasonForgotten is true if the group remembers only that a participant has refused.
+func (d *Document) IsReasonForgotten() bool {
+	return d.Reason == "participant_refused" && len(d.Branches) == 0 && !d.IsConflict()
+}
+
+// NextXID returns the xid of the run that may follow this one, or "".
+func (d *Document) NextXID(xid string) string {
+	suffix := RunNumber.FindString(xid)
+	run, _ := strconv.Atoi(strings.TrimPrefix(suffix, "."))
+	next := strings.TrimSuffix(xid, suffix) + "." + strconv.Itoa(max(run, 1)+1)
+	if (d.IsConflict() || d.IsReasonForgotten()) && shared.ValidXID.MatchString(next) {
+		return next
+	}
+	return ""
+}

@@ -1,0 +1,45 @@
+// The xids of the runs that follow a conflict: XID.2, XID.3 and so on.
+const { NotBegun, XID } = require("../shared/outcomes.cjs");
+
+/** @import { Status } from "../index.cjs" */
+
+const NUMBER = /\.([2-9]|[1-9][0-9]{1,8})$/;
+/** Takes an xid, and aborts at once. */
+const BLOCKER = '{"protocol": "2pc", "mode": "interactive", "timeout": "1ms"}';
+let hasWarned = false;
+
+/** @param {string} xid @param {number} run */
+const xidOfRun = (xid, run) => (run === 1 ? xid : `${xid}.${run}`);
+
+/** The group keeps only the outcome of an old transaction, which has no branches then. @param {Status} status */
+const isReasonForgotten = ({ answer, isConflict }) =>
+  !isConflict && answer.reason === "participant_refused" && !answer.branches?.length;
+
+/** Returns the xid of the run that may follow this one. @param {Status | undefined} status */
+function nextXid(status) {
+  if (!status || !(status.isConflict || isReasonForgotten(status))) return undefined;
+  const xid = xidOfRun(status.xid.replace(NUMBER, ""), Number(NUMBER.exec(status.xid)?.[1] ?? 1) + 1);
+  return XID.test(xid) ? xid : undefined;
+}
+
+/** Refuses a reserved xid, or warns once that none is reserved. @param {string} xid @param {boolean} reservesRuns */
+function checkNewXid(xid, reservesRuns, conflictRetries = 0) {
+  if (reservesRuns && NUMBER.test(xid))
+    throw new NotBegun(
+      xid,
+      "an xid that ends like .2 is reserved for a run after a conflict: use the first xid, or another form",
+    );
+  if (reservesRuns || conflictRetries === 0 || hasWarned) return;
+  hasWarned = true;
+  process.emitWarning(
+    "conflict retries take the xids XID.2, XID.3 and so on, which other transactions must not have: " +
+      "set reserveRetryXids on each client",
+    "ConcordatWarning",
+  );
+}
+
+exports.BLOCKER = BLOCKER;
+exports.checkNewXid = checkNewXid;
+exports.isReasonForgotten = isReasonForgotten;
+exports.nextXid = nextXid;
+exports.xidOfRun = xidOfRun;

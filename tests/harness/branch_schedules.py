@@ -1,0 +1,194 @@
+"""Seeded schedules of calls for one branch on a real database. Each answer and each effect must fit branch_model.py.
+
+A subject stands for a participant and its database:
+
+    reserves                              whether its branches are reservations
+    send(operation, xid, branch, body)    the answer as a dict
+    sql(statement)                        rows
+    set_fault(name)                       makes `SELECT fault(phase)` fail, or break its connection
+    age(xid, days, is_leap)               lets days pass for the branch, and then forgets what is old
+    in_doubt()                            the entries that recovery gets
+    meanwhile                             only if it runs the SQL itself: a list of functions to call during the work
+"""
+
+import itertools
+import os
+import random
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from branch_model import ENDED, Branch, Call, allowed
+from branch_process import exchange
+from run_seed import SEED
+from stack import wait_until
+
+SEEDS = range(SEED, SEED + int(os.environ.get("CONCORDAT_SCHEDULES", "10")))
+FIRST_UNDO = 32768
+TWO_PHASES = ("prepare",) * 5 + ("promise", "accept") * 3 + ("pre-commit",) * 2 + ("commit", "abort", "seal", "status")
+ONE_PHASE = ("commit-one-phase",) * 4 + ("seal", "seal", "abort", "learn", "status")
+_NUMBERS = itertools.count()
+
+
+class Mismatch(AssertionError):
+    """The subject differs from the model."""
+
+
+def some(guards):
+    """Three of them, by the seed of the run. A campaign breaks all."""
+    return guards if "CONCORDAT_SCHEDULES" in os.environ else random.Random(SEED).sample(guards, 3)
+
+
+def over_http(port):
+    """The `send` of a service."""
+
+    def send(operation, xid, branch, body):
+        path = f"/v1/branches/{xid}/{branch}"
+        if operation == "status":
+            answer = exchange(port, "GET", path, headers={"Concordat-Capability": body["capability"]})
+        else:
+            answer = exchange(port, "POST", f"{path}/{'ballots/' * ('ballot' in body)}{operation}", body)
+        return answer.body | {"status": answer.status}
+
+    return send
+
+
+def _meaning(answer):
+    status = answer.get("status", 200)
+    if status != 200:
+        return {403: "forbidden", 409: "refused", 500: "later", 503: "later"}[status]
+    if answer.get("granted"):
+        return "granted", answer.get("accepted_value") and (
+            answer["accepted_ballot"]["round"],
+            answer["accepted_value"],
+        )
+    otherwise = "denied" if "granted" in answer else "done"
+    return answer.get("vote") or answer.get("outcome") or answer.get("state") or otherwise
+
+
+class Schedule:
+    def __init__(self, subject, seed):
+        self.subject, self.random = subject, random.Random(seed)
+        self.xid, self.branch = f"x{next(_NUMBERS)}", Branch(subject.reserves)
+        self.is_step = self.random.random() < 0.35
+        self.history = [f"seed {seed}"]
+
+    def run(self, races=True):
+        """Without `races` a seed always gives the same run."""
+        try:
+            for _ in range(12):
+                choice = self.random.random()
+                if choice < 0.1:
+                    self.age(*self.random.choice([(2, False), (31, True), (31, self.branch.state in ENDED)]))
+                elif choice < 0.25 and races:
+                    self.race([replace(self.draw(), fault="", is_stranger=False) for _ in range(3)])
+                else:
+                    self.play(self.draw_alone())
+                self.check_database()
+            self.play(Call(self.random.choice(["commit", "abort"])))
+            self.check_database()
+            self.age(31, is_leap=False)
+            self.expect("a forgotten branch", self.ask(Call("status")), ["unknown"])
+        finally:
+            self.subject.set_fault("")
+
+    def draw(self):
+        pick = self.random.choice
+        is_early = self.branch.state == "unknown" and not self.is_step and self.random.random() < 0.5
+        call = Call("prepare" if is_early else pick(ONE_PHASE if self.is_step else TWO_PHASES))
+        if call.operation == "prepare":
+            return replace(call, epoch=pick([1, 2, 2, 3]), work=pick("aaab"), fault=pick([""] * 5 + ["fail", "break"]))
+        if call.operation in ("commit-one-phase", "commit", "abort"):
+            return replace(call, fault=pick(["", "", "fail", "break", "second", "second"]))
+        may_be_stranger = self.branch.state == "prepared" and call.operation in ("status", "promise", "accept")
+        is_stranger = may_be_stranger and self.random.random() < 0.15
+        return replace(
+            call, work=self.branch.work or "a", ballot=pick([1, 2, 3]), value=pick(ENDED), is_stranger=is_stranger
+        )
+
+    def draw_alone(self):
+        """Also an undo, or a call of another transaction that has the same xid."""
+        rare = {"prepared": Call("commit-one-phase", 3, self.branch.work), "confirming": Call("prepare")}
+        if self.is_step and not self.branch.reserves:
+            rare["committed"] = Call("undo")
+        if self.branch.state not in rare or self.random.random() > 0.15:
+            return self.draw()
+        if self.branch.state == "prepared":
+            self.branch = replace(self.branch, prepares=self.branch.prepares | {(3, self.branch.work)})
+        return rare[self.branch.state]
+
+    def ask(self, call):
+        def books(phase, amount):
+            return [f"INSERT INTO item (name, value) VALUES ('{self.xid}', {amount})", f"SELECT fault({phase})"]
+
+        operation, branch = ("commit-one-phase", FIRST_UNDO) if call.operation == "undo" else (call.operation, 0)
+        body = {"operation": operation, "epoch": call.epoch, "attempt": 1, "participant": "model"}
+        if operation in ("promise", "accept"):
+            body = {"ballot": {"round": call.ballot, "proposer": 1}} | (
+                {"value": call.value} if operation == "accept" else {}
+            )
+        if operation in ("prepare", "commit-one-phase"):
+            work = {"steps": books(1, -1 if branch else 1), "vote": "yes", "work": call.work}
+            work |= {"confirm": books(2, 10), "release": books(2, -1)} if self.branch.reserves else {}
+            body["payload"] = {"compensates": "step", "branch": 0, "payload": work, "result": None} if branch else work
+        if operation != "commit-one-phase":
+            body["capability"] = "bad" if call.is_stranger else f"4f2{call.work}"
+        answer = self.subject.send(operation, self.xid, branch, body)
+        self.history.append(f"{call}: {answer}")
+        return _meaning(answer)
+
+    def ask_until_answered(self, call):
+        return wait_until(lambda: (said := self.ask(call)) != "later" and said, "an answer", explain=self.story)
+
+    def play(self, call):
+        answers = allowed(self.branch, call)
+        meanwhile = getattr(self.subject, "meanwhile", None)
+        if meanwhile is not None and self.branch.state == "unknown":
+            other = Call(self.random.choice(["abort", "seal", "promise"]), work=call.work, ballot=1)
+            meanwhile.append(lambda: self.expect("a call during the work", self.ask(other), ["later"]))
+        elif meanwhile is not None and self.branch.state in ENDED and call.operation != "undo":
+            meanwhile.append(lambda: self.expect("the state in which work runs", self.branch.state, ["unknown"]))
+        self.subject.set_fault(call.fault)
+        may_pause = meanwhile is None and "later" not in answers  # a service pauses after a failure
+        answer = self.ask_until_answered(call) if may_pause else self.ask(call)
+        self.subject.set_fault("")
+        if meanwhile:
+            meanwhile.clear()
+        self.expect("the answer", answer, answers)
+        self.branch = answers[answer]
+
+    def race(self, calls):
+        """Sends the calls at once. Some order of them must explain the answers. Two acceptances could hide theirs."""
+        calls = [call for call in calls if call.operation not in ("accept", "pre-commit")] * 2
+        calls = [replace(call, epoch=1 if self.is_step else 3, work=self.branch.work or "a") for call in calls[:4]]
+        if self.branch.state == "confirming":
+            calls.append(Call("commit-one-phase"))
+        with ThreadPoolExecutor(5) as pool:
+            answers = list(pool.map(self.ask_until_answered, calls))
+        for order in itertools.permutations(zip(calls, answers, strict=True)):
+            branch = self.branch
+            for call, answer in order:
+                if branch and self.is_step and (call.operation, answer) == ("status", "prepared") and branch.reserves:
+                    continue  # between the two transactions of a step
+                branch = branch and allowed(branch, call).get(answer)
+            if branch:
+                self.branch = branch
+                return
+        raise Mismatch(f"no order explains the last answers: {self.story()}")
+
+    def age(self, days, is_leap):
+        self.history.append(f"the clock leaps {days} days" if is_leap else f"{days} days pass")
+        self.subject.age(self.xid, days, is_leap)
+
+    def check_database(self):
+        [(booked,)] = self.subject.sql(f"SELECT coalesce(sum(value), 0) FROM item WHERE name = '{self.xid}'")
+        self.expect("the effect", booked, [self.branch.effect()])
+        listed = [one.get("outcome") for one in self.subject.in_doubt() if one["xid"] == self.xid]
+        right = {"prepared": [None], "confirming": ["committed"]}.get(self.branch.state, [])
+        self.expect("the list for recovery", listed, [right])
+
+    def expect(self, what, found, right):
+        if found not in right:
+            raise Mismatch(f"{what} is {found}, and not one of {list(right)}: {self.story()}")
+
+    def story(self):
+        return "\n".join([str(self.branch), *self.history])

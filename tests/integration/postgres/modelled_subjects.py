@@ -1,0 +1,119 @@
+"""The SQL functions and the C++ SDK on PostgreSQL, as subjects of branch_schedules.py."""
+
+import json
+import queue
+
+import psycopg
+from branch_schedules import FIRST_UNDO, over_http
+from sql_service import Calls
+from stack import wait_until
+
+FAULTS = """
+    CREATE TABLE fault AS SELECT '' AS name;
+    CREATE FUNCTION fault(phase integer) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+        PERFORM pg_terminate_backend(pg_backend_pid()) FROM fault WHERE (name, phase) = ('break', 1);
+        ASSERT NOT EXISTS (SELECT FROM fault WHERE (name, phase) IN (('fail', 1), ('second', 2))), 'as scheduled';
+    END $$"""
+
+
+class Subject:
+    def __init__(self, database, reserves):
+        database.execute(FAULTS)
+        self.url, self.reserves, self.calls, self.fault = database.url, reserves, Calls(database.url), ""
+
+    def sql(self, statement):
+        cursor = self.calls.connection.execute(statement)
+        return cursor.fetchall() if cursor.description else []
+
+    def set_fault(self, name):
+        if name != self.fault:
+            self.sql(f"UPDATE fault SET name = '{name}'")
+        self.fault = name
+
+    def age(self, xid, days, is_leap):
+        """Other branches have ended meanwhile, unless the clock has leapt."""
+        self.sql(f"UPDATE concordat_outcome SET decided_at = now() - interval '{days} days' WHERE xid = '{xid}'")
+        self.sql(f"UPDATE concordat_branch SET created_at = now() - interval '{days} days' WHERE xid = '{xid}'")
+        if not is_leap:
+            self.sql("INSERT INTO concordat_outcome VALUES ('other', 0, 'aborted', '', now() - interval '10 days')")
+        self.calls.call("forget")
+        self.sql("DELETE FROM concordat_outcome WHERE xid = 'other'")
+
+    def in_doubt(self):
+        arguments = ("reservations_in_doubt", '["model"]', 0) if self.reserves else ("in_doubt", 0)
+        return json.loads(self.calls.call(*arguments))
+
+
+class Sdk(Subject):
+    def __init__(self, database, reserves):
+        super().__init__(database, reserves)
+        self.send = over_http(database.service(style="reservation" if reserves else "prepared").port)
+
+
+class Functions(Subject):
+    """Follows docs/reference/contract.md."""
+
+    def __init__(self, database, reserves):
+        super().__init__(database, reserves)
+        self.meanwhile, self.idle = [], queue.SimpleQueue()
+
+    def send(self, operation, xid, branch, body):
+        try:
+            calls = self.idle.get_nowait()
+        except queue.Empty:
+            calls = Calls(self.url, options="-c lock_timeout=30s")
+        session = calls.connection.info.backend_pid
+        try:
+            answer = json.loads(self._answer(calls, operation, (xid, branch), dict(body)))
+        except BaseException as error:
+            calls.connection.close()
+            if self.fault != "break" or not isinstance(error, psycopg.OperationalError):
+                raise
+            wait_until(lambda: not self.sql(f"SELECT 1 FROM pg_locks WHERE pid = {session}"), "the session has ended")
+            return {"status": 500}
+        self.idle.put(calls)
+        return answer
+
+    def _answer(self, calls, operation, key, body):
+        payload = body.pop("payload", None)
+        if operation in ("commit", "abort"):
+            return self._work(calls, operation, key) if self.reserves else calls.finish(operation, *key)
+        if payload is None:
+            return calls.call("serve", operation, *key, json.dumps(body), body["capability"])
+        if operation != "prepare" and not self.reserves:
+            return self._work(calls, operation, key, payload)
+        vote = calls.call("enter" + "_reservation" * self.reserves, *key, json.dumps(body), json.dumps(payload))
+        vote = vote or self._work(calls, "prepare", key, payload)
+        if operation == "prepare" or json.loads(vote)["status"] != 200:
+            return vote
+        if json.loads(vote)["vote"] == "yes":
+            self._work(calls, "commit", key)
+        return calls.call("answer", operation, *key)
+
+    def _work(self, calls, operation, key, payload=None):
+        why = "the transaction was aborted" if operation == "abort" else None
+        calls.connection.execute("BEGIN")
+        try:
+            (self._reserve if self.reserves else self._prepare)(calls, operation, key, payload)
+        except psycopg.errors.AssertFailure as failure:
+            why = str(failure) if payload else None
+        calls.connection.execute("COMMIT")  # after a failure this rolls back
+        return calls.call("answer", operation, *key, why)
+
+    def _prepare(self, calls, operation, key, payload):
+        if ending := calls.call("claim", *key, operation != "prepare"):
+            self._run(calls, [*payload.get("payload", payload)["steps"], ending])
+            if operation != "prepare":
+                calls.call("leave", *key, 0 if key[1] == FIRST_UNDO else None)
+
+    def _reserve(self, calls, operation, key, payload):
+        if claim := json.loads(calls.call("claim_reservation", operation, *key) or "null"):
+            function = {"commit": "confirm", "abort": "release"}.get(operation, "steps")
+            self._run(calls, [*(payload or json.loads(claim["payload"] or "{}")).get(function, []), claim["ending"]])
+            calls.call("leave_reservation", operation, *key, payload and json.dumps(payload))
+
+    def _run(self, calls, statements):
+        while self.meanwhile:
+            self.meanwhile.pop()()
+        for statement in statements:
+            calls.connection.execute(statement)
