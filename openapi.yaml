@@ -1314,6 +1314,123 @@ paths:
           $ref: '#/components/responses/Unavailable'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
+  /v1/waits:
+    get:
+      operationId: listWaits
+      summary: What the group cannot decide, with the command that ends each wait
+      description: The leader answers. It lists a branch while that branch keeps asking.
+      tags:
+      - transactions
+      x-roles:
+      - client
+      - operator
+      - viewer
+      responses:
+        '200':
+          description: The waits.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/WaitList'
+              examples:
+                other_group:
+                  value:
+                    total: 1
+                    items:
+                    - cause: other_group
+                      xid: order-17
+                      stamp: 5be0cd19137e2179-1f83d9abfb41bd6b
+                      branches:
+                      - participant: inventory
+                        branch: 1
+                      age_ms: 75000
+                      needs_attention: true
+                      detail: Another group prepared the branch.
+                      command: concordat txn resolve order-17 --commit|--abort --reason TEXT --yes
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/transactions/{xid}/resolve:
+    post:
+      operationId: resolveTransaction
+      summary: Decide a waiting transaction by hand
+      description: If there is a backup, restore it first. The leader asks the participants, refuses to contradict an
+        outcome, logs the decision, and delivers it once. The request may be repeated. It needs level 6.
+      tags:
+      - transactions
+      x-roles:
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Xid'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ResolutionRequest'
+            examples:
+              abort:
+                value:
+                  outcome: aborted
+                  reason: group and backup are lost, ticket 4711
+      responses:
+        '200':
+          description: The decision is logged. Repeat the request while a branch is unconfirmed.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Resolution'
+              examples:
+                aborted:
+                  value:
+                    xid: order-17
+                    outcome: aborted
+                    ended:
+                    - participant: inventory
+                      branch: 1
+                    unconfirmed: []
+                    silent: []
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/ResolutionRefused'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /v1/transactions/{xid}/answer:
     post:
       operationId: answerStep
@@ -1688,18 +1805,18 @@ paths:
           $ref: '#/components/responses/Unavailable'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
-  /v1/inquiry/{xid}:
+  /v1/g/{stamp}/v1/inquiry/{xid}:
     get:
-      operationId: inquire
-      summary: What became of a transaction
-      description: For participants. Linearizable. A transaction that is unknown is aborted first, and the abort
-        is durable before it is told.
+      operationId: inquireWithStamp
+      summary: What became of a transaction, under a stamp
+      description: As `/v1/inquiry/{xid}`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
       tags:
       - participants
       x-roles:
       - participant
       - operator
       parameters:
+      - $ref: '#/components/parameters/Stamp'
       - $ref: '#/components/parameters/Xid'
       - name: Concordat-Branch
         in: header
@@ -1712,7 +1829,7 @@ paths:
       - $ref: '#/components/parameters/BranchAge'
       - name: Concordat-Peers
         in: header
-        description: "`undecided`: all other participants were asked, and none has an outcome. A group needs it if it was restored, or may have forgotten the transaction."
+        description: "`undecided`: all other participants were asked, and none has an outcome. A group needs it after it has answered 404."
         schema:
           type: string
           enum:
@@ -1757,6 +1874,233 @@ paths:
           $ref: '#/components/responses/RequestTimeout'
         '410':
           $ref: '#/components/responses/XidClosed'
+        '421':
+          $ref: '#/components/responses/Misdirected'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/g/{stamp}/v1/transactions/{xid}/ballots/promise:
+    post:
+      operationId: promiseBallotWithStamp
+      summary: 'Quorum 3PC: the coordinator group promises to accept nothing lower, under a stamp'
+      description: As `/v1/transactions/{xid}/ballots/promise`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
+      tags:
+      - participants
+      x-roles:
+      - participant
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Stamp'
+      - $ref: '#/components/parameters/Xid'
+      - $ref: '#/components/parameters/BranchAge'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PromiseRequest'
+            examples:
+              call:
+                value:
+                  ballot:
+                    round: 1
+                    proposer: 2
+                  capability: 4f2a
+      responses:
+        '200':
+          description: The acceptor's durable answer, granted or not.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BallotAnswer'
+              examples:
+                granted:
+                  value:
+                    status: 200
+                    granted: true
+                    promised:
+                      round: 1
+                      proposer: 2
+                    accepted_ballot:
+                      round: 0
+                      proposer: 0
+                    accepted_value: committed
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '421':
+          $ref: '#/components/responses/Misdirected'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/g/{stamp}/v1/transactions/{xid}/ballots/accept:
+    post:
+      operationId: acceptBallotWithStamp
+      summary: 'Quorum 3PC: the coordinator group accepts a value, under a stamp'
+      description: As `/v1/transactions/{xid}/ballots/accept`, at the URL that PREPARE named. Another group answers 421, and logs nothing.
+      tags:
+      - participants
+      x-roles:
+      - participant
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Stamp'
+      - $ref: '#/components/parameters/Xid'
+      - $ref: '#/components/parameters/BranchAge'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/AcceptRequest'
+            examples:
+              call:
+                value:
+                  ballot:
+                    round: 1
+                    proposer: 2
+                  value: committed
+                  capability: 4f2a
+      responses:
+        '200':
+          description: The acceptor's durable answer, granted or not.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BallotAnswer'
+              examples:
+                granted:
+                  value:
+                    status: 200
+                    granted: true
+                    promised:
+                      round: 1
+                      proposer: 2
+                    accepted_ballot:
+                      round: 1
+                      proposer: 2
+                    accepted_value: committed
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '421':
+          $ref: '#/components/responses/Misdirected'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/inquiry/{xid}:
+    get:
+      operationId: inquire
+      summary: What became of a transaction
+      description: For participants. Linearizable. A transaction that is unknown is aborted first, and the abort
+        is durable before it is told. If another history of the group may have committed the branch, the answer is 404
+        until its peers are undecided. From level 6 on, that includes a branch that asks without a stamp.
+      tags:
+      - participants
+      x-roles:
+      - participant
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Xid'
+      - name: Concordat-Branch
+        in: header
+        description: The branch in doubt, its number and the name that `participant` of its PREPARE had. When the transaction that was
+          decided under this xid has no such branch, the answer is "aborted"; a name that no participant has is refused.
+        schema:
+          type: string
+          pattern: ^[0-9]{1,5} [a-z0-9-]{1,63}$
+        example: 1 inventory
+      - $ref: '#/components/parameters/BranchAge'
+      - name: Concordat-Peers
+        in: header
+        description: "`undecided`: all other participants were asked, and none has an outcome. A group needs it after it has answered 404."
+        schema:
+          type: string
+          enum:
+          - undecided
+      responses:
+        '200':
+          description: The outcome.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Inquiry'
+              examples:
+                committed:
+                  value:
+                    xid: g0-7-42
+                    outcome: committed
+        '202':
+          description: Still undecided.
+          headers:
+            Retry-After:
+              $ref: '#/components/headers/RetryAfter'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Inquiry'
+              examples:
+                undecided:
+                  value:
+                    xid: g0-7-42
+                    outcome: undecided
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/TransactionNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '410':
+          $ref: '#/components/responses/XidClosed'
+        '421':
+          $ref: '#/components/responses/Misdirected'
         '431':
           $ref: '#/components/responses/HeaderTooLarge'
         '500':
@@ -2600,7 +2944,8 @@ paths:
       - name: renew
         in: query
         description: 'true: a running service checks that the group still knows it. A known name stays as it is (204). A name whose
-          removal is in the audit trail is refused (404). Any other name is registered (200).'
+          removal is in the audit trail is refused (404). Any other name is registered (200). A restored group that awaits the
+          service takes its base_url, and stops waiting.'
         schema:
           type: boolean
       requestBody:
@@ -3502,6 +3847,59 @@ paths:
           $ref: '#/components/responses/RequestTimeout'
         '409':
           $ref: '#/components/responses/TransferRefused'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/cluster/level:
+    put:
+      operationId: raiseLevel
+      summary: Raise an upgraded group to level 6
+      description: No node can go back to a version before 0.6.0 afterwards. Save a backup next. The answer is 503 while a
+        member is older or not connected.
+      tags:
+      - cluster
+      x-roles:
+      - operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/LevelRequest'
+            examples:
+              raise:
+                value:
+                  level: 6
+      responses:
+        '200':
+          description: The group has the level, perhaps from an earlier request.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RaisedLevel'
+              examples:
+                raised:
+                  value:
+                    level: 6
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
         '413':
           $ref: '#/components/responses/PayloadTooLarge'
         '415':
@@ -5157,6 +5555,12 @@ components:
       required: true
       schema:
         $ref: '#/components/schemas/Xid'
+    Stamp:
+      name: stamp
+      in: path
+      required: true
+      schema:
+        $ref: '#/components/schemas/Stamp'
     CutId:
       name: cut
       in: path
@@ -5665,6 +6069,36 @@ components:
                 retryable: false
                 detail: the transaction is finished
                 xid: trip-17
+    Misdirected:
+      description: The stamp is that of another group, or a restored group still waits for the service. The branch stays prepared.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          examples:
+            misdirected:
+              value:
+                type: urn:concordat:problem:misdirected
+                title: The branch belongs to another group
+                status: 421
+                code: misdirected
+                effect: none
+                retryable: false
+    ResolutionRefused:
+      description: The log or a participant has the other outcome (already-decided), or the group is deciding (nothing-to-settle).
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          examples:
+            already-decided:
+              value:
+                type: urn:concordat:problem:already-decided
+                title: The transaction has another outcome
+                status: 409
+                code: already-decided
+                effect: none
+                retryable: false
     TransferRefused:
       description: Leadership cannot be handed over now.
       headers:
@@ -6219,6 +6653,160 @@ components:
           description: Its participant will never answer again, so nobody makes sure that the software does not do it as well. An
             undecided saga turns back.
       additionalProperties: false
+    Stamp:
+      type: string
+      description: The group and its run, which is an unbroken history of its log. A group has a stamp from level 6 on.
+      pattern: ^[0-9a-f]{16}-[0-9a-f]{16}$
+    BranchPlace:
+      type: object
+      required:
+      - participant
+      - branch
+      properties:
+        participant:
+          $ref: '#/components/schemas/ParticipantName'
+        branch:
+          type: integer
+          minimum: 0
+          maximum: 65535
+    NamedBranch:
+      type: object
+      additionalProperties: false
+      required:
+      - participant
+      - branch
+      properties:
+        participant:
+          $ref: '#/components/schemas/ParticipantName'
+        branch:
+          type: integer
+          minimum: 0
+          maximum: 65535
+    ListedWait:
+      type: object
+      required:
+      - cause
+      - branches
+      - age_ms
+      - needs_attention
+      - detail
+      - command
+      properties:
+        cause:
+          type: string
+          description: Today other_group, unknown_history, unproven_abort, unproven_undo or awaited_service; later versions may send others.
+          x-known-values:
+          - other_group
+          - unknown_history
+          - unproven_abort
+          - unproven_undo
+          - awaited_service
+        xid:
+          $ref: '#/components/schemas/Xid'
+        participant:
+          $ref: '#/components/schemas/ParticipantName'
+        stamp:
+          $ref: '#/components/schemas/Stamp'
+        branches:
+          type: array
+          description: The branches that ask, or those that are silent.
+          items:
+            $ref: '#/components/schemas/BranchPlace'
+        age_ms:
+          type: integer
+          format: int64
+          minimum: 0
+          description: Under the current leader.
+        needs_attention:
+          type: boolean
+          description: It has lasted a minute, or `transactions.attention_after` if that is shorter.
+        detail:
+          type: string
+        command:
+          type: string
+          description: The command that ends the wait, for an operator to complete.
+    WaitList:
+      type: object
+      required:
+      - total
+      - items
+      properties:
+        total:
+          type: integer
+          minimum: 0
+        items:
+          type: array
+          description: The oldest first, and at most 1,000.
+          items:
+            $ref: '#/components/schemas/ListedWait'
+    ResolutionRequest:
+      type: object
+      additionalProperties: false
+      required:
+      - outcome
+      - reason
+      properties:
+        outcome:
+          $ref: '#/components/schemas/Outcome'
+        branches:
+          type: array
+          description: Branches besides those that have asked the leader.
+          maxItems: 64
+          items:
+            $ref: '#/components/schemas/NamedBranch'
+        reason:
+          type: string
+          minLength: 1
+          maxLength: 1024
+    Resolution:
+      type: object
+      required:
+      - xid
+      - outcome
+      - ended
+      - unconfirmed
+      - silent
+      properties:
+        xid:
+          $ref: '#/components/schemas/Xid'
+        outcome:
+          $ref: '#/components/schemas/Outcome'
+        ended:
+          type: array
+          description: Branches that have confirmed the outcome.
+          items:
+            $ref: '#/components/schemas/BranchPlace'
+        unconfirmed:
+          type: array
+          description: Branches that may still be prepared.
+          items:
+            $ref: '#/components/schemas/BranchPlace'
+        silent:
+          type: array
+          description: Participants that did not say whether they have an outcome.
+          items:
+            $ref: '#/components/schemas/ParticipantName'
+    LevelRequest:
+      type: object
+      additionalProperties: false
+      required:
+      - level
+      properties:
+        level:
+          type: integer
+          minimum: 6
+          description: This version takes only 6.
+        reason:
+          type: string
+          maxLength: 1024
+    RaisedLevel:
+      type: object
+      required:
+      - level
+      properties:
+        level:
+          type: integer
+          minimum: 6
     StepAnswer:
       type: object
       required:
@@ -6756,6 +7344,9 @@ components:
           items:
             type: string
           description: What is valid in plain but probably not meant, for people to read. Absent if there is nothing.
+        awaited:
+          type: boolean
+          description: A restored group neither calls nor answers it until it registers, renews or is resumed. Absent otherwise.
         paused:
           type: boolean
           description: An operator has paused it. Absent otherwise, and in the answer to a registration.
@@ -7284,7 +7875,7 @@ components:
           type: string
           description: What was done. Today abort, retry, put-participant, remove-participant, cluster.transfer,
             cluster.add-member, cluster.remove-member, cluster.replace-member, settle, free-lock, answer,
-            pause-participant, resume-participant, recheck or clear-recheck; later versions may send others.
+            pause-participant, resume-participant, recheck, clear-recheck, resolve or cluster.raise-level; later versions may send others.
           x-known-values:
           - abort
           - retry
@@ -7301,6 +7892,8 @@ components:
           - resume-participant
           - recheck
           - clear-recheck
+          - resolve
+          - cluster.raise-level
         object:
           type: string
           description: An xid, a participant's name, a lock's or a node's id.
@@ -7476,6 +8069,16 @@ components:
           type: integer
           minimum: 1
           description: That a node needs to take part in this group. It rises when something is used that earlier versions do not know.
+            An operator raises an upgraded group to 6.
+        newest_level:
+          type: integer
+          minimum: 1
+          description: The highest level that the answering node understands. Absent before 0.6.0.
+        stamp:
+          $ref: '#/components/schemas/Stamp'
+        is_dev:
+          type: boolean
+          description: true if the node runs with `--dev`, which needs no stamp; absent otherwise.
         nodes:
           type: array
           items:
@@ -7768,7 +8371,7 @@ components:
       description: What went wrong, for programs; see docs/reference/errors.md. Today invalid-request,
         unauthenticated, forbidden, route-not-found, transaction-not-found, participant-not-found, method-not-allowed,
         request-timeout, already-decided, registration-closed, participant-in-use, nothing-to-settle, steps-differ,
-        lock-taken, lock-deadlock, lock-lost, participant-paused, participant-behind, cut-busy, cut-broken, transfer-refused, member-refused,
+        lock-taken, lock-deadlock, lock-lost, participant-paused, participant-behind, cut-busy, cut-broken, misdirected, transfer-refused, member-refused,
         xid-closed, session-ended, claim-ended, already-exists, payload-too-large, unsupported-media-type, idempotency-key-reused, xid-reused, step-reused,
         claim-reused, unknown-participant,
         too-many-branches, header-too-large, internal-error, overloaded, no-leader, no-quorum, not-ready or
@@ -7794,6 +8397,7 @@ components:
       - participant-behind
       - cut-busy
       - cut-broken
+      - misdirected
       - transfer-refused
       - member-refused
       - xid-closed
@@ -7957,7 +8561,7 @@ components:
             type: string
             format: uri
           maxItems: 64
-          description: 'prepare only: where to inquire.'
+          description: 'prepare only: where to inquire. Keep the whole URL, whose path may hold a stamp.'
         reason:
           type: string
           maxLength: 1024
@@ -8024,7 +8628,7 @@ components:
             type: string
             format: uri
           maxItems: 64
-          description: 'prepare only: where to inquire.'
+          description: 'prepare only: where to inquire. Keep the whole URL, whose path may hold a stamp.'
         reason:
           type: string
           maxLength: 1024

@@ -116,7 +116,9 @@ void distribute(Configuration& c) {
         c.log.members.push_back({member.id, member.peer_address, member.api_url});
     }
     if (c.log.members.empty()) {
-        c.log.members.push_back({c.node, c.log.peer_listen_address});
+        const auto urls = coordinator_urls(c, c.api_listen.port);
+        c.log.members.push_back(
+            {c.node, c.log.peer_listen_address, urls.empty() ? "" : urls.front()});
     }
     c.log.is_told_nodes = c.follows_pods();
     c.transactions.node = c.node;

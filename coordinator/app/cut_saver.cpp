@@ -6,7 +6,7 @@
 
 namespace concordat::app {
 
-void CutSaver::save(const core::Reply& reply, std::uint64_t term,
+void CutSaver::save(const core::Reply& reply, std::uint64_t term, std::vector<log::Member> members,
                     const std::filesystem::path& directory, http::Gateway::Saved done) {
     const auto* cut = std::get_if<core::CutReply>(&reply);
     if (cut == nullptr) {
@@ -15,8 +15,9 @@ void CutSaver::save(const core::Reply& reply, std::uint64_t term,
     } else if (is_busy_.exchange(true)) {
         done(std::unexpected("this node is writing the state of a cut: ask again in a moment"));
     } else {
-        writer_ = std::jthread([this, state = cut->state, term, directory, done = std::move(done)] {
-            auto file = log::open_as_backup(*state, term, directory);
+        writer_ = std::jthread([this, state = cut->state, term, members = std::move(members),
+                                directory, done = std::move(done)] {
+            auto file = log::open_as_backup(*state, term, members, directory);
             is_busy_ = false;
             done(std::move(file));
         });

@@ -5,19 +5,21 @@
 // Threading: save() on the core thread; join() after that thread has ended.
 
 #include "coordinator/http/gateway.hpp"
+#include "coordinator/log/decision_log.hpp"
 
 #include <atomic>
 #include <cstdint>
 #include <filesystem>
 #include <thread>
+#include <vector>
 
 namespace concordat::app {
 
 class CutSaver {
 public:
     /// `reply` answers a core::CutStateRequest. The file lies in `directory` until it is open.
-    void save(const core::Reply& reply, std::uint64_t term, const std::filesystem::path& directory,
-              http::Gateway::Saved done);
+    void save(const core::Reply& reply, std::uint64_t term, std::vector<log::Member> members,
+              const std::filesystem::path& directory, http::Gateway::Saved done);
     void join() { writer_ = {}; }
 
 private:

@@ -50,15 +50,18 @@ namespace concordat::app {
         "end_cut",
         "cut_state",
         "recheck",
-        "pause"};
+        "pause",
+        "raise_level",
+        "list_waits",
+        "resolve"};
     return kinds[request.index()];
 }
 
 [[nodiscard]] inline std::string_view kind_of(const core::Reply& reply) {
     constexpr std::array<std::string_view, std::variant_size_v<core::Reply>> kinds{
-        "transaction", "page",  "inquiry", "participants", "acknowledged", "rejected",
-        "ballot",      "audit", "session", "claim",        "lock",         "locks",
-        "sessions",    "done",  "summary", "cut",          "recheck"};
+        "transaction", "page",    "inquiry", "participants", "acknowledged", "rejected", "ballot",
+        "audit",       "session", "claim",   "lock",         "locks",        "sessions", "done",
+        "summary",     "cut",     "recheck", "waits",        "resolution"};
     return kinds[reply.index()];
 }
 

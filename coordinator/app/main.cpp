@@ -4,10 +4,12 @@
 #include "coordinator/app/input_watch.hpp"
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/node.hpp"
+#include "coordinator/app/restore.hpp"
 #include "coordinator/app/version.hpp"
 #include "coordinator/core/assertion_report.hpp"
 #include "coordinator/log/log_inspect.hpp"
 #include "coordinator/log/saved_state.hpp"
+#include "coordinator/log/storage/identity.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/base/daemon/service_manager.hpp"
@@ -294,13 +296,19 @@ int save_or_restore(const concordat::app::Configuration& configuration, const Fl
     const bool saves = !flags.saved_to.empty();
     const auto done = saves ? log::save_state(configuration.log,
                                               configuration.transactions.retention, flags.saved_to)
-                            : log::restore_state(configuration.log, flags.restored_from);
+                            : concordat::app::restore_node(configuration, flags.restored_from);
     if (!done) {
         fmt::print(stderr, "concordatd: {}\n", done.error());
         return refused_data;
     }
     fmt::print("{}: {}\n", saves ? "saved" : "restored", *done);
     return 0;
+}
+
+bool has_log(const std::filesystem::path& data_directory) {
+    std::error_code unreadable; // the start reports that
+    return std::filesystem::exists(data_directory / concordat::log::identity_file, unreadable) ||
+           unreadable;
 }
 
 int start(Flags& flags) {
@@ -327,6 +335,14 @@ int start(Flags& flags) {
         !wrong.empty()) {
         warnings.push_back(std::move(wrong));
     }
+    if (configuration->members.empty() && !configuration->log.peer_listen_address.empty()) {
+        warnings.emplace_back("node.members: is missing, though log.peer_listen is set. A node "
+                              "with an empty data directory refuses that, because it would found a "
+                              "group alone. List the members, or remove log.peer_listen");
+        if (!flags.check_config && !has_log(configuration->data_directory)) {
+            return usage_error({warnings.back()});
+        }
+    }
     if (flags.check_config) {
         for (const std::string& warning : warnings) {
             fmt::print(stderr, "concordatd: warning: {}\n", warning);
@@ -335,6 +351,7 @@ int start(Flags& flags) {
         return 0;
     }
     configuration->api.serves_only_local_names = flags.dev;
+    configuration->transactions.founds_with_stamps = !flags.dev;
     daemon::set_up_log(configuration->log_level, configuration->log_format);
     concordat::core::report_assertions_to([](const char* text) noexcept {
         daemon::log_event(daemon::Severity::error, "bug", {{"message", text}});

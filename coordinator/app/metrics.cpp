@@ -138,7 +138,7 @@ void add_transactions(Exposition& out, const core::CoordinatorFigures& figures) 
     out.gauge("concordat_transactions_undelivered",
               "Decided transactions with acknowledgements missing.", figures.undelivered);
     out.gauge("concordat_transactions_needing_attention",
-              "Unfinished transactions older than transactions.attention_after.",
+              "Unfinished transactions older than transactions.attention_after, and long waits.",
               figures.needing_attention);
     add_saga_steps(out, figures);
     out.gauge("concordat_sessions", "Open sessions.", figures.sessions);

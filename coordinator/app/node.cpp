@@ -19,6 +19,7 @@
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <random>
 #include <thread>
 
@@ -44,6 +45,19 @@ void log_leader_probe(const std::string& cause) {
 CredentialWatch::Credentials credentials_of(const Configuration& configuration) {
     return {configuration.access_file, configuration.api.access, configuration.group_secret_file,
             configuration.participants.group_secret};
+}
+
+/// Those that have a URL. A node that is being replaced stands twice in the view.
+std::vector<log::Member> members_with_urls(const http::ClusterView& view,
+                                           const std::string& unlisted_url) {
+    std::vector<log::Member> members;
+    for (const http::NodeView& node : view.nodes) {
+        const std::string& url = node.is_self && node.api_url.empty() ? unlisted_url : node.api_url;
+        if (!url.empty() && (members.empty() || members.back().id != node.id)) {
+            members.push_back({node.id, node.peer_address, url});
+        }
+    }
+    return members;
 }
 
 /// A group without a majority has nobody to hand over to.
@@ -123,7 +137,10 @@ std::expected<void, StartError> Node::start() {
     if (auto listening = server_->start(); !listening) {
         return std::unexpected(StartError{"api.listen: " + listening.error()});
     }
-    caller_->name_coordinators(coordinator_urls(configuration_, api_port()));
+    if (const auto urls = coordinator_urls(configuration_, api_port());
+        configuration_.members.empty() && !urls.empty()) {
+        unlisted_url_ = urls.front();
+    }
     loop_->start(*log_);
     api_->start();
     return {};
@@ -377,7 +394,9 @@ void Node::save_state(std::string who, Saved done) {
 void Node::save_cut(std::string cut, std::string who, Saved done) {
     daemon::log_event(daemon::Severity::info, "state_saved", {{"who", who}});
     const auto write = [this, done](const core::Reply& reply) {
-        cut_saver_.save(reply, cluster().term, configuration_.data_directory, done);
+        const http::ClusterView view = cluster();
+        cut_saver_.save(reply, view.term, members_with_urls(view, unlisted_url_),
+                        configuration_.data_directory, done);
     };
     if (!submit(core::CutStateRequest{std::move(cut)}, write)) {
         done(std::unexpected("this node is overloaded"));
@@ -426,6 +445,10 @@ void Node::publish(const log::Status& status, const core::CoordinatorFigures& fi
     next->log = status;
     next->transactions = figures;
     next->serving = serving;
+    std::vector<std::string> urls;
+    std::ranges::transform(members_with_urls(next->cluster, unlisted_url_),
+                           std::back_inserter(urls), &log::Member::api_url);
+    caller_->name_coordinators(std::move(urls));
     announce_role(status, serving);
     {
         const std::lock_guard lock(published_mutex_);

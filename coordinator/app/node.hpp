@@ -120,6 +120,7 @@ private:
     mutable std::mutex published_mutex_;
     std::condition_variable published_anew_;
     std::shared_ptr<const Published> published_;
+    std::string unlisted_url_; ///< of this node, if its settings list no members
     std::string announced_role_;
     bool took_part_ = false; ///< in a group, since start(); of the core thread
     std::chrono::steady_clock::time_point refusals_said_until_; ///< of the thread that accepts

@@ -81,11 +81,21 @@ void ReplicatedCoordinator::call_result(core::CallResult result) {
 
 core::Instant ReplicatedCoordinator::end_turn(core::Instant now) {
     core::Instant next = log_->tick(now);
+    raise_wanted_level();
     perform();
     if (const auto timer = core_.next_timer()) {
         next = std::min(next, *timer);
     }
     return next;
+}
+
+void ReplicatedCoordinator::raise_wanted_level() {
+    const core::ReplicatedState& state = core_.state();
+    if (wanted_level_ >= core::level_of_0_6 && state.stamp().empty() && core_.is_serving() &&
+        raised_in_ != state.epoch() && !log_->member_below(core::level_of_0_6)) {
+        raised_in_ = state.epoch();
+        core_.request({}, core::RaiseLevelRequest{"node", "its settings ask for it"});
+    }
 }
 
 void ReplicatedCoordinator::perform() {
@@ -150,7 +160,7 @@ void ReplicatedCoordinator::restore(core::SnapshotContent&& content) {
 
 void ReplicatedCoordinator::role_changed(const log::RoleChange& change) {
     if (change.role == log::Role::leader && role_ != log::Role::leader) {
-        core_.became_leader(change.draws_group_id);
+        core_.became_leader({change.draws_group_id, change.draws_stamp, change.keeps_run});
     } else if (change.role != log::Role::leader && role_ == log::Role::leader) {
         core_.lost_leadership(change.leader);
     }

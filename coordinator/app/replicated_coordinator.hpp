@@ -38,7 +38,10 @@ public:
     /// The log may be opened with this object as its state machine before use() gives it.
     ReplicatedCoordinator(const core::CoordinatorOptions& options, CoordinatorOutlet& outlet,
                           Answer answer)
-        : core_(options), outlet_(outlet), answer_(std::move(answer)) {}
+        : core_(options),
+          outlet_(outlet),
+          answer_(std::move(answer)),
+          wanted_level_(options.wanted_level) {}
     void use(log::CommandLog& log) { log_ = &log; }
 
     // A turn: begin, everything that has arrived, end.
@@ -68,11 +71,14 @@ public:
 private:
     [[nodiscard]] std::optional<core::Rejected>
     until_all_understand(const core::ClientRequest& request) const;
+    void raise_wanted_level();
     void perform();
 
     core::Coordinator core_;
     CoordinatorOutlet& outlet_;
     const Answer answer_;
+    const core::Level wanted_level_;
+    core::Epoch raised_in_; ///< a leader proposes the wanted level once
     log::CommandLog* log_ = nullptr;
     log::Role role_ = log::Role::follower;
     bool has_news_ = true;

@@ -1,6 +1,7 @@
 #include "coordinator/app/settings.hpp"
 
 #include "coordinator/app/tls_settings.hpp"
+#include "coordinator/core/levels.hpp"
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "participant-sdk/base/daemon/processors.hpp"
 #include "participant-sdk/base/transport/message.hpp"
@@ -66,6 +67,16 @@ constexpr Setting node_settings[] = {
      "\"former\" and waits to be added again. With kubernetes.stateful_set the number of pods "
      "decides that.",
      parsed<parse_bool, &Configuration::rejoins>},
+    {"node.level", "",
+     "6 = the leader raises an upgraded group to that level once all members understand it. No "
+     "node can go back to an earlier version then. Empty = only concordat cluster raise-level "
+     "does.",
+     [](Configuration& c, std::string_view text) {
+         c.transactions.wanted_level = core::first_level;
+         return text.empty() ? Assigned{}
+                             : daemon::store_count(text, c.transactions.wanted_level,
+                                                   core::first_level, core::newest_level);
+     }},
     {"node.drain_notice", "0s",
      "How long a stopping node still takes requests after /readyz says so: until load balancers "
      "have noticed.",

@@ -41,6 +41,7 @@ concordat_add_library(
             transaction_commands.cpp
             transaction_filters.cpp
             transaction_list_commands.cpp
+            wait_commands.cpp
             written_file.cpp
             check/contract_answers.cpp
             check/contract_check.cpp

@@ -1,6 +1,8 @@
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/group_findings.hpp"
+#include "coordinator/cli/json_members.hpp"
+#include "coordinator/cli/wait_commands.hpp"
 
 #include <fmt/format.h>
 
@@ -13,6 +15,22 @@
 
 namespace concordat::cli {
 namespace {
+
+constexpr std::uint64_t level_of_stamps = 6;
+
+void add_waits_and_level(GroupFindings& findings, const Settings& settings) {
+    const auto view = parse(findings.best->body);
+    if (!view || number_in(*view, "newest_level") < level_of_stamps) {
+        return; // a node before 0.6.0
+    }
+    add_waits_to(findings, settings, findings.best->url);
+    if (!view->contains("stamp") && !view->contains("is_dev")) {
+        findings.notes.push_back(fmt::format(
+            "below level {}, the group cannot tell its branches from those of a lost group. When "
+            "the upgrade of all nodes is final, run concordat cluster raise-level",
+            level_of_stamps));
+    }
+}
 
 ExitCode show_cluster(Session& session) {
     if (session.settings().curl) {
@@ -32,7 +50,10 @@ ExitCode show_cluster(Session& session) {
         }
     }
     print_cluster(json ? shown->body : combined_view(survey, *shown), json, versions);
-    const GroupFindings findings = findings_of(survey);
+    GroupFindings findings = findings_of(survey);
+    if (findings.decides) {
+        add_waits_and_level(findings, session.settings());
+    }
     print_findings(findings);
     return findings.decides && findings.troubles.empty() ? ExitCode::ok : ExitCode::unhealthy;
 }
@@ -60,6 +81,27 @@ void add_transfer(CommandLine& line, CLI::App& group) {
                           .body = reason_body(arguments->consent.reason, more),
                           .repeatable = false},
                          "leadership is being handed over");
+    });
+}
+
+void add_raise_level(CommandLine& line, CLI::App& group) {
+    auto consent = std::make_shared<Consent>();
+    CLI::App& command = *group.add_subcommand(
+        "raise-level", "Finish an upgrade: no node can go back afterwards. Then save a backup");
+    add_consent(command, *consent);
+    line.on(command, [consent](Session& session) {
+        if (auto missing =
+                missing_consent(*consent, "ends the way back to versions before 0.6.0")) {
+            return *missing;
+        }
+        const std::string level = std::to_string(level_of_stamps);
+        return carry_out(session,
+                         {.method = "PUT",
+                          .target = "/v1/cluster/level",
+                          .body = reason_body(consent->reason, {{"level", level}})},
+                         "the group has level " + level +
+                             ", and no node can go back to a version before 0.6.0. Save a backup "
+                             "now: concordat cluster save FILE");
     });
 }
 
@@ -134,8 +176,10 @@ std::optional<ExitCode> missing_consent(const Consent& consent, const std::strin
 void add_cluster_commands(CommandLine& line) {
     CLI::App& group = *line.parser.add_subcommand("cluster", "The coordinator cluster");
     group.require_subcommand(1);
-    line.on(*group.add_subcommand("status", "Show nodes, leader and log positions"), show_cluster);
+    line.on(*group.add_subcommand("status", "Show nodes, leader, log positions and waits"),
+            show_cluster);
     add_transfer(line, group);
+    add_raise_level(line, group);
     add_save_command(line, group);
     add_resize_command(line, group);
     add_nodes_commands(line, group);

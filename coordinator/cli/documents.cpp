@@ -352,6 +352,7 @@ void print_participants(const std::string& body, bool json) {
                             {"STATE", "SINCE", "NOW", "QUEUED", "WAITING", "LAST ERROR"});
     }
     std::vector<std::string> paused{"PAUSED"};
+    std::vector<std::string> awaited{"AWAITED"};
     std::vector<std::string> lost{"LOST COMMITS"};
     for (const Json& item : participants) {
         Row& row =
@@ -364,6 +365,7 @@ void print_participants(const std::string& body, bool json) {
             }
         }
         paused.emplace_back(flag(item, "paused") ? "yes" : "");
+        awaited.emplace_back(flag(item, "awaited") ? "yes" : "");
         lost.push_back(cell(health, "lost"));
         for (const Json& warning : items(item, "warnings")) {
             fmt::print(stderr, "concordat: warning: {}: {}\n", cell(item, "name"),
@@ -371,6 +373,7 @@ void print_participants(const std::string& body, bool json) {
         }
     }
     add_column_if_used(rows, paused);
+    add_column_if_used(rows, awaited);
     add_column_if_used(rows, lost);
     fmt::print("{}", format_table(rows));
 }
@@ -383,7 +386,7 @@ void print_cluster(const std::string& body, bool json,
     }
     for (const char* name : {"cluster", "group_id", "node_id", "role", "leader_id", "serving",
                              "term", "epoch", "commit_index", "applied_index", "draining",
-                             "refuses", "trouble", "advice", "version", "level"}) {
+                             "refuses", "trouble", "advice", "version", "level", "stamp"}) {
         print_fact(name, cell(*document, name));
     }
     std::vector<Row> rows{{"NODE", "VERSION", "LEVEL", "LEADER", "API", "PEER ADDRESS",

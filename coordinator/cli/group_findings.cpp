@@ -318,6 +318,7 @@ GroupFindings findings_of(const Survey& survey) {
         return findings;
     }
     const GroupView& view = *best->view;
+    findings.best = best->answer;
     findings.decides = view.leader != view.id || view.trouble.empty();
     if (!findings.decides) {
         findings.troubles.push_back(fmt::format(

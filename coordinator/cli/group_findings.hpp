@@ -19,6 +19,7 @@ struct GroupFindings {
     bool decides = false;              ///< there is one group, and it has a leader with a majority
     std::vector<std::string> troubles; ///< sentences; each is a reason for an exit code
     std::vector<std::string> notes;    ///< sentences that are none
+    const NodeAnswer* best = nullptr;  ///< in the survey: the leader, or else a follower
 };
 
 [[nodiscard]] GroupFindings findings_of(const Survey& survey);

@@ -18,11 +18,6 @@ constexpr double seconds_for_a_server = 10;
 constexpr double seconds_for_a_member = 3;
 constexpr std::size_t most_surveyed_urls = 64;
 
-std::uint64_t number_in(const Json& object, const char* name) {
-    const auto found = object.find(name);
-    return found != object.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
-}
-
 NodeAnswer fetch_view(Settings settings, NodeAnswer node, const std::string& target) {
     settings.timeout_seconds = std::min(
         settings.timeout_seconds, node.is_server ? seconds_for_a_server : seconds_for_a_member);

@@ -25,6 +25,11 @@ std::string cell(const Json& object, const char* name) {
                             std::string::npos);
 }
 
+std::uint64_t number_in(const Json& object, const char* name) {
+    const auto found = object.find(name);
+    return found != object.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
+}
+
 std::vector<Json> items(const Json& object, const char* name) {
     const auto found = object.find(name);
     return found != object.end() && found->is_array() ? found->get<std::vector<Json>>()

@@ -151,7 +151,8 @@ void add_participant_commands(CommandLine& line) {
     add_remove(line, group);
     add_pause_switch(line, group, "pause",
                      "Refuse new transactions with it, and let its steps of sagas wait");
-    add_pause_switch(line, group, "resume", "End a pause");
+    add_pause_switch(line, group, "resume",
+                     "End a pause, or a restored group's wait for the service");
     add_participant_recheck(line, group);
     add_secret(line, group);
     add_participant_check(line, group);

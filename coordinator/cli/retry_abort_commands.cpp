@@ -72,9 +72,7 @@ std::expected<std::vector<std::string>, ExitCode> selected_xids(Session& session
     if (!matches) {
         return std::unexpected(matches.error());
     }
-    fmt::print(stderr, "concordat: {} {}{}\n", matches->size(),
-               matches->size() == 1 ? "transaction matches" : "transactions match",
-               selection.dry_run ? "; this dry run changes nothing" : "");
+    report_matches(matches->size(), selection.dry_run);
     if (selection.dry_run) {
         print_transactions(Json{{"transactions", *matches}}.dump(), session.settings().json);
         return std::unexpected(ExitCode::ok);
@@ -84,24 +82,6 @@ std::expected<std::vector<std::string>, ExitCode> selected_xids(Session& session
         xids.push_back(cell(item, "xid"));
     }
     return xids;
-}
-
-/// Returns the first failure. Stops early only if no server answers.
-ExitCode for_each_xid(const std::vector<std::string>& xids,
-                      const std::function<ExitCode(const std::string&)>& action) {
-    ExitCode first_failure = ExitCode::ok;
-    std::size_t remaining = xids.size();
-    for (const std::string& xid : xids) {
-        const ExitCode code = action(xid);
-        first_failure = first_failure == ExitCode::ok ? code : first_failure;
-        --remaining;
-        if (code == ExitCode::unreachable && remaining > 0) {
-            fmt::print(stderr, "concordat: stopped at {}, with {} more to do; repeat the command\n",
-                       xid, remaining);
-            break;
-        }
-    }
-    return first_failure;
 }
 
 ExitCode retry_one(Session& session, const std::string& xid, const std::string& reason) {
@@ -223,6 +203,29 @@ ExitCode abort_selection(Session& session, const Selection& selection) {
 }
 
 } // namespace
+
+void report_matches(std::size_t count, bool is_dry_run) {
+    fmt::print(stderr, "concordat: {} {}{}\n", count,
+               count == 1 ? "transaction matches" : "transactions match",
+               is_dry_run ? "; this dry run changes nothing" : "");
+}
+
+ExitCode for_each_xid(const std::vector<std::string>& xids,
+                      const std::function<ExitCode(const std::string&)>& action) {
+    ExitCode first_failure = ExitCode::ok;
+    std::size_t remaining = xids.size();
+    for (const std::string& xid : xids) {
+        const ExitCode code = action(xid);
+        first_failure = first_failure == ExitCode::ok ? code : first_failure;
+        --remaining;
+        if (code == ExitCode::unreachable && remaining > 0) {
+            fmt::print(stderr, "concordat: stopped at {}, with {} more to do; repeat the command\n",
+                       xid, remaining);
+            break;
+        }
+    }
+    return first_failure;
+}
 
 void add_transaction_retry(CommandLine& line, CLI::App& group) {
     const auto selection = std::make_shared<Selection>();

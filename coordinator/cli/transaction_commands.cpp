@@ -3,6 +3,7 @@
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/wait_commands.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
@@ -280,6 +281,7 @@ void add_transaction_commands(CommandLine& line) {
     add_settle(line, group);
     add_answer(line, group);
     add_transaction_abort(line, group);
+    add_wait_commands(line, group);
 }
 
 } // namespace concordat::cli

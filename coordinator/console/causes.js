@@ -39,9 +39,10 @@ function conditionOf({ state = "unused", waiting = 0, calls = 0, last_call_at = 
 }
 
 /** All states of a participant, the worst first. "ok" stands only alone. @param {any} [participant] @returns {Array<{ tone: Tone, state: string }>} */
-export function statesOf({ health, paused, needs_help } = {}) {
+export function statesOf({ health, paused, awaited, needs_help } = {}) {
   const calls = conditionOf(health);
-  const others = [health?.lost > 0 && { tone: "bad", state: "lost" }, needs_help && { tone: "bad", state: "needs_help" }, paused && { tone: "warn", state: "paused" }].filter(Boolean);
+  const others = [health?.lost > 0 && { tone: "bad", state: "lost" }, needs_help && { tone: "bad", state: "needs_help" },
+    paused && { tone: "warn", state: "paused" }, awaited && { tone: "warn", state: "awaited" }].filter(Boolean);
   return others.length > 0 && ["good", "idle"].includes(calls.tone) ? others : [...others, calls];
 }
 

@@ -12,6 +12,7 @@ import { whyAborted } from "./sentence.js";
 import { sentences, shorten, t, word } from "./texts.js";
 import { clock, now, since, span } from "./time.js";
 import { linkTo } from "./transactions.js";
+import * as undecidable from "./undecidable.js";
 import { causeRows } from "./waiting.js";
 
 const FIRST_STEPS = `concordat participant set orders --url http://127.0.0.1:8801
@@ -61,16 +62,18 @@ function causesIn({ summary, people }) {
 
 /** @param {Record<string, Source>} sources */
 function lineOfState(sources) {
-  const { cluster, summary, people } = sources;
+  const { cluster, summary, people, waits } = sources;
   const pending = element("p", { class: "verdict idle" }, "…");
   if (!summary.value && !summary.error) {
     return pending;
   }
   const ofGroup = cluster.error ? [{ tone: toneOfFailure(cluster.error), brief: t("briefUnknown") }] : findings(cluster.value, now());
-  const parts = verdict([...losses(people.value || []), ...ofGroup], causesIn(sources), current(summary)?.waiting);
+  const counted = current(summary)?.waiting;
+  const waiting = counted === 0 && waits.error ? undefined : counted;
+  const parts = verdict([...losses(people.value || []), ...ofGroup, ...undecidable.briefs(current(waits))], causesIn(sources), waiting);
   const isPartial = (cluster.error || people.error) && parts[0].tone === "good";
-  if (parts[0].tone === "good" && !people.value && !people.error) {
-    return pending; // a participant may have lost commits
+  if (parts[0].tone === "good" && [people, waits].some(({ value, error }) => !value && !error)) {
+    return pending; // a participant may have lost commits, or a branch may wait
   }
   return element("p", { class: `verdict ${parts[0].tone}` },
     parts.map(({ tone, brief }) => [element("span", {}, icon(tone), isPartial ? t("nothingWaits") : brief), " "]));
@@ -78,6 +81,10 @@ function lineOfState(sources) {
 
 /** @param {Record<string, Source>} sources */
 function aboutWaiting(sources) {
+  const hasUndecidable = current(sources.waits)?.total > 0;
+  if (hasUndecidable && current(sources.summary)?.waiting === 0 && causesIn(sources).length === 0 && !current(sources.contended)?.locks.length) {
+    return null;
+  }
   if (current(sources.people)?.length === 0 && current(sources.summary)?.unfinished === 0 && !current(sources.contended)?.locks.length) {
     return card("first", t("firstSteps"), null, element("pre", {}, FIRST_STEPS));
   }
@@ -86,7 +93,7 @@ function aboutWaiting(sources) {
   return card("waiting", t("waitingTitle"), element("small", {}, total),
     shown(sources.summary, ({ unfinished }) => waiting === undefined
       ? finding("warn", "stale", t("stale"), " ", element("a", { href: "#/transactions?unfinished=true" }, t("unfinishedCount", { n: unfinished })))
-      : waiting === 0 && finding("good", "waiting", t("nothingWaits"))),
+      : waiting === 0 && !hasUndecidable && finding("good", "waiting", t("nothingWaits"))),
     causeRows(causesIn(sources), current(sources.contended)));
 }
 
@@ -149,6 +156,7 @@ export async function show(place, live) {
   const questions = {
     cluster: () => group.read(signal), summary: () => askLeader("v1/summary", signal), people: () => participants.read(signal),
     history: () => askLeader(`v1/history?range=${range}`, signal), contended: () => ask("v1/locks?contended=true&limit=10", { signal }),
+    waits: () => undecidable.read(signal),
   };
   /** @type {Record<string, Source>} */
   const sources = Object.fromEntries(Object.keys(questions).map((name) => [name, {}]));
@@ -159,10 +167,10 @@ export async function show(place, live) {
   const more = (/** @type {string} */ page, /** @type {string} */ label) => element("a", { href: `#/${page}` }, label);
   /** The parts of the page, with the sources that each shows. @type {Array<[string[], () => any]>} */
   const parts = [
-    [["cluster", "summary", "people"], () => lineOfState(sources)],
-    [["people", "reports"], () => rechecks.cards(sources.people.value || [])],
+    [["cluster", "summary", "people", "waits"], () => lineOfState(sources)],
+    [["people", "reports", "waits"], () => [rechecks.cards(sources.people.value || []), undecidable.cardOf(current(sources.waits))]],
     [["history", "summary"], () => card("trend", t("overTime"), choice(), shown(sources.history, (history) => charts(history, current(sources.summary)?.waiting)))],
-    [["summary", "people", "contended"], () => aboutWaiting(sources)],
+    [["summary", "people", "contended", "waits"], () => aboutWaiting(sources)],
     [["cluster"], () => card("group", t("group"), more("group", t("manage")), aboutGroup(sources.cluster))],
     [["people", "summary"], () => card("participants", t("participants"), more("participants", t("map")),
       shown(sources.people, (all) => aboutParticipants(ranked(all, current(sources.summary)?.causes))))],

@@ -30,17 +30,20 @@ concordat_add_library(
         transactions/driver.cpp
         transactions/finished_names.cpp
         transactions/forgotten_aborts.cpp
+        transactions/inquiries.cpp
         transactions/lifecycle.cpp
         transactions/list_filter.cpp
         transactions/live_transactions.cpp
         transactions/newest_first.cpp
         transactions/quorum/acceptor.cpp
         transactions/quorum/driver.cpp
+        transactions/quorum/leader_ballot.cpp
         transactions/quorum/plan.cpp
         transactions/reads.cpp
         transactions/rechecks.cpp
         transactions/refusals.cpp
         transactions/requests.cpp
+        transactions/resolutions.cpp
         transactions/saga/answer_requests.cpp
         transactions/saga/delays.cpp
         transactions/saga/driver.cpp
@@ -63,9 +66,11 @@ concordat_add_library(
         transactions/two_phase/calls.cpp
         transactions/two_phase/driver.cpp
         transactions/two_phase/plan.cpp
+        transactions/two_phase/sealing.cpp
         transactions/two_phase/view.cpp
         transactions/views.cpp
         transactions/wait_census.cpp
+        transactions/wait_list.cpp
         transactions/waiting_clients.cpp
     PUBLIC concordat_levels)
 # Tests of upgrades link another one before it.

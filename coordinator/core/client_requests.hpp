@@ -9,6 +9,7 @@
 #include "coordinator/core/recheck_requests.hpp"
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/summary.hpp"
+#include "coordinator/core/wait_requests.hpp"
 
 #include <cstdint>
 #include <map>
@@ -153,7 +154,9 @@ struct InquiryRequest {
     ParticipantName participant{}; ///< with `branch`
     /// It has asked all other participants: none of them has an outcome.
     bool peers_are_undecided = false;
-    Duration age{}; ///< of the prepared branch, where the participant says it
+    Duration age{};         ///< of the prepared branch, where the participant says it
+    Stamp stamp{};          ///< from the URL that its PREPARE named
+    bool is_ballot = false; ///< it stands for a promise or an acceptance
 };
 /// Quorum 3PC, where the coordinator group is an acceptor (PREPARE says so): a participant that
 /// terminates the transaction asks for a promise, then to accept its value. The answer is a
@@ -164,6 +167,7 @@ struct PromiseRequest {
     Ballot ballot;          ///< above (0, 0), which is refused
     std::string capability; ///< from PREPARE
     Duration age{};         ///< see InquiryRequest
+    Stamp stamp{};
 };
 struct AcceptRequest {
     Xid xid;
@@ -171,6 +175,7 @@ struct AcceptRequest {
     Outcome value = Outcome::aborted;
     std::string capability;
     Duration age{};
+    Stamp stamp{};
 };
 struct PutParticipantRequest {
     ParticipantName name;
@@ -200,6 +205,11 @@ struct PauseRequest {
 struct AuditRequest {
     OperatorAction action; ///< its time is that of the core
 };
+/// Raises the state to level_of_0_6. The reply is Acknowledged, also if it has that level.
+struct RaiseLevelRequest {
+    std::string who;
+    std::string why;
+};
 struct ListParticipantsRequest {
     bool with_health = false; ///< which the leader alone knows
 };
@@ -223,7 +233,8 @@ using ClientRequest =
                  CloseSessionRequest, ClaimRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
                  ListLocksRequest, ListSessionsRequest, DescribeSessionRequest, NoteDoneRequest,
                  WasDoneRequest, AnswerRequest, HookRequest, SummaryRequest, BeginCutRequest,
-                 EndCutRequest, CutStateRequest, RecheckRequest, PauseRequest>;
+                 EndCutRequest, CutStateRequest, RecheckRequest, PauseRequest, RaiseLevelRequest,
+                 ListWaitsRequest, ResolveRequest>;
 
 // -------------------------------------------------------------------------------------- replies
 
@@ -322,6 +333,7 @@ enum class RejectCode : std::uint8_t {
     participant_behind,
     cut_busy,
     cut_broken,
+    misdirected, ///< the record would be in another group
     forbidden,
     outcome_unknown, ///< leadership was lost between append and apply; effect unknown
 };
@@ -399,9 +411,9 @@ struct BallotReply {
     std::optional<Outcome> outcome;
 };
 
-using Reply =
-    std::variant<TransactionReply, TransactionPage, InquiryReply, ParticipantsReply, Acknowledged,
-                 Rejected, BallotReply, AuditPage, SessionReply, ClaimReply, LockReply, LockPage,
-                 SessionPage, DoneReply, SummaryReply, CutReply, RecheckReply>;
+using Reply = std::variant<TransactionReply, TransactionPage, InquiryReply, ParticipantsReply,
+                           Acknowledged, Rejected, BallotReply, AuditPage, SessionReply, ClaimReply,
+                           LockReply, LockPage, SessionPage, DoneReply, SummaryReply, CutReply,
+                           RecheckReply, WaitsReply, ResolveReply>;
 
 } // namespace concordat::core

@@ -51,17 +51,18 @@ std::size_t of(const PlainService& service) {
 
 std::size_t of(const ParticipantDefinition& definition) {
     const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers,
-                 paused] = definition;
+                 paused, renews, awaited] = definition;
     return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
-           (plain ? of(*plain) : 0) + (paused ? of(paused) : 0);
+           (plain ? of(*plain) : 0) + (paused ? of(paused) : 0) +
+           (renews || awaited ? sum(renews, awaited) : 0);
 }
 
 std::size_t of(const Begin& begin) {
     const auto& [xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
-                 tracestate, metadata, created_at, capability, joined] = begin;
+                 tracestate, metadata, created_at, capability, joined, run] = begin;
     return sum(xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
                tracestate, metadata, created_at, capability) +
-           (joined ? of(joined) : 0);
+           (joined ? of(joined) : 0) + (run == RunId{} ? 0 : of(run));
 }
 
 } // namespace entry_size

@@ -99,7 +99,9 @@ template <>
 struct Declaration<Begin> {
     static constexpr std::string_view name = "begin";
     static constexpr Subject subject = Subject::transactions;
-    static Level level(const Begin& command) { return level_of_begin(command); }
+    static Level level(const Begin& command) {
+        return command.run == RunId{} ? level_of_begin(command) : level_of_0_6;
+    }
     static std::size_t size(const Begin& command) { return entry_size::of(command); }
 };
 
@@ -129,10 +131,13 @@ template <>
 struct Declaration<Decide> {
     static constexpr std::string_view name = "decide";
     static constexpr Subject subject = Subject::transactions;
-    static constexpr Level level(const Decide&) { return first_level; }
+    static constexpr Level level(const Decide& command) {
+        return command.run != RunId{} || command.resolves ? level_of_0_6 : first_level;
+    }
     static std::size_t size(const Decide& command) {
-        const auto& [xid, outcome, reason, detail, without_effect, at] = command;
-        return entry_size::sum(xid, outcome, reason, detail, without_effect, at);
+        const auto& [xid, outcome, reason, detail, without_effect, at, run, resolves] = command;
+        return entry_size::sum(xid, outcome, reason, detail, without_effect, at) +
+               (level(command) == first_level ? 0 : entry_size::sum(run, resolves));
     }
 };
 
@@ -155,8 +160,8 @@ struct Declaration<LeaderEpoch> {
         return command.group == GroupId{} ? first_level : level_of_0_5;
     }
     static std::size_t size(const LeaderEpoch& command) {
-        const auto& [leader, nonce, group] = command;
-        return entry_size::sum(leader, nonce, group);
+        const auto& [leader, nonce, group, keeps_run] = command;
+        return entry_size::sum(leader, nonce, group, keeps_run);
     }
 };
 
@@ -329,6 +334,17 @@ struct Declaration<StepBegun> {
     static std::size_t size(const StepBegun& command) {
         const auto& [xid, step, undo, run, stage, at, poll_target] = command;
         return entry_size::sum(xid, step, undo, run, stage, at, poll_target);
+    }
+};
+
+template <>
+struct Declaration<RaiseLevel> {
+    static constexpr std::string_view name = "raise_level";
+    static constexpr Subject subject = Subject::log;
+    static constexpr Level level(const RaiseLevel&) { return level_of_0_6; }
+    static std::size_t size(const RaiseLevel& command) {
+        const auto& [stamp, at] = command;
+        return entry_size::sum(stamp.group, stamp.run, at);
     }
 };
 

@@ -103,6 +103,7 @@ struct Begin {
     WallTime created_at;
     std::string capability; ///< quorum 3PC and cooperative termination: secret for peers
     bool joined = false;    ///< an interactive saga to which participants add their own steps
+    RunId run{};            ///< of the stamp that its branches get
 };
 
 struct Enlist {
@@ -125,6 +126,8 @@ struct Decide {
     std::string detail;                       ///< e.g. which participant refused and why
     std::vector<BranchNumber> without_effect; ///< read-only or refused: need no delivery
     WallTime at;
+    RunId run{};           ///< of a tombstone: it holds for branches with this stamp. None: for all
+    bool resolves = false; ///< an operator's decision, which may commit an unknown xid
 };
 
 /// All acknowledgements that are needed have arrived; the record may be forgotten.
@@ -140,6 +143,14 @@ struct LeaderEpoch {
     /// and that was committed late; never 0.
     std::uint64_t nonce = 0;
     GroupId group{}; ///< only in the first LeaderEpoch of a group
+    /// False: the nonce becomes the run. It matters only after RaiseLevel, so older nodes skip it.
+    bool keeps_run = false;
+};
+
+/// The group has level_of_0_6 from now on, and stamps its transactions. A second one has no effect.
+struct RaiseLevel {
+    Stamp stamp; ///< its group counts only if the state has no id
+    WallTime at;
 };
 
 /// An entry without content, appended so that reads queued before it are linearizable.
@@ -154,13 +165,17 @@ struct ParticipantDefinition {
     /// Keys of a transaction's metadata, and the headers in which it wants their values.
     Metadata metadata_headers{};
     bool paused = false; ///< by an operator: it gets no new work
+    bool renews = false; ///< the service repeats its registration while it runs
+    /// A restored group neither calls nor answers the service: it may still belong to the original.
+    bool awaited = false;
 
     bool operator==(const ParticipantDefinition& other) const {
         return base_url == other.base_url && tls_name == other.tls_name &&
                call_timeout == other.call_timeout &&
                max_concurrent_calls == other.max_concurrent_calls &&
                make_same_requests(plain.get(), other.plain.get()) &&
-               metadata_headers == other.metadata_headers && paused == other.paused;
+               metadata_headers == other.metadata_headers && paused == other.paused &&
+               renews == other.renews && awaited == other.awaited;
     }
 };
 /// Shared between the registry and the calls that are under way.
@@ -313,7 +328,7 @@ struct LockedBegin {
 using Command = std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier,
                              PutParticipant, RemoveParticipant, OperatorAction, Promise, Accept,
                              StepEnded, OpenSession, EndSession, ClaimLocks, ReleaseClaim,
-                             LockedBegin, DescribeSession, NoteDone, StepBegun>;
+                             LockedBegin, DescribeSession, NoteDone, StepBegun, RaiseLevel>;
 
 /// Command::index() of one that holds a Fact.
 template <class Fact, std::size_t index = 0>

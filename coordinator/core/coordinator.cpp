@@ -84,6 +84,8 @@ void Coordinator::serve(RequestToken token, Request&& request) {
     }
     if constexpr (is_one_of<Request, ListParticipantsRequest>) {
         registry_.serve(token, request.with_health ? transactions_.health() : ParticipantsHealth{});
+    } else if constexpr (is_one_of<Request, RaiseLevelRequest>) {
+        raise_level(token, std::move(request));
     } else if constexpr (is_one_of<Request, SummaryRequest>) {
         transactions_.serve(token, request, history_.latest_aborts());
     } else if constexpr (requires { registry_.serve(token, std::move(request)); }) {
@@ -116,12 +118,33 @@ void Coordinator::forget_request(RequestToken token) {
 
 // ----------------------------------------------------------------------------------- leadership
 
-void Coordinator::became_leader(bool draws_group_id) {
+void Coordinator::became_leader(Election election) {
     if (turn_.leads()) {
         lost_leadership(std::nullopt);
     }
-    const GroupId group{draws_group_id ? capabilities_.next_number() : 0};
-    turn_.become_leader(capabilities_.next_number(), group);
+    const GroupId group{election.draws_group_id ? capabilities_.next_number() : 0};
+    turn_.become_leader(capabilities_.next_number(), group, election.keeps_run);
+    if (election.draws_stamp && options_.founds_with_stamps) {
+        propose_stamp();
+    }
+}
+
+void Coordinator::propose_stamp() {
+    const Stamp drawn{GroupId{capabilities_.next_number()}, RunId{capabilities_.next_number()}};
+    turn_.propose(RaiseLevel{drawn, turn_.wall()});
+}
+
+void Coordinator::raise_level(RequestToken token, RaiseLevelRequest&& request) {
+    if (!state_.stamp().empty()) {
+        turn_.reply(token, Acknowledged{});
+        return;
+    }
+    propose_stamp();
+    registry_.serve(token, AuditRequest{{std::move(request.who),
+                                         "cluster.raise-level",
+                                         std::to_string(level_of_0_6),
+                                         std::move(request.why),
+                                         {}}});
 }
 
 void Coordinator::lost_leadership(std::optional<NodeId> leader) {
@@ -145,7 +168,8 @@ void Coordinator::append_failed(AppendRefusal why, std::vector<Command>&& refuse
     if (why == AppendRefusal::leadership_lost) {
         lost_leadership(std::nullopt);
     } else if (why == AppendRefusal::too_large && is_one_command) {
-        became_leader(); // begins anew from the log, without what can never be in it
+        // It begins anew from the log, without what can never be in it.
+        became_leader({.keeps_run = turn_.is_serving()});
     }
 }
 

@@ -51,6 +51,13 @@ struct Actions {
     std::vector<LostCommit> losses; ///< the same
 };
 
+/// What the log knows when this node wins an election.
+struct Election {
+    bool draws_group_id = false; ///< its first entry will be the first of the group
+    bool draws_stamp = false;    ///< the same, and all founders understand level_of_0_6
+    bool keeps_run = false;      ///< a majority vouches that the log has not gone back
+};
+
 /// Threading: one thread, the core thread. Immovable.
 class Coordinator {
 public:
@@ -68,8 +75,8 @@ public:
     void forget_request(RequestToken token);
     void call_result(CallResult result) { transactions_.answered(result); }
     /// The node won an election: append LeaderEpoch; resume everything unfinished once it is
-    /// applied. `draws_group_id`: the entry will be the first of the group, and gives it an id.
-    void became_leader(bool draws_group_id = false);
+    /// applied.
+    void became_leader(Election election = {});
     /// Leadership is gone: all waiting requests whose effect is not yet applied get
     /// outcome_unknown (or no_leader if nothing was appended); volatile state is dropped.
     void lost_leadership(std::optional<NodeId> leader);
@@ -98,6 +105,8 @@ private:
     [[nodiscard]] bool may_serve(const Request& request) const;
     template <class Request>
     void serve(RequestToken token, Request&& request);
+    void raise_level(RequestToken token, RaiseLevelRequest&& request);
+    void propose_stamp();
     void apply_one(LogIndex index, Command&& command);
     /// A command about sessions and locks.
     void apply_to_locks(LogIndex index, Command&& command);

@@ -18,6 +18,10 @@ struct CoordinatorOptions {
     /// Each leadership begins the sequence of its xids at a random number, so that two groups make
     /// different xids. False, for transcripts: at 1.
     bool has_random_sequences = false;
+    /// False, for --dev: a new group has no stamps, and aborts what an earlier one has left.
+    bool founds_with_stamps = true;
+    /// The leader raises the state to this level as soon as all members understand it.
+    Level wanted_level = first_level;
     std::size_t max_branches = 64;
     std::size_t max_in_flight = 100'000; ///< unfinished transactions; beyond: overloaded
     /// Unfinished transactions, sessions and claims together (MemoryBudget); beyond: overloaded.
@@ -33,6 +37,8 @@ struct CoordinatorOptions {
     /// group has begun from its saved state: until then no leader believes that nobody has
     /// committed.
     Duration lost_calls_last = std::chrono::seconds{10};
+    /// So long an outbid leader leaves the ballots to the participants.
+    Duration ballot_after = std::chrono::seconds{5};
     /// How much longer the leases of sessions last under a new leader: two election time-outs.
     Duration lease_slack = std::chrono::seconds{1};
     Duration attention_after = std::chrono::minutes{5};

@@ -81,6 +81,28 @@ std::optional<ParticipantName> parse_participant_name(std::string_view text) {
     return ParticipantName{std::string{text}};
 }
 
+std::string to_text(const Stamp& stamp) {
+    constexpr std::string_view digits = "0123456789abcdef";
+    std::string text(2 * group_id_digits + 1, '-');
+    for (std::size_t place = 0; place < group_id_digits; ++place) {
+        text[place] = digits[digit_of(stamp.group, place)];
+        text[group_id_digits + 1 + place] = digits[digit_of(GroupId{stamp.run.value()}, place)];
+    }
+    return text;
+}
+
+std::optional<Stamp> parse_stamp(std::string_view text) {
+    if (text.size() != 2 * group_id_digits + 1) {
+        return std::nullopt;
+    }
+    std::uint64_t group = 0;
+    std::uint64_t run = 0;
+    std::from_chars(text.data(), text.data() + group_id_digits, group, 16);
+    std::from_chars(text.data() + group_id_digits + 1, text.data() + text.size(), run, 16);
+    const Stamp stamp{GroupId{group}, RunId{run}};
+    return !stamp.empty() && to_text(stamp) == text ? std::optional{stamp} : std::nullopt;
+}
+
 std::string to_text(GroupId group) {
     std::string text;
     for (std::size_t place = 0; place < group_id_digits; ++place) {

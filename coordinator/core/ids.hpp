@@ -53,6 +53,17 @@ using NodeId = StrongNumber<struct NodeIdTag>;
 /// A random number that a group draws when it is founded. It tells the xids and keys of the group
 /// from those of other groups. 0 means "none": a version before 0.5.0 took part in the founding.
 using GroupId = StrongNumber<struct GroupIdTag>;
+/// A random number that stands for an unbroken history of a group. Elections and rolling restarts
+/// keep it. A restore or a start of all nodes draws another. 0 means "none".
+using RunId = StrongNumber<struct RunIdTag>;
+/// Names the history that would hold the record of a transaction.
+struct Stamp {
+    GroupId group;
+    RunId run;
+
+    [[nodiscard]] constexpr bool empty() const noexcept { return run == RunId{}; }
+    bool operator==(const Stamp&) const = default;
+};
 /// Position of a branch within its transaction, from 0.
 using BranchNumber = StrongNumber<struct BranchNumberTag, std::uint16_t>;
 /// Correlates a client request with its reply; unique within one process.
@@ -105,6 +116,10 @@ inline constexpr std::size_t max_participant_name_bytes = 63;
 
 /// 16 hexadecimal digits.
 [[nodiscard]] std::string to_text(GroupId group);
+/// `GROUP-RUN`, each with 16 hexadecimal digits.
+[[nodiscard]] std::string to_text(const Stamp& stamp);
+/// Nothing unless to_text() makes this text of a stamp that is not empty.
+[[nodiscard]] std::optional<Stamp> parse_stamp(std::string_view text);
 /// The part of the id that server-made xids contain. Released nodes read no more than 16 bits.
 [[nodiscard]] constexpr std::uint16_t group_number(GroupId group) noexcept {
     return static_cast<std::uint16_t>(group.value());

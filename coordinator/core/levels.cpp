@@ -30,6 +30,7 @@ struct LevelOfRequest {
         return std::max({level_of_locks(claim.locks), level_of_name(claim.under),
                          claim.opens ? level_of_name(claim.opens->owner) : lock_level});
     }
+    Level operator()(const RaiseLevelRequest&) const noexcept { return level_of_0_6; }
     template <OneOf<DescribeSessionRequest, NoteDoneRequest> Request>
     Level operator()(const Request&) const noexcept {
         return level_of_0_4;
@@ -41,7 +42,8 @@ struct LevelOfRequest {
               ListAuditRequest, AuditRequest, SettleRequest, StepRequest, RenewSessionRequest,
               CloseSessionRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
               ListLocksRequest, ListSessionsRequest, WasDoneRequest, AnswerRequest, HookRequest,
-              SummaryRequest, BeginCutRequest, EndCutRequest, CutStateRequest, RecheckRequest>
+              SummaryRequest, BeginCutRequest, EndCutRequest, CutStateRequest, RecheckRequest,
+              ListWaitsRequest, ResolveRequest>
             Request>
     Level operator()(const Request&) const noexcept {
         return first_level;

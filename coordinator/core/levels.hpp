@@ -6,8 +6,8 @@
 //   - entries and snapshots carry the level of what they hold: older nodes refuse those above
 //   theirs.
 //
-// Nothing is switched on by hand. Until something new is used for the first time, all nodes can go
-// back to the version before.
+// Until a level is used for the first time, all nodes can go back to the version before. Levels up
+// to 5 rise with their first use. Every transaction uses level 6, so an operator raises it.
 //
 // A release that stores something new has one level for all of it. What a command needs stands in
 // its declaration (command_declarations.hpp).
@@ -31,7 +31,9 @@ inline constexpr Level level_of_0_4 = 4;
 /// All that 0.5.0 adds: registrations of plain services with its new members, where to poll, the
 /// id of a group, joined transactions, and paused participants.
 inline constexpr Level level_of_0_5 = 5;
-inline constexpr Level newest_level = level_of_0_5;
+/// All that 0.6.0 adds: stamps, resolutions, and the services that a restored group waits for.
+inline constexpr Level level_of_0_6 = 6;
+inline constexpr Level newest_level = level_of_0_6;
 
 /// Of a lock that is asked for, an owner, or the claim that another one is under. Nodes before
 /// 0.4.0 refuse requests with a slash in a name, also for locks that are held.
@@ -68,6 +70,9 @@ template <class Transaction>
     return level;
 }
 [[nodiscard]] inline Level level_of_participant(const ParticipantDefinition& definition) noexcept {
+    if (definition.renews || definition.awaited) {
+        return level_of_0_6;
+    }
     if (definition.paused) {
         return level_of_0_5;
     }

@@ -85,6 +85,10 @@ struct ParticipantCall {
     std::shared_ptr<const PlainInput> plain{}; ///< null: the participant keeps the contract
     Metadata metadata{};                       ///< only where the participant may want it
     GroupId group{};
+    Stamp stamp{};
+    /// `learn` only: the leader asks for a promise instead, or for the acceptance of `value`.
+    std::optional<Ballot> ballot{};
+    std::optional<Outcome> value{};
 };
 
 /// What came back, as the sender understood it.
@@ -127,7 +131,13 @@ struct CallResult {
     };
     /// Of seal and learn: the participant does not serve it.
     struct NotKnown {};
-    using Answer = std::variant<Voted, Done, Refused, Later, Unknown, Decided, NotKnown>;
+    /// Of a ballot at a branch without an outcome.
+    struct Balloted {
+        bool granted = false;
+        Ballot promised;
+        std::optional<std::pair<Ballot, Outcome>> accepted{}; ///< before this request
+    };
+    using Answer = std::variant<Voted, Done, Refused, Later, Unknown, Decided, NotKnown, Balloted>;
     CallKey key;
     Answer answer;
     /// False: no part of the call has left, e.g. because the connection was refused.

@@ -65,6 +65,7 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
     }
     const ParticipantDefinition* before = latest(request.name);
     if (request.is_renewal && before != nullptr) {
+        renew(std::move(request), *before);
         turn_.reply(token, ParticipantsReply{});
         return;
     }
@@ -85,6 +86,8 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
         request.definition.metadata_headers = before->metadata_headers;
     }
     request.definition.paused = before != nullptr && before->paused;
+    request.definition.renews = !state_.stamp().empty() && !definition.plain &&
+                                (request.is_renewal || (before != nullptr && before->renews));
     if (!has_room_for(request.name, request.definition)) {
         turn_.reject(token, RejectCode::invalid_request,
                      "the registered participants take " + std::to_string(most_mebibytes) +
@@ -97,6 +100,21 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
     acknowledge_later(token);
 }
 
+/// The log notes the first renewal. One at a restored group also says where the service is now.
+void Registry::renew(PutParticipantRequest&& request, ParticipantDefinition known) {
+    if (state_.stamp().empty() || known.plain || (known.renews && !known.awaited) ||
+        being_removed_.contains(request.name)) {
+        return;
+    }
+    if (std::exchange(known.awaited, false)) {
+        known.base_url = std::move(request.definition.base_url);
+        audit(std::move(request.who), std::string(put_action), request.name.value(),
+              change_of(state_.find_participant(request.name), known));
+    }
+    known.renews = true;
+    propose(request.name, known);
+}
+
 void Registry::serve(RequestToken token, PauseRequest&& request) {
     if (!knows(request.name)) {
         turn_.reject(token, RejectCode::participant_not_found, "no such participant");
@@ -107,6 +125,7 @@ void Registry::serve(RequestToken token, PauseRequest&& request) {
     }
     ParticipantDefinition definition = *latest(request.name);
     definition.paused = request.paused;
+    definition.awaited &= request.paused;
     audit(std::move(request.who), request.paused ? "pause-participant" : "resume-participant",
           request.name.value(), std::move(request.why));
     propose(request.name, definition);

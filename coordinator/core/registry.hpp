@@ -45,6 +45,7 @@ private:
     /// A registration that does not grow always has room.
     [[nodiscard]] bool has_room_for(const ParticipantName& name,
                                     const ParticipantDefinition& definition) const;
+    void renew(PutParticipantRequest&& request, ParticipantDefinition known);
     void propose(const ParticipantName& name, const ParticipantDefinition& definition);
     void acknowledge_later(RequestToken token);
 

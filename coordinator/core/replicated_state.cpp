@@ -24,10 +24,7 @@ Applied ReplicatedState::apply(LogIndex index, Command&& command) {
         locks_.follow_lost_group(); // which may have had locks after its state was saved
     }
     level_ = std::max(level_, level);
-    if (const auto* first = std::get_if<LeaderEpoch>(&command);
-        first != nullptr && epoch() == Epoch{}) {
-        group_ = first->group;
-    }
+    follow_identity(command);
     if (auto* locked = std::get_if<LockedBegin>(&command)) {
         return take(index, std::move(*locked));
     }
@@ -43,7 +40,7 @@ Applied ReplicatedState::apply(LogIndex index, Command&& command) {
             constexpr int tables =
                 Takes<TransactionTable, Fact> + Takes<RegistryTable, Fact> + Takes<LockTable, Fact>;
             static_assert(tables == 1 || std::is_same_v<Fact, ReadBarrier> ||
-                              std::is_same_v<Fact, LockedBegin>,
+                              std::is_same_v<Fact, RaiseLevel> || std::is_same_v<Fact, LockedBegin>,
                           "a command belongs to exactly one table");
             if constexpr (Takes<TransactionTable, Fact>) {
                 return transactions_.take(index, std::move(fact));
@@ -56,6 +53,21 @@ Applied ReplicatedState::apply(LogIndex index, Command&& command) {
             }
         },
         std::move(command));
+}
+
+void ReplicatedState::follow_identity(const Command& command) {
+    if (const auto* elected = std::get_if<LeaderEpoch>(&command)) {
+        if (epoch() == Epoch{}) {
+            group_ = elected->group;
+        }
+        if (!stamp_.empty() && !elected->keeps_run) {
+            stamp_.run = RunId{elected->nonce};
+        }
+    } else if (const auto* raised = std::get_if<RaiseLevel>(&command);
+               raised != nullptr && stamp_.empty()) {
+        stamp_ = {group_ == GroupId{} ? raised->stamp.group : group_, raised->stamp.run};
+        restored_at_ = restored_ ? raised->at : WallTime{};
+    }
 }
 
 /// The transaction is known with its locks, or without having begun: one that is known already asks
@@ -96,6 +108,8 @@ SnapshotContent ReplicatedState::capture() const {
     content.restored = restored_;
     content.level = level_;
     content.group = group_;
+    content.stamp = stamp_;
+    content.restored_at = restored_at_;
     transactions_.capture(content);
     registry_.capture(content);
     locks_.capture(content);
@@ -107,6 +121,8 @@ void ReplicatedState::restore(SnapshotContent content) {
     restored_ = content.restored;
     level_ = content.level;
     group_ = content.group;
+    stamp_ = content.stamp;
+    restored_at_ = content.restored_at;
     registry_.restore(content);
     locks_.restore(content);
     transactions_.restore(content);
@@ -132,7 +148,7 @@ void end_sessions(SnapshotContent& saved) {
 
 } // namespace
 
-SnapshotContent as_restored(SnapshotContent saved, LogIndex index) {
+SnapshotContent as_restored(SnapshotContent saved, LogIndex index, Restore restore) {
     // Sagas stay: their participants know what became of each step (SagaDriver::resume).
     std::erase_if(saved.unfinished, [](const auto& record) {
         return !is_decided(record->state) && record->begin.protocol != Protocol::saga;
@@ -146,6 +162,12 @@ SnapshotContent as_restored(SnapshotContent saved, LogIndex index) {
     saved.last_token = std::max(saved.last_token, index.value());
     saved.applied_index = index;
     saved.restored = true;
+    if (!saved.stamp.empty()) {
+        saved.restored_at = restore.at;
+        for (auto& [name, definition] : saved.participants) {
+            definition.awaited |= definition.renews || restore.original_answers;
+        }
+    }
     return saved;
 }
 

@@ -39,13 +39,21 @@ struct SnapshotContent {
     bool restored = false;
     Level level = first_level;
     GroupId group{};
+    Stamp stamp{};
+    WallTime restored_at{}; ///< only with a stamp
+};
+
+struct Restore {
+    WallTime at{};
+    bool original_answers = false; ///< so all participants may still belong to it
 };
 
 /// The state with which a group begins anew from what another one had saved. It goes on at `index`,
 /// which must be above all that other groups with this state have ever reached, tokens of locks
 /// included: neither epochs nor tokens are used twice.
 /// What was undecided may have been decided since, so it is not known any more.
-[[nodiscard]] SnapshotContent as_restored(SnapshotContent saved, LogIndex index);
+[[nodiscard]] SnapshotContent as_restored(SnapshotContent saved, LogIndex index,
+                                          Restore restore = {});
 
 class ReplicatedState {
 public:
@@ -68,6 +76,13 @@ public:
     /// The group has lost what happened after a snapshot was saved. A transaction that it does not
     /// know may have committed: its participants know.
     [[nodiscard]] bool is_restored() const noexcept { return restored_; }
+    /// A client may repeat a request that the lost group has carried out. With stamps this ends
+    /// when the participants have forgotten the lost group's outcomes too.
+    [[nodiscard]] bool may_lack_history(WallTime now) const noexcept {
+        return restored_ && (stamp_.empty() || now < restored_at_ + std::chrono::days{30});
+    }
+    /// Of transactions that begin now. Empty below level_of_0_6.
+    [[nodiscard]] const Stamp& stamp() const noexcept { return stamp_; }
 
     /// The highest of all commands that were ever applied. It never falls: a version that does not
     /// understand it must not take the state over, even when nothing of it is left.
@@ -85,12 +100,15 @@ public:
 
 private:
     Applied take(LogIndex index, LockedBegin&& locked);
+    void follow_identity(const Command& command);
 
     LogIndex applied_index_;
     TransactionTable transactions_;
     RegistryTable registry_;
     LockTable locks_;
     GroupId group_;
+    Stamp stamp_;
+    WallTime restored_at_;
     bool restored_ = false;
     Level level_ = first_level;
 };

@@ -45,11 +45,11 @@ std::optional<Instant> Turn::next_timer() const {
 
 // ----------------------------------------------------------------------------------- leadership
 
-void Turn::become_leader(std::uint64_t nonce, GroupId group) {
+void Turn::become_leader(std::uint64_t nonce, GroupId group, bool keeps_run) {
     standing_ = Standing::elected;
     known_leader_ = options_.node;
     epoch_nonce_ = nonce;
-    propose(LeaderEpoch{options_.node, epoch_nonce_, group});
+    propose(LeaderEpoch{options_.node, epoch_nonce_, group, keeps_run});
 }
 
 bool Turn::applied(const LeaderEpoch& epoch) {

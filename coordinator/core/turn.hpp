@@ -63,7 +63,7 @@ public:
 
     // Leadership: a node that is elected proposes its epoch, and serves once that is applied.
 
-    void become_leader(std::uint64_t nonce, GroupId group);
+    void become_leader(std::uint64_t nonce, GroupId group, bool keeps_run = false);
     /// Proposes nothing any more; who waits for an entry is still to be answered.
     void follow(std::optional<NodeId> leader);
     void answer_all_who_wait();

@@ -69,6 +69,7 @@ concordat_add_library(
             transactions/transaction_replies.cpp
             transactions/transaction_requests.cpp
             transactions/transaction_routes.cpp
+            transactions/wait_routes.cpp
     PUBLIC concordat_core concordat_transport concordat_tracing
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::zlib)
 target_sources(concordat_http PRIVATE "${console}")

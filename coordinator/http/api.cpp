@@ -55,7 +55,7 @@ bool is_about_locks(std::string_view route) {
 
 /// Requests about a transaction that name what they are about, or change nothing but the moment.
 bool is_about_known_work(std::string_view route) {
-    constexpr std::array endings{"/commit", "/abort", "/steps", "/settle", "/retry"};
+    constexpr std::array endings{"/commit", "/abort", "/steps", "/settle", "/retry", "/resolve"};
     return std::ranges::any_of(endings, [route](auto ending) { return route.ends_with(ending); });
 }
 

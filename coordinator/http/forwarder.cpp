@@ -1,6 +1,7 @@
 #include "coordinator/http/forwarder.hpp"
 
 #include "coordinator/http/problem.hpp"
+#include "coordinator/http/routes.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <algorithm>
@@ -96,7 +97,8 @@ Sender sender_of(const transport::Request& request) {
 }
 
 bool changes_nothing(const transport::Request& request) {
-    return request.method == "GET" && !request.path().starts_with("/v1/inquiry/");
+    return request.method == "GET" && !request.path().starts_with("/v1/inquiry/") &&
+           !stamp_in(request.path());
 }
 
 std::optional<std::string> caller_named_in(const transport::Request& request) {

@@ -46,6 +46,7 @@ enum class ProblemCode : std::uint8_t {
     participant_behind,
     cut_busy,
     cut_broken,
+    misdirected,
     transfer_refused,
     member_refused,
     xid_closed,

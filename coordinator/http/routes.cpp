@@ -3,10 +3,21 @@
 #include "coordinator/http/problem.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
+#include <algorithm>
 #include <vector>
 
 namespace concordat::http {
 namespace {
+
+constexpr std::string_view stamp_prefix = "/v1/g/";
+
+/// Where the route begins in a path with a stamp, however malformed that is; 0 in other paths.
+std::size_t end_of_stamp(std::string_view path) {
+    if (!path.starts_with(stamp_prefix)) {
+        return 0;
+    }
+    return std::min(path.find("/v1/", stamp_prefix.size() - 1), path.size());
+}
 
 /// Splits off the first segment of a path that starts with '/'.
 std::string_view next_segment(std::string_view& path) {
@@ -39,7 +50,7 @@ std::span<const Route> routes() noexcept {
     static const std::vector<Route> table = [] {
         std::vector<Route> all;
         for (const auto part : {transaction_routes(), lock_routes(), registry_routes(),
-                                cluster_routes(), cut_routes()}) {
+                                cluster_routes(), cut_routes(), wait_routes()}) {
             all.insert(all.end(), part.begin(), part.end());
         }
         return all;
@@ -52,9 +63,11 @@ RouteMatch match_route(std::string_view method, std::string_view path) {
     if (!path.starts_with('/')) {
         return result;
     }
+    const std::size_t start = end_of_stamp(path);
+    path.remove_prefix(start);
     for (const Route& route : routes()) {
         std::string_view parameter;
-        if (!matches(route.pattern, path, parameter)) {
+        if ((start != 0 && !route.takes_stamp) || !matches(route.pattern, path, parameter)) {
             continue;
         }
         if (route.method == method) {
@@ -68,6 +81,14 @@ RouteMatch match_route(std::string_view method, std::string_view path) {
         result.allowed += route.method == "GET" ? "GET, HEAD" : route.method;
     }
     return result;
+}
+
+std::optional<std::string_view> stamp_in(std::string_view path) {
+    const std::size_t end = end_of_stamp(path);
+    if (end == 0) {
+        return std::nullopt;
+    }
+    return path.substr(0, end).substr(std::min(end, stamp_prefix.size()));
 }
 
 transport::Response render_missing(const RouteMatch& match) {

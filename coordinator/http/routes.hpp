@@ -40,9 +40,11 @@ struct Route {
     void (*handler)(Api&, const ExchangePtr&);
     bool takes_query = false; ///< otherwise any query parameter is refused
     bool begins = false;      ///< a transaction: refused while the node is overloaded
+    bool takes_stamp = false; ///< it is also served under /v1/g/{stamp}
 };
 
 [[nodiscard]] std::span<const Route> transaction_routes() noexcept; ///< transactions/
+[[nodiscard]] std::span<const Route> wait_routes() noexcept;        ///< transactions/
 [[nodiscard]] std::span<const Route> registry_routes() noexcept;    ///< registry/
 [[nodiscard]] std::span<const Route> lock_routes() noexcept;        ///< locks/
 [[nodiscard]] std::span<const Route> cluster_routes() noexcept;     ///< cluster/
@@ -56,6 +58,8 @@ struct RouteMatch {
     std::string allowed;          ///< methods of the path, when only the method was wrong
 };
 [[nodiscard]] RouteMatch match_route(std::string_view method, std::string_view path);
+/// The text in the place of {stamp}, if the path begins with /v1/g/.
+[[nodiscard]] std::optional<std::string_view> stamp_in(std::string_view path);
 /// The answer when there is no route.
 [[nodiscard]] transport::Response render_missing(const RouteMatch& match);
 

@@ -40,6 +40,7 @@ concordat_add_library(
         replica/replica_neighbours.cpp
         replica/replica_obligations.cpp
         replica/replica_snapshots.cpp
+        replica/run_witness.cpp
         replica/sent_snapshots.cpp
         storage/disk_thread.cpp
         storage/file_system.cpp

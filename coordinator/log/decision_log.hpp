@@ -84,6 +84,10 @@ struct RoleChange {
     std::optional<core::NodeId> leader; ///< known leader, if any
     /// Of a leader: its first command will be the group's first, and all founders know group ids.
     bool draws_group_id = false;
+    /// The same, and all founders know stamps.
+    bool draws_stamp = false;
+    /// Of a leader: a majority has caught up with a serving leader since their processes started.
+    bool keeps_run = false;
 };
 
 enum class AppendError : std::uint8_t {

@@ -168,6 +168,7 @@ struct Message {
     std::variant<RequestVote, RequestVoteResult, AppendEntries, AppendEntriesResult,
                  InstallSnapshot, TimeoutNow>
         body;
+    bool vouches = false; ///< for the sender's log: see replica/run_witness.hpp
 };
 
 } // namespace concordat::log

@@ -15,13 +15,16 @@ namespace concordat::log {
 namespace {
 
 constexpr int exit_after_fatal = 70;
+/// As for wrong settings: systemd does not restart the node.
+constexpr int exit_of_older_version = 2;
+constexpr std::string_view written_by_newer = "a newer version wrote it";
 /// Members that are there connect within milliseconds.
 constexpr std::uint32_t greeting_timeout_ms = 1'000;
 
 [[noreturn]] void end_process(const std::string& reason) {
     spdlog::critical("decision log: {}; the process ends to keep its promises", reason);
     spdlog::default_logger()->flush();
-    ::_exit(exit_after_fatal);
+    ::_exit(reason.contains(written_by_newer) ? exit_of_older_version : exit_after_fatal);
 }
 
 Milliseconds steady_milliseconds() {
@@ -296,7 +299,8 @@ ByteSource keeping_head(const ByteSource& data, std::string& head) {
 
 /// What is to be done tells it.
 OpenError::Cause cause_of(std::string_view message) {
-    if (message.ends_with(use_own) || message.ends_with(use_newer)) {
+    if (message.ends_with(use_own) || message.ends_with(use_newer) ||
+        message.contains(written_by_newer)) {
         return OpenError::Cause::settings;
     }
     return message.ends_with(rejoin) ? OpenError::Cause::data : OpenError::Cause::passing;

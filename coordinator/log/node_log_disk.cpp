@@ -3,6 +3,7 @@
 #include "coordinator/log/encoding/snapshot_codec.hpp"
 #include "coordinator/log/failpoint_kinds.hpp"
 #include "coordinator/log/node_log_impl.hpp"
+#include "coordinator/log/saved_state.hpp"
 
 #include <fmt/core.h>
 #include <spdlog/spdlog.h>
@@ -31,7 +32,8 @@ void NodeLogImpl::store_own_snapshot(const SnapshotMetadata& metadata, const Ter
     const auto shared = std::make_shared<const core::SnapshotContent>(std::move(content));
     snapshots_.add([this, metadata, terms, shared] {
         CONCORDAT_FAILPOINT("log.snapshot.before");
-        const auto stored = storage_->store_snapshot(metadata, snapshot_data(*shared, terms));
+        const auto stored = storage_->store_snapshot(with_listed_urls(metadata, options_.members),
+                                                     snapshot_data(*shared, terms));
         CONCORDAT_FAILPOINT("log.snapshot.stored");
         if (!stored && !stored.error().is_no_space()) {
             disk_failed(stored.error().message);
@@ -59,7 +61,8 @@ void NodeLogImpl::rescue_and_end(const std::string& reason) {
         return;
     }
     const core::SnapshotContent content = machine_.capture();
-    const auto rescued = storage_->rescue(metadata, snapshot_data(content));
+    const auto rescued =
+        storage_->rescue(with_listed_urls(metadata, options_.members), snapshot_data(content));
     fatal(rescued
               ? fmt::format("{}. The state up to entry {} is saved in {}", reason, metadata.index,
                             (options_.data_directory / rescued_file).string())

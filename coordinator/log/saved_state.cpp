@@ -136,7 +136,58 @@ std::expected<void, std::string> give_to_owner(const std::filesystem::path& dire
     return {};
 }
 
+std::vector<std::string> urls_in(const SnapshotMetadata& metadata) {
+    std::vector<std::string> urls;
+    for (const VotingMember& member :
+         decode_configuration(metadata.configuration).value_or(std::vector<VotingMember>{})) {
+        if (std::string url = contact_of(member.address).api_url; !url.empty()) {
+            urls.push_back(std::move(url));
+        }
+    }
+    return urls;
+}
+
+std::string whom_it_calls(const core::SnapshotContent& content, const std::string& original,
+                          bool has_urls) {
+    if (content.stamp.empty()) {
+        return "warning: this backup is below level 6, so it is unprotected: the new group calls "
+               "all participants at once. Do not start it while the original group runs";
+    }
+    if (!original.empty()) {
+        return fmt::format(
+            "warning: the original group seems to answer still, at {}. The new group calls no "
+            "participant until it registers there, or until: concordat participant resume NAME",
+            original);
+    }
+    return fmt::format(
+        "{}. The new group waits for services that renew their registration, and calls the other "
+        "participants at once",
+        has_urls ? "the original group was not found at its members' URLs"
+                 : "warning: the backup names no URL at which to look for the original group");
+}
+
+/// The addresses of a configuration must differ, whatever the settings say.
+std::string distinct_address(Peer member, const Contact& contact) {
+    return fmt::format("{} {:016x}", address_of(contact), member);
+}
+
 } // namespace
+
+SnapshotMetadata with_listed_urls(SnapshotMetadata metadata, const std::vector<Member>& listed) {
+    auto members = decode_configuration(metadata.configuration);
+    if (!members) {
+        return metadata;
+    }
+    for (VotingMember& member : *members) {
+        const auto found = std::ranges::find(listed, core::NodeId{node_of(member.id)}, &Member::id);
+        const Contact logged = contact_of(member.address);
+        if (found != listed.end() && !found->api_url.empty() && found->api_url != logged.api_url) {
+            member.address = distinct_address(member.id, {logged.peer_address, found->api_url});
+        }
+    }
+    metadata.configuration = encode_configuration(std::move(*members));
+    return metadata;
+}
 
 SavedOrNot save_state(const Options& options, const core::RetentionLimits& limits,
                       const std::filesystem::path& file) {
@@ -170,17 +221,27 @@ SavedOrNot save_state(const Options& options, const core::RetentionLimits& limit
         return failure(replayed.error());
     }
     const core::SnapshotContent content = state.capture();
-    return write_backup(*files, file, metadata_of(opened->recovered), content);
+    return write_backup(*files, file,
+                        with_listed_urls(metadata_of(opened->recovered), options.members), content);
 }
 
 std::expected<std::ifstream, std::string> open_as_backup(const core::SnapshotContent& content,
                                                          std::uint64_t term,
+                                                         const std::vector<Member>& members,
                                                          const std::filesystem::path& directory) {
     const auto files = make_posix_file_system(true);
     const auto path = std::filesystem::absolute(directory / "cut.tmp"); // a start removes it
     SnapshotMetadata metadata;
     metadata.index = content.applied_index.value();
     metadata.term = term;
+    std::vector<VotingMember> named;
+    named.reserve(members.size());
+    for (const auto& [id, peer_address, api_url] : members) {
+        named.push_back({id.value(), distinct_address(id.value(), {peer_address, api_url})});
+    }
+    if (!named.empty()) {
+        metadata.configuration = encode_configuration(std::move(named));
+    }
     if (const auto written = write_snapshot(*files, path, metadata, snapshot_data(content));
         !written) {
         return std::unexpected(written.error().message);
@@ -196,18 +257,20 @@ std::expected<std::ifstream, std::string> open_as_backup(const core::SnapshotCon
 }
 
 RestoredGroup restored_group(const SnapshotMetadata& saved, core::SnapshotContent content,
-                             const VotingMember& only_member, core::WallTime now) {
+                             const VotingMember& only_member, core::WallTime now,
+                             bool original_answers) {
     SnapshotMetadata metadata;
     metadata.index = first_index(saved.index, content.last_token, only_member.id, now);
     metadata.term = saved.term + 1;
     metadata.configuration_index = metadata.index;
     metadata.configuration = encode_configuration({only_member});
-    core::SnapshotContent restored =
-        core::as_restored(std::move(content), core::LogIndex{metadata.index});
+    core::SnapshotContent restored = core::as_restored(
+        std::move(content), core::LogIndex{metadata.index}, {now, original_answers});
     return {std::move(metadata), std::move(restored)};
 }
 
-SavedOrNot restore_state(const Options& options, const std::filesystem::path& file) {
+SavedOrNot restore_state(const Options& options, const std::filesystem::path& file,
+                         const FindOriginal& find_original) {
     if (std::error_code error; !std::filesystem::is_regular_file(file, error)) {
         return failure(file.string() + ": there is no such file");
     }
@@ -225,11 +288,15 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     if (!loaded) {
         return failure(loaded.error().message);
     }
+    const std::vector<std::string> urls = urls_in(*loaded);
+    const std::string original =
+        content.stamp.empty() ? "" : find_original(content.stamp.group, urls);
     const std::uint64_t incarnation = new_incarnation();
     const Peer member = admitted_id(options.node.value(), incarnation);
     const RestoredGroup group = restored_group(
         *loaded, std::move(content), as_only_member(options, member),
-        std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()));
+        std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()),
+        !original.empty());
     StorageOptions storage;
     storage.directory = options.data_directory;
     storage.node = member;
@@ -241,7 +308,10 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     if (made) {
         made = give_to_owner(options.data_directory);
     }
-    return made ? SavedOrNot{summary(group.content)} : failure(made.error());
+    if (!made) {
+        return failure(made.error());
+    }
+    return summary(group.content) + '\n' + whom_it_calls(group.content, original, !urls.empty());
 }
 
 } // namespace concordat::log

@@ -17,12 +17,18 @@
 #include <expected>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <string>
+#include <vector>
 
 namespace concordat::log {
 
 /// What was written, for people.
 using SavedOrNot = std::expected<std::string, std::string>;
+
+/// The log has the URLs with which the members joined. A backup needs those of today.
+[[nodiscard]] SnapshotMetadata with_listed_urls(SnapshotMetadata metadata,
+                                                const std::vector<Member>& listed);
 
 /// All that the directory holds, also entries that no majority has confirmed: whoever needs this
 /// has lost the majority.
@@ -33,7 +39,7 @@ using SavedOrNot = std::expected<std::string, std::string>;
 /// more. This function may use the data directory of a running node, one call at a time.
 [[nodiscard]] std::expected<std::ifstream, std::string>
 open_as_backup(const core::SnapshotContent& content, std::uint64_t term,
-               const std::filesystem::path& directory);
+               const std::vector<Member>& members, const std::filesystem::path& directory);
 
 /// What the directory of a new group's only member begins with.
 struct RestoredGroup {
@@ -42,10 +48,16 @@ struct RestoredGroup {
 };
 [[nodiscard]] RestoredGroup restored_group(const SnapshotMetadata& saved,
                                            core::SnapshotContent content,
-                                           const VotingMember& only_member, core::WallTime now);
+                                           const VotingMember& only_member, core::WallTime now,
+                                           bool original_answers = false);
+
+/// One of these URLs at which that group still answers; empty: none.
+using FindOriginal =
+    std::function<std::string(core::GroupId group, const std::vector<std::string>& urls)>;
 
 /// Makes the directory of this node as the only member of a new group. The others are taken in with
 /// empty directories.
-[[nodiscard]] SavedOrNot restore_state(const Options& options, const std::filesystem::path& file);
+[[nodiscard]] SavedOrNot restore_state(const Options& options, const std::filesystem::path& file,
+                                       const FindOriginal& find_original);
 
 } // namespace concordat::log

@@ -35,7 +35,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Transactions have been unfinished for longer than they should be
+          summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits
       - alert: ConcordatSagaNeedsHelp
         expr: max by (job, group) (concordat_saga_steps_needing_help) > 0
         for: 1m

@@ -11,6 +11,8 @@ node:
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into the folder "former" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
+  # 6 = the leader raises an upgraded group to that level once all members understand it. No node can go back to an earlier version then. Empty = only concordat cluster raise-level does.
+  level: ""
   # How long a stopping node still takes requests after /readyz says so: until load balancers have noticed.
   drain_notice: "0s"
   # How long a stopping node waits for what is in flight.

@@ -24,6 +24,8 @@ commonLabels: {}
 commonAnnotations: {}
 # Name of the cluster; nodes of another name are refused. Empty: the release's name.
 clusterName: ""
+# 6 raises an upgraded group to that level, which ends the way back. Needs an image from 0.6.0 on.
+level: ""
 
 # Certificates of the nodes, for the hosts *.NAMESPACE.svc and localhost.
 tls:

@@ -21,7 +21,8 @@ _SANITIZED = ("unit-sanitized", "golden-sanitized")
 CONCERNS: dict[str, tuple[str, ...]] = {
     # Tests read these pages, and run their code.
     "docs/sdk/": ("package", "languages", "postgres", "mysql", "relay"),
-    **dict.fromkeys(("docs/guides/cuts.md", "docs/operating/restore.md"), ("orders", "relay")),
+    "docs/guides/cuts.md": ("orders", "relay"),
+    "docs/operating/restore.md": ("orders", "relay", "postgres"),
     "docs/guides/": ("postgres", "mysql", "relay"),
     "docs/internals/protocols.md": ("models",),
     "docs/start.md": ("orders",),

@@ -42,6 +42,7 @@ const char* name_of(RejectCode code) {
                                             "participant_behind",
                                             "cut_busy",
                                             "cut_broken",
+                                            "misdirected",
                                             "forbidden",
                                             "outcome_unknown"};
     return names[static_cast<std::size_t>(code)];
@@ -214,6 +215,8 @@ std::string text_of(const Command& command) {
                 return "ReleaseClaim " + fact.claim;
             } else if constexpr (std::is_same_v<Fact, DescribeSession>) {
                 return "DescribeSession";
+            } else if constexpr (std::is_same_v<Fact, RaiseLevel>) {
+                return "RaiseLevel";
             } else if constexpr (std::is_same_v<Fact, StepBegun>) {
                 return "StepBegun " + fact.xid.value() + " " + std::to_string(fact.step);
             } else if constexpr (std::is_same_v<Fact, NoteDone>) {

@@ -67,6 +67,7 @@ def test_the_schema_names_every_value_and_no_other():
     pytest.param({"backup": {"keep": 0}}, id="no backup is kept"),
     pytest.param({"relays": {"Orders": {}}}, id="relay whose name is no label"),
     pytest.param({"relays": {"orders": {"replica": 1}}}, id="unknown value of a relay"),
+    pytest.param({"level": 7}, id="unknown level"),
     pytest.param({"replica": 3}, id="unknown value"),
     pytest.param({"config": {"node": {"id": 7}}}, id="node id by hand"),
     pytest.param({"config": {"log": {"fsync": False}}}, id="log without fsync"),

@@ -176,7 +176,8 @@ def log_events_are_documented(tree: SourceTree) -> list[Violation]:
 
 def routes_of(text: str) -> set[tuple[str, str]]:
     """(METHOD, path with {names}) of every line of the route table."""
-    return set(re.findall(r'\bRoute\{"([A-Z]+)",\s*"(/[^"]*)"', without_comments(text)))
+    lines = re.findall(r'(with_stamp\(\s*)?\bRoute\{"([A-Z]+)",\s*"(/[^"]*)"', without_comments(text))
+    return {(method, path) for _, method, path in lines} | {(method, "/v1/g/{stamp}" + path) for stamp, method, path in lines if stamp}
 
 
 def openapi_paths_of(text: str) -> set[tuple[str, str]]:

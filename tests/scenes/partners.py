@@ -1,5 +1,6 @@
 """What a store talks to in the scenes of joined transactions, sagas and locks."""
 
+import re
 from collections import defaultdict
 from dataclasses import dataclass
 
@@ -44,13 +45,18 @@ class ProxiedNode(Stub):
 
     def _respond(self, *parts):
         request = Request(*parts)
-        xid = [*request.path.partition("?")[0].split("/"), "", ""][3]
+        route = re.sub(r"^/v1/g/[^/]+", "", request.path)
+        xid = [*route.partition("?")[0].split("/"), "", ""][3]
         self.requests[xid].append(request)
         if xid in self.group.in_one_phase:
             return self.group.respond(*parts)
         if self.rejects_openings and request.method == "PUT":
             return 403, {"code": "forbidden", "title": "Forbidden", "status": 403, "effect": "none", "retryable": False}
         return self.scripts.get(xid, lambda _: None)(request) or request.send_to(self.direct)
+
+    def stamped_url(self):
+        """The URL as a prepare names it."""
+        return f"{self.url}/v1/g/{call('GET', f'{self.direct}/v1/cluster').json['stamp']}"
 
     def register(self, name, url):
         register_participant(self.cluster, name, url)

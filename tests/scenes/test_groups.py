@@ -148,7 +148,7 @@ def test_a_branch_of_a_failed_leader_is_no_part_of_the_repetition(play_callers, 
     def scene(caller):
         xid, store, old = key_for("ca"), caller.store, groups["a"]
         old.scripts[xid] = lambda request: UNDECIDED if "inquiry" in request.path else None
-        store.prepare(xid, note(xid), coordinators=[old.url])
+        store.prepare(xid, note(xid), coordinators=[old.stamped_url()])
         assert caller.submit(ADDING, xid)[0] == "committed"
         del old.scripts[xid]
         wait_until(lambda: not store.prepared(), "the old branch has ended")
@@ -258,7 +258,7 @@ def asks_only_the_named_group(groups, prepare, prepared):
     """A group that is asked about another group's branch would abort it."""
     unnamed, named = new_id(), new_id()
     prepare(unnamed, [])
-    prepare(named, [groups["b"].url])
+    prepare(named, [groups["b"].stamped_url()])
     wait_until(lambda: named not in str(prepared()), "the younger branch has asked its group")
     assert unnamed in str(prepared())
     assert [call("GET", f"{one.direct}/v1/transactions/{unnamed}").status for one in groups.values()] == [404] * 3

@@ -85,6 +85,8 @@ def backdate_reservation(store, xid):
 def test_a_forgotten_commit_is_not_rolled_back(play, forgetful_node):
     """Reservations of yesterday come back. Their peer is busy until the node has had its chance to abort them."""
     last_request = {"old-2pc": "/v1/inquiry/old-2pc", "old-3pc": "/v1/transactions/old-3pc/ballots/promise"}
+    # Under any other stamp the node would answer 404, whatever the age.
+    stamp = call("GET", f"{forgetful_node}/v1/cluster").json["stamp"]
 
     @play
     def _(store):
@@ -96,7 +98,7 @@ def test_a_forgotten_commit_is_not_rolled_back(play, forgetful_node):
                 return committed_peer(request) if last_request[request.path.split("/")[3]] in answers else (503, {})
             if int(request.headers.get(AGE, DAY)) < DAY:  # the scene has not backdated the branch yet
                 return UNDECIDED
-            answers[request.path] = request.send_to(forgetful_node)
+            answers[request.path] = request.send_to(f"{forgetful_node}/v1/g/{stamp}")
             return answers[request.path]
 
         with Stub(respond) as stub:

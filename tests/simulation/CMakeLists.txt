@@ -13,6 +13,7 @@ concordat_add_library(
         ledger.cpp
         lock_ledger.cpp
         locker.cpp
+        lost_histories.cpp
         modelled_execution.cpp
         modelled_postgres.cpp
         modelled_reservations.cpp

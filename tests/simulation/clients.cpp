@@ -62,7 +62,7 @@ void World::place_order() {
 
 /// Some transactions wait for locks, and some join those that a client has.
 void World::add_locks(core::BeginRequest& begin) {
-    if (!timeline_.chance(250)) {
+    if (exempt::unnoticed_loss.covers(only_commits_) || !timeline_.chance(250)) {
         return;
     }
     for (const char* name : {"stock", "prices", "customer"}) {
@@ -89,7 +89,7 @@ World::Order World::make_order(const std::string& name) {
         timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
     order.begin.timeout = std::chrono::milliseconds{timeline_.between(500, 8'000)};
     order.begin.wait_for = static_cast<core::WaitFor>(timeline_.pick(3));
-    if (timeline_.chance(plain_ ? 900 : 250)) {
+    if (!exempt::unnoticed_loss.covers(only_commits_) && timeline_.chance(plain_ ? 900 : 250)) {
         make_saga(order.begin);
         if (plain_) {
             make_plain(order.begin);
@@ -272,8 +272,12 @@ std::vector<std::string> World::coordinators() const {
 void World::ask_coordinator(const std::string& url, core::ClientRequest request,
                             std::function<void(const core::Reply&)> answer) {
     auto id = static_cast<log::Peer>(std::stoul(url.substr(node_url.size())));
-    if (exempt::foreign_group.covers(gone_.contains(id))) {
-        id = some_voter(); // an address outlives the node that it was given to
+    if (id == 0 || (gone_.contains(id) && exempt::without_stamps.covers(!url.contains("/v1/g/")))) {
+        id = some_voter();
+    } else if (gone_.contains(id)) { // another group has got its address
+        timeline_.after(delay(), [answer = std::move(answer),
+                                  reply = other_group_.ask(std::move(request))] { answer(reply); });
+        return;
     }
     if (id != leader()) {
         timeline_.count(Fault::inquiry_to_follower);

@@ -15,7 +15,8 @@ constexpr Milliseconds grace_of_deadline = silence_holds_up + 4'000;
 bool may_outlast_deadline(const core::Begin& begin, bool is_restored) {
     if (begin.protocol != core::Protocol::saga) {
         return exempt::waiting_single_branch.covers(
-            core::is_one_phase(begin.mode, begin.branches.size()));
+                   core::is_one_phase(begin.mode, begin.branches.size())) ||
+               exempt::unproven_abort.covers(is_restored && !core::parse_server_xid(begin.xid));
     }
     return exempt::restored_work.covers(is_restored) ||
            exempt::waiting_pivot.covers(core::SagaPlan(begin.branches).pivot() != 0);

@@ -44,11 +44,15 @@ inline constexpr Exemption confirmed_hold{"A confirmed step on `hold` stays"};
 inline constexpr Exemption refused_connection{"If that participant refuses every connection"};
 /// Each participant keeps one name, one address and one database.
 inline constexpr Exemption moved_participant{"Participants that change their address or database"};
-/// The address of a removed node leads to its own group.
-inline constexpr Exemption foreign_group{"Another group at a node's former address"};
+/// For a branch without a stamp, the address of a removed node leads to its own group.
+inline constexpr Exemption without_stamps{"Branches without a stamp"};
+/// Before all disks are emptied or put back, there are no sagas or locks, and the copy is at rest.
+inline constexpr Exemption unnoticed_loss{"Empty or old disks at all nodes, without a restore"};
+/// In a restored group, the deadline of a repeatable xid is not watched.
+inline constexpr Exemption unproven_abort{"waits until a participant shows that it may abort"};
 /// After a restore, what clients were told of lost decisions is void.
 inline constexpr Exemption lost_history{"lacks what happened after its backup"};
-/// Clients repeat only submitted sagas that the group has lost.
+/// Clients repeat lost sagas at any time, and other submissions only while all participants answer.
 inline constexpr Exemption repetition_after_restore{
     "Repeating a lost request can apply it in part"};
 /// Deadlines of sagas, locks and the order of steps and undos are not checked.

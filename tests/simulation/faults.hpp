@@ -50,6 +50,14 @@ enum class Course : std::uint8_t {
     cuts,
     /// The same in the course `restored_group`.
     cuts_restored,
+    /// All nodes come back with empty disks while branches are in doubt, and found another group.
+    empty_group,
+    /// The same with earlier copies of their disks.
+    old_disks,
+    /// Clients repeat the submissions that a restored group has lost.
+    repeated_commits,
+    /// Participants no longer reach each other at the addresses that their prepares have named.
+    moved_participants,
 };
 
 /// Each breaks one rule of docs/internals/protocols.md, outside of the code under test: a simulator

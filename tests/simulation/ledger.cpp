@@ -79,7 +79,10 @@ void Ledger::applied(const log::Entry& entry, const std::vector<core::Command>& 
 void Ledger::restored(core::SnapshotContent content) {
     was_restored_ = true;
     state_.restore(std::move(content));
-    history_.clear();
+    // Nodes with old disks apply their entries again.
+    history_.erase(state_.is_restored() ? history_.begin()
+                                        : history_.upper_bound(state_.applied_index().value()),
+                   history_.end());
     leaders_.clear();
     sagas_.restored(state_);
     std::erase_if(decisions_, [this](const auto& decision) {
@@ -119,6 +122,7 @@ void Ledger::begun(const core::Begin& begin) {
         sagas_.begun(begin);
         return;
     }
+    plans_.erase(xid); // of a lost group
     for (const core::BranchSpec& branch : begin.branches) {
         add_branch(xid, branch);
     }
@@ -257,7 +261,9 @@ void Ledger::calling(const core::ParticipantCall& call) {
     const std::string& xid = call.key.xid.value();
     const core::ClaimRecord* locks = state_.locks().find(call.key.xid);
     // Of what a lost group had done there may be no way back, whoever has its locks now.
-    const bool is_of_lost_group = was_restored_ && call.protocol == core::Protocol::saga;
+    const bool is_of_lost_group =
+        was_restored_ && (call.protocol == core::Protocol::saga ||
+                          yes_votes_[xid].contains(call.participant.value()));
     const bool begins = call.key.operation == core::Operation::prepare ||
                         call.key.operation == core::Operation::commit_one_phase;
     if (locks != nullptr && !locks->is_held && begins &&

@@ -203,7 +203,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
 }
 
 void World::send(const std::string& to, std::function<void(Participant&)> action) {
-    if (is_lost()) {
+    if (peers_have_moved_ || is_lost()) {
         return;
     }
     timeline_.after(delay(), [this, to, action = std::move(action)] {

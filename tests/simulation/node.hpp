@@ -31,6 +31,7 @@ public:
     virtual Bug bug() const = 0;
     /// See CoordinatorOptions.
     virtual core::Duration recheck_after() const = 0;
+    [[nodiscard]] virtual bool founds_with_stamps() const = 0;
     virtual void send(log::Message message) = 0;
     virtual void introduce(log::Peer to, log::Introduction introduction) = 0;
     /// The connection from that peer breaks.

@@ -1,6 +1,7 @@
 #include "tests/simulation/participant.hpp"
 
 #include "coordinator/http/calls/call_answers.hpp"
+#include "coordinator/http/calls/call_requests.hpp"
 #include "coordinator/http/transactions/transaction_replies.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
@@ -56,6 +57,10 @@ core::Duration age_in(const participant::OutboundCall& call) {
     return {};
 }
 
+core::Stamp stamp_in(std::string_view url) {
+    return core::parse_stamp(url.substr(url.rfind('/') + 1)).value_or(core::Stamp{});
+}
+
 // What a node answers to a question of a participant.
 participant::OutboundReply rendered(const core::Reply& reply) {
     transport::Response response;
@@ -67,6 +72,8 @@ participant::OutboundReply rendered(const core::Reply& reply) {
     } else if (const auto* no = std::get_if<core::Rejected>(&reply);
                no != nullptr && no->code == core::RejectCode::transaction_not_found) {
         response.status = 404;
+    } else if (no != nullptr && no->code == core::RejectCode::misdirected) {
+        response.status = 421;
     }
     return {response.status, response.body};
 }
@@ -109,7 +116,14 @@ void Participant::serve(const core::ParticipantCall& call,
                         std::function<void(core::CallResult)> answer) {
     host_.timeline().trace(static_cast<std::uint64_t>(call.key.operation) * 256 +
                            call.key.branch.value());
-    if (call.key.operation == core::Operation::seal && !knows_sagas_) {
+    if (call.ballot) {
+        const transport::OutboundRequest request = http::ballot_request(call);
+        serve(
+            PeerCall{"POST", request.target, {}, request.body},
+            [key = call.key, answer = std::move(answer)](const participant::OutboundReply& reply) {
+                answer({key, http::answer_to_ballot(reply.status, reply.body)});
+            });
+    } else if (call.key.operation == core::Operation::seal && !knows_sagas_) {
         transport::Response response;
         response.status = 404;
         answer({call.key, http::answer_from(call.key.operation, response)});
@@ -163,6 +177,7 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     if (target.starts_with(inquiry)) {
         core::InquiryRequest request{core::Xid{std::string(target.substr(inquiry.size()))}};
         request.age = age_in(call);
+        request.stamp = stamp_in(call.base_url);
         for (const auto& [name, value] : call.headers) {
             if (const auto branch = wire::decode_branch_name(value);
                 branch && name == wire::branch_header) {
@@ -194,13 +209,14 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     if (accepts) {
         host_.ask_coordinator(call.base_url,
                               core::AcceptRequest{xid, body->ballot, body->value,
-                                                  std::move(body->capability), age_in(call)},
+                                                  std::move(body->capability), age_in(call),
+                                                  stamp_in(call.base_url)},
                               hear);
     } else {
-        host_.ask_coordinator(
-            call.base_url,
-            core::PromiseRequest{xid, body->ballot, std::move(body->capability), age_in(call)},
-            hear);
+        host_.ask_coordinator(call.base_url,
+                              core::PromiseRequest{xid, body->ballot, std::move(body->capability),
+                                                   age_in(call), stamp_in(call.base_url)},
+                              hear);
     }
 }
 

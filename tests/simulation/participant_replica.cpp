@@ -20,12 +20,12 @@ constexpr std::size_t most_requests = 12; ///< at once; beyond, all workers are 
 constexpr std::size_t accounts = 5;
 constexpr std::uint64_t looks_between_forgetting = 8;
 
-RecoveryOptions recovery_options(const ReplicaHost& host) {
+RecoveryOptions recovery_options() {
     RecoveryOptions options;
     options.interval = std::chrono::milliseconds{600};
     options.grace = std::chrono::milliseconds{500};
     options.call_timeout = std::chrono::milliseconds{400};
-    options.coordinators = host.coordinators();
+    options.coordinators = {"http://node0"}; // a balancer in front of the current members
     return options;
 }
 
@@ -105,7 +105,7 @@ Replica::Replica(ReplicaHost& host)
       resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
-      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(host),
+      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
 
 std::shared_ptr<Resource> Replica::open_resource() {

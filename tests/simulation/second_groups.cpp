@@ -1,5 +1,6 @@
 // Operators who make two groups of one name. A group that starts beside another one must never
 // lead, the other one must stop, and the group that the operator keeps must go on.
+// A newly founded lone node stops only itself.
 
 #include "tests/simulation/world.hpp"
 
@@ -87,7 +88,19 @@ void World::found_beside_old_disks() {
     for (const log::VotingMember& voter : voters_) {
         timeline_.after(timeline_.pick(1'000), [this, id = voter.id] { start_node(id); });
     }
-    expect_standstill();
+    timeline_.run_until(timeline_.now() + 3'000);
+    for (const auto& one : nodes_) {
+        const bool is_alone = one->id() == founder;
+        if (one->is_up() && (one->has_rivals() != is_alone || (is_alone && one->is_serving()))) {
+            throw Violation("two groups: node " + std::to_string(one->id()) +
+                            (is_alone ? " does not stand aside" : " stops for a lone node") +
+                            describe());
+        }
+    }
+    timeline_.run_until(timeline_.now() + 20'000);
+    if (leader() == 0 || node(founder).is_serving()) {
+        throw Violation("two groups: the majority does not serve alone" + describe());
+    }
     lost_.insert(founder);
     lose_disk_of(founder);
     go_without_trouble();

@@ -239,6 +239,16 @@ void expect_no_violation(const char* course) {
     }
 }
 
+TEST(Simulation, halves_no_commit_that_the_group_has_no_record_of) {
+    for (const char* course : {"empty_group", "old_disks", "repeated_commits"}) {
+        expect_no_violation(course);
+    }
+}
+
+TEST(Simulation, ends_the_branches_of_participants_that_have_moved) {
+    expect_no_violation("moved_participants");
+}
+
 TEST(Simulation, extends_no_lease_on_old_acknowledgements) {
     expect_no_violation("slow_leader");
 }

@@ -116,43 +116,27 @@ std::optional<Bug> bug_named(std::string_view name) {
 }
 
 std::optional<Course> course_named(std::string_view name) {
-    if (name == "trouble") {
-        return Course::trouble;
-    }
-    if (name == "lost_majority") {
-        return Course::lost_majority;
-    }
-    if (name == "plain_services") {
-        return Course::plain_services;
-    }
-    if (name == "plain_restored") {
-        return Course::plain_restored;
-    }
-    if (name == "reused_saga") {
-        return Course::reused_saga;
-    }
-    if (name == "old_leader_disk") {
-        return Course::old_leader_disk;
-    }
-    if (name == "only_voter_disk") {
-        return Course::only_voter_disk;
-    }
-    if (name == "slow_leader") {
-        return Course::slow_leader;
-    }
-    if (name == "restored_everywhere") {
-        return Course::restored_everywhere;
-    }
-    if (name == "founded_beside_old_disks") {
-        return Course::founded_beside_old_disks;
-    }
-    if (name == "cuts") {
-        return Course::cuts;
-    }
-    if (name == "cuts_restored") {
-        return Course::cuts_restored;
-    }
-    return name == "restored_group" ? std::optional{Course::restored_group} : std::nullopt;
+    static const std::map<std::string_view, Course> courses{
+        {"trouble", Course::trouble},
+        {"lost_majority", Course::lost_majority},
+        {"restored_group", Course::restored_group},
+        {"plain_services", Course::plain_services},
+        {"plain_restored", Course::plain_restored},
+        {"reused_saga", Course::reused_saga},
+        {"old_leader_disk", Course::old_leader_disk},
+        {"only_voter_disk", Course::only_voter_disk},
+        {"slow_leader", Course::slow_leader},
+        {"restored_everywhere", Course::restored_everywhere},
+        {"founded_beside_old_disks", Course::founded_beside_old_disks},
+        {"cuts", Course::cuts},
+        {"cuts_restored", Course::cuts_restored},
+        {"empty_group", Course::empty_group},
+        {"old_disks", Course::old_disks},
+        {"repeated_commits", Course::repeated_commits},
+        {"moved_participants", Course::moved_participants},
+    };
+    const auto found = courses.find(name);
+    return found == courses.end() ? std::nullopt : std::optional{found->second};
 }
 
 } // namespace concordat::simulation

@@ -85,6 +85,16 @@ Figures World::run(Course course) {
     case Course::cuts_restored:
         go_with_cuts(course);
         break;
+    case Course::empty_group:
+    case Course::old_disks:
+        lose_history_unnoticed(course == Course::empty_group);
+        break;
+    case Course::repeated_commits:
+        repeat_lost_commits();
+        break;
+    case Course::moved_participants:
+        move_participants();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
@@ -101,6 +111,8 @@ Figures World::run(Course course) {
 }
 
 void World::go_through_trouble() {
+    founds_with_stamps_ = timeline_.chance(750);
+    timeline_.after(timeline_.pick(length_.cycles * length_.trouble), [this] { raise_level(); });
     bring_up();
     if (plain_) {
         go_without_trouble();
@@ -157,7 +169,9 @@ void World::lose_all_and_restore() {
     if (plain_) {
         plain_->keep_answers(); // exempt::restored_plain_calls
     }
+    founds_with_stamps_ = timeline_.chance(750);
     bring_up();
+    renew_participants();
     faults_on_ = true;
     place_orders();
     ask_for_locks();

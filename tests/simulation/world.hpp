@@ -9,7 +9,8 @@
 // sagas, and the operator who helps them; plain_sagas.cpp: the same with plain services; group.cpp:
 // members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader;
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
-// make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks.
+// make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
+// groups that lack records, and addresses that move.
 
 #include "tests/simulation/cutter.hpp"
 #include "tests/simulation/deadline_watch.hpp"
@@ -17,6 +18,7 @@
 #include "tests/simulation/ledger.hpp"
 #include "tests/simulation/locker.hpp"
 #include "tests/simulation/node.hpp"
+#include "tests/simulation/other_group.hpp"
 #include "tests/simulation/participant.hpp"
 #include "tests/simulation/plain_services.hpp"
 #include "tests/simulation/timeline.hpp"
@@ -113,6 +115,7 @@ private:
     const Weather& weather() const override { return weather_; }
     Bug bug() const override { return bug_; }
     core::Duration recheck_after() const override { return std::chrono::seconds{cutter_ ? 1 : 0}; }
+    bool founds_with_stamps() const override { return founds_with_stamps_; }
     Ledger& ledger() override { return ledger_; }
     void send(log::Message message) override;
     void introduce(log::Peer to, log::Introduction introduction) override;
@@ -150,6 +153,14 @@ private:
     void register_participants();
     [[nodiscard]] bool is_prepared(const std::string& xid) const;
     void come_to_rest();
+    // Lost histories.
+    void raise_level();
+    void renew_participants();
+    void leave_branches_in_doubt();
+    void lose_history_unnoticed(bool disks_are_empty);
+    void resolve_waits();
+    void repeat_lost_commits();
+    void move_participants();
     // Clients.
     void place_orders();
     void place_order();
@@ -276,6 +287,10 @@ private:
     Milliseconds pauses_last_until_ = 0;
     DeadlineWatch deadlines_;
     std::size_t rechecked_ = 0;
+    OtherGroup other_group_;
+    bool founds_with_stamps_ = true;
+    bool only_commits_ = false;     ///< no sagas, no locks
+    bool peers_have_moved_ = false; ///< only the group knows the participants' addresses
     bool has_had_faults_ = false;
     bool clocks_jump_ = true;
     std::map<std::pair<log::Peer, log::Peer>, bool> cuts_;

@@ -8,10 +8,10 @@ namespace concordat::cli {
 namespace {
 
 constexpr std::string_view inquiries = "/v1/inquiry/";
-constexpr std::string_view branches = "/v1/branches/";
+constexpr std::string_view branches_path = "/v1/branches/";
 
 std::string path_of(const std::string& subject, bool as_peer) {
-    return std::string(as_peer ? branches : inquiries) + subject;
+    return std::string(as_peer ? branches_path : inquiries) + subject;
 }
 
 Json object_in(const transport::Request& request) {

@@ -196,6 +196,9 @@ std::optional<Rejected> Transactions::check_begin(const BeginRequest& request) {
     if (request.xid && !parse_xid(request.xid->value())) {
         return rejected(RejectCode::invalid_request, "xid must match [A-Za-z0-9._-]{1,64}");
     }
+    if (request.xid && resolutions_.is_running(*request.xid)) {
+        return overloaded(Limit::ballot, "an operator is resolving this xid");
+    }
     const Duration timeout = request.timeout.value_or(options_.default_timeout);
     if (timeout <= Duration::zero() || timeout > options_.max_timeout) {
         return rejected(RejectCode::invalid_request, "timeout must be above 0 and at most " +
@@ -323,6 +326,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     begin.protocol = request.protocol;
     begin.mode = request.mode;
     begin.joined = request.joined;
+    begin.run = state_.stamp().run;
     begin.timeout = request.timeout.value_or(options_.default_timeout);
     begin.digest = std::move(request.digest);
     begin.idempotency_key = std::move(request.idempotency_key);

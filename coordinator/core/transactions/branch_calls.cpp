@@ -69,6 +69,7 @@ void BranchCalls::configure(const ParticipantName& participant,
     scheduler_.set_limit(participant, definition.max_concurrent_calls);
     CallLane& changed = lane(participant);
     changed.is_paused = definition.paused;
+    changed.is_awaited = definition.awaited;
     release_steps(changed);
 }
 
@@ -124,7 +125,9 @@ std::vector<ParticipantCall> BranchCalls::take() {
         VolatileBranch& branch = next->transaction->branches[next->branch.value()];
         const bool brings_result =
             branch.step == StepState::running || branch.step == StepState::reserving;
-        if (must_park(branch)) {
+        if (branch.lane->is_awaited) {
+            put_off(branch, "the group was restored, and the service has not registered here yet");
+        } else if (must_park(branch)) {
             scheduler_.park(branch);
             if (branch.lane->is_paused && branch.last_error.empty()) {
                 branch.last_error = paused_error;
@@ -198,6 +201,7 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
     call.participant = branch.spec.participant;
     call.target = definition;
     call.group = state_.group();
+    call.stamp = {state_.stamp().group, transaction.begin.run};
     call.epoch = state_.epoch();
     call.protocol = transaction.begin.protocol;
     call.traceparent = transaction.begin.traceparent;

@@ -59,6 +59,7 @@ struct CallLane {
     CallQueue parked; ///< steps that wait for the end of a cut or a pause
     bool is_cut = false;
     bool is_paused = false;
+    bool is_awaited = false;               ///< see ParticipantDefinition
     std::uint32_t throttled_in_flight = 0; ///< part of `in_flight`
     std::size_t queued = 0;                ///< in all queues
     ParticipantHealth health;

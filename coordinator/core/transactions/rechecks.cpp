@@ -240,7 +240,8 @@ void Rechecks::send(const ParticipantName& participant, Work& work,
         clear(participant);
         return;
     }
-    while (!work.waiting.empty() && work.in_flight < max_probes_in_flight &&
+    while (!known->second->awaited && !work.waiting.empty() &&
+           work.in_flight < max_probes_in_flight &&
            CallScheduler::borrow_slot(calls_.lane(participant))) {
         const CommittedBranch& commit = work.waiting.front().commit;
         ParticipantCall& call = calls.emplace_back();

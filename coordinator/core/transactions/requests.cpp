@@ -123,12 +123,13 @@ void Transactions::serve(RequestToken token, DecideRequest&& request, bool confi
         }
     } else if (!confirmed) {
         confirm(token, std::move(request));
-    } else if ((!state_.is_restored() && !left_to_peers_.contains(request.xid)) ||
+    } else if ((!state_.is_restored() && !waits_.is_left_to_peers(request.xid)) ||
                !request.by_operator || request.wanted == Outcome::committed) {
         turn_.reject(token, RejectCode::transaction_not_found, "no such transaction", request.xid);
     } else if (turn_.has_room(token)) {
         // For participants that cannot say that none of them knows the outcome.
         registry_.audit(std::move(request.who), "abort", request.xid.value(), request.why);
+        waits_.erase(request.xid);
         propose_tombstone(request.xid, DecisionReason::operator_aborted, std::move(request.why));
         answer_later(token, request.xid);
     }

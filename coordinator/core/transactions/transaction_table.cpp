@@ -112,8 +112,9 @@ Applied TransactionTable::take(LogIndex index, Decide&& decide) {
     TransactionRecord* record = find_to_change(decide.xid);
     if (record == nullptr) {
         // A commit of something that is unknown was decided otherwise and forgotten meanwhile.
-        return decide.outcome == Outcome::aborted ? make_tombstone(index, std::move(decide))
-                                                  : no_effect();
+        return decide.outcome == Outcome::aborted || decide.resolves
+                   ? make_tombstone(index, std::move(decide))
+                   : no_effect();
     }
     const bool too_late_to_abort = record->state == TransactionState::precommitted &&
                                    decide.outcome == Outcome::aborted &&
@@ -169,8 +170,10 @@ Applied TransactionTable::make_tombstone(LogIndex index, Decide&& decide) {
     record.begun_index = index;
     record.changed_index = index;
     const WallTime at = decide.at;
+    record.begin.run = decide.run;
+    move_to(record, decide.outcome == Outcome::aborted ? TransactionState::aborting
+                                                       : TransactionState::committing);
     record.decision = std::move(decide);
-    move_to(record, TransactionState::aborting);
     finish(place, at);
     return {Applied::Effect::changed, &record};
 }

@@ -36,7 +36,9 @@ Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState
       lists_(leader_context()),
       census_(leader_context()),
       cuts_(leader_context(), calls_, life_),
-      rechecks_(leader_context(), calls_, registry) {}
+      rechecks_(leader_context(), calls_, registry),
+      waits_(leader_context()),
+      resolutions_(leader_context(), waits_, two_phase_, registry) {}
 
 Driver& Transactions::driver_of(Protocol protocol) noexcept {
     switch (protocol) {
@@ -146,6 +148,8 @@ void Transactions::entry_applied() {
 void Transactions::answered(CallResult& result) {
     if (result.key.attempt == recheck_attempt) {
         rechecks_.answered(result);
+    } else if (result.key.attempt >= first_resolution_attempt) {
+        resolutions_.answered(result);
     } else if (VolatileBranch* branch = calls_.answered(result)) {
         rechecks_.observe(*branch, result);
         branch->transaction->driver->answered(*branch, result);
@@ -156,6 +160,7 @@ std::vector<ParticipantCall> Transactions::take_calls() {
     cuts_.advance();
     std::vector<ParticipantCall> calls = calls_.take();
     rechecks_.take_calls(calls);
+    resolutions_.take_calls(calls);
     return calls;
 }
 
@@ -165,6 +170,7 @@ void Transactions::begin_leadership() {
     in_office_since_ = turn_.now();
     sequence_ = options_.has_random_sequences ? random_sequence(capabilities_) : 0;
     calls_.begin_leadership();
+    waits_.begin_leadership();
     std::vector<const TransactionRecord*> unfinished;
     unfinished.reserve(state_.transactions().unfinished().size());
     for (const std::string_view xid : state_.transactions().unfinished()) {
@@ -190,7 +196,7 @@ void Transactions::end_leadership() {
     census_.end_leadership();
     cuts_.end_leadership();
     rechecks_.end_leadership();
-    left_to_peers_.clear();
+    resolutions_.end_leadership();
     live_.clear();
 }
 
@@ -233,7 +239,7 @@ CoordinatorFigures Transactions::figures() const {
     figures.queued_calls = calls_.queued();
     figures.steps_in_doubt = sagas_.in_doubt();
     figures.steps_needing_help = sagas_.needing_help() + sagas_.in_doubt();
-    figures.needing_attention = live_.needing_attention();
+    figures.needing_attention = live_.needing_attention() + waits_.needing_attention();
     if (const auto full = reached_limit(); turn_.is_serving() && full) {
         figures.refuses = full->detail;
     }

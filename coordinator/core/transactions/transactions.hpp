@@ -4,7 +4,7 @@
 // the work of the Driver of its protocol, of WaitingClients and BranchCalls.
 //
 //   transactions.cpp: events of the log, of time, of leadership; begin.cpp: a new transaction, or
-//   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get and inquiry;
+//   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get; inquiries.cpp;
 //   saga/requests.cpp: steps; saga/answer_requests.cpp: what became of calls of plain services;
 //   quorum/acceptor.cpp: the coordinator group as an acceptor; summary_request.cpp: the summary
 
@@ -16,6 +16,7 @@
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/quorum/driver.hpp"
 #include "coordinator/core/transactions/rechecks.hpp"
+#include "coordinator/core/transactions/resolutions.hpp"
 #include "coordinator/core/transactions/saga/driver.hpp"
 #include "coordinator/core/transactions/transaction_lists.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
@@ -27,7 +28,6 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
-#include <unordered_set>
 #include <vector>
 
 namespace concordat::core {
@@ -63,6 +63,10 @@ public:
     void serve(RequestToken token, const CutStateRequest& request) { cuts_.serve(token, request); }
     void serve(RequestToken token, RecheckRequest&& request) {
         rechecks_.serve(token, std::move(request));
+    }
+    void serve(RequestToken token, const ListWaitsRequest&) { turn_.reply(token, waits_.list()); }
+    void serve(RequestToken token, ResolveRequest&& request) {
+        resolutions_.serve(token, std::move(request));
     }
     void forget(RequestToken token);
 
@@ -146,11 +150,18 @@ private:
     [[nodiscard]] const TransactionRecord* find_or_remember(const Xid& xid);
     /// Whether the name of a branch of this age may have been dropped.
     [[nodiscard]] bool may_have_forgotten(Duration age) const;
+    [[nodiscard]] bool is_of_other_group(const Stamp& stamp) const;
+    [[nodiscard]] static bool holds_for(const TransactionRecord& record,
+                                        std::optional<Outcome> outcome, const Stamp& stamp);
+    // True: the inquiry has its answer.
+    [[nodiscard]] bool refuses_stranger(RequestToken token, const InquiryRequest& request);
+    [[nodiscard]] bool leaves_to_peers(RequestToken token, const InquiryRequest& request);
     void inquire_about_unknown(RequestToken token, const InquiryRequest& request);
-    void inquire_later(RequestToken token, const Xid& xid);
+    void inquire_later(RequestToken token, const InquiryRequest& request);
 
     /// The abort of a transaction that is not known.
-    void propose_tombstone(const Xid& xid, DecisionReason reason, std::string detail);
+    void propose_tombstone(const Xid& xid, DecisionReason reason, std::string detail,
+                           RunId run = {});
 
     template <class Request>
     void promise_or_accept(RequestToken token, const Request& request);
@@ -180,8 +191,8 @@ private:
     WaitCensus census_;
     Cuts cuts_;
     Rechecks rechecks_;
-    /// Unknown xids whose inquiries were left to the peers. An operator may abort them.
-    std::unordered_set<Xid> left_to_peers_;
+    WaitList waits_;
+    Resolutions resolutions_;
     /// Whose BEGIN is not applied yet. Keys are views of the transactions' own.
     std::unordered_map<std::string_view, VolatileTransaction*> keys_in_flight_;
     std::uint64_t sequence_ = 0; ///< of server-made xids in this epoch

@@ -8,6 +8,7 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/timer_queue.hpp"
 #include "coordinator/core/transactions/call_scheduler.hpp"
+#include "coordinator/core/transactions/quorum/leader_ballot.hpp"
 #include "coordinator/core/transactions/saga/saga.hpp"
 #include "coordinator/core/transactions/two_phase/vote_state.hpp"
 #include "coordinator/core/turn.hpp"
@@ -31,6 +32,7 @@ enum class Stage : std::uint8_t {
     open,          ///< interactive: branches may still be enlisted
     preparing,     ///< votes are collected
     one_phase,     ///< the single participant decides by itself
+    sealing,       ///< it is to abort, and a lost group may have committed it
     precommitting, ///< quorum 3PC: accepts are collected
     stepping,      ///< saga: step after step is done
     delivering,    ///< decided; acknowledgements are collected
@@ -136,6 +138,7 @@ struct VolatileTransaction {
     bool one_phase_sent = false;     ///< the participant may have committed by itself
     bool precommit_proposed = false; ///< from now on no unilateral abort
     bool superseded = false;         ///< quorum 3PC: a participant promised more than ballot 0
+    bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
     bool decision_proposed = false;
     bool end_proposed = false;
     bool in_order = false; ///< its branches are prepared one after another
@@ -158,8 +161,9 @@ struct VolatileTransaction {
     std::size_t result_bytes = 0;  ///< sagas: part of kept_bytes
     std::vector<VolatileBranch> branches;
     std::unique_ptr<Saga> saga; ///< sagas only
-    /// One-phase: an abort that waits until the branch is sealed.
+    /// An abort that waits until a branch is sealed.
     std::unique_ptr<TurnedBack> wanted_abort;
+    std::unique_ptr<LeaderBallot> ballot; ///< quorum 3PC, once ballot 0 is outbid
     std::vector<Waiter> waiters;
     std::vector<CompactEvent> events;
     std::vector<std::string> details;

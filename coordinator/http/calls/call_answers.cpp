@@ -217,6 +217,21 @@ CallAnswer answer_from(core::Operation operation, const transport::Response& res
     return answer_from(operation, *answer);
 }
 
+CallAnswer answer_to_ballot(int status, std::string_view body) {
+    const auto answer = wire::decode_ballot_answer(body);
+    if (status != 200 || !answer) {
+        return unknown(status_text(status) + " without an answer to the ballot");
+    }
+    if (answer->outcome) {
+        return Result::Decided{*answer->outcome, {}};
+    }
+    Result::Balloted balloted{answer->granted, answer->promised};
+    if (answer->accepted_ballot && answer->accepted_value) {
+        balloted.accepted.emplace(*answer->accepted_ballot, *answer->accepted_value);
+    }
+    return balloted;
+}
+
 std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& operations,
                                            const transport::Response& response) {
     std::vector<CallAnswer> out;

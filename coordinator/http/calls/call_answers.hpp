@@ -32,6 +32,8 @@ using CallAnswer = core::CallResult::Answer;
 [[nodiscard]] CallAnswer answer_from(core::Operation operation,
                                      const transport::Response& response);
 
+[[nodiscard]] CallAnswer answer_to_ballot(int status, std::string_view body);
+
 /// The answers to a batch, in its order; `operations` says what was asked.
 [[nodiscard]] std::vector<CallAnswer>
 answers_from_batch(const std::vector<core::Operation>& operations,

@@ -17,7 +17,8 @@ namespace {
 /// needs a place, and the prepares that wait for these locks can take all places.
 bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
     const core::Operation operation = call.key.operation;
-    return operation == core::Operation::seal || call.plain || has_metadata_headers(call) ||
+    return operation == core::Operation::seal || call.plain || call.ballot ||
+           has_metadata_headers(call) ||
            (form == BatchForm::requests && operation == core::Operation::prepare);
 }
 

@@ -3,6 +3,36 @@
 #include "coordinator/http/calls/call_payloads.hpp"
 
 namespace concordat::http {
+namespace {
+
+/// Participants of all versions store these URLs, and append their own path.
+std::vector<std::string> stamped(const std::vector<std::string>& nodes, const core::Stamp& stamp) {
+    if (stamp.empty()) {
+        return nodes;
+    }
+    constexpr std::string_view prefix = "/v1/g/";
+    const std::string text = core::to_text(stamp);
+    std::vector<std::string> urls(nodes.size());
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        urls[i].reserve(nodes[i].size() + prefix.size() + text.size());
+        urls[i].append(nodes[i], 0, nodes[i].find_last_not_of('/') + 1).append(prefix).append(text);
+    }
+    return urls;
+}
+
+} // namespace
+
+transport::OutboundRequest ballot_request(const core::ParticipantCall& call) {
+    const wire::BallotRequest body{call.key.xid.value(), call.key.branch.value(),
+                                   call.ballot.value_or(Ballot{}), call.value, call.capability};
+    transport::OutboundRequest request;
+    request.target = "/v1/branches/" + body.xid + "/" + std::to_string(body.branch) +
+                     (call.value ? "/ballots/accept" : "/ballots/promise");
+    request.body = wire::encode(body);
+    request.timeout = std::chrono::ceil<std::chrono::milliseconds>(call.timeout);
+    return request;
+}
+
 wire::BranchRequest branch_request(const core::ParticipantCall& call,
                                    const std::vector<std::string>& coordinators) {
     wire::BranchRequest request;
@@ -27,7 +57,7 @@ wire::BranchRequest branch_request(const core::ParticipantCall& call,
         request.coordinator_is_acceptor = call.coordinator_is_acceptor;
         request.joined = call.joined;
         request.capability = call.capability;
-        request.coordinators = coordinators;
+        request.coordinators = stamped(coordinators, call.stamp);
     }
     request.reason = call.reason;
     return request;

@@ -6,6 +6,7 @@
 // Threading: pure.
 
 #include "coordinator/core/participant_calls.hpp"
+#include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 
 #include <string>
@@ -16,5 +17,7 @@ namespace concordat::http {
 /// `coordinators`: base URLs at which the participant may inquire; told with PREPARE only.
 [[nodiscard]] wire::BranchRequest branch_request(const core::ParticipantCall& call,
                                                  const std::vector<std::string>& coordinators);
+/// Of a call that has a ballot.
+[[nodiscard]] transport::OutboundRequest ballot_request(const core::ParticipantCall& call);
 
 } // namespace concordat::http

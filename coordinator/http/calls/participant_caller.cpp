@@ -164,10 +164,23 @@ ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOption
       options_(std::move(options)),
       sink_(std::move(sink)),
       troubles_(std::move(troubles)),
+      coordinators_(std::make_shared<const std::vector<std::string>>(options_.coordinators)),
       group_secret_(options_.group_secret),
       secret_headers_(options_.secret_headers, std::move(file_problems)),
       client_(threads, client_options(options_, true)),
       single_use_client_(threads, client_options(options_, false)) {}
+
+void ParticipantCaller::name_coordinators(std::vector<std::string> urls) {
+    const std::lock_guard lock(mutex_);
+    if (urls != *coordinators_) {
+        coordinators_ = std::make_shared<const std::vector<std::string>>(std::move(urls));
+    }
+}
+
+std::shared_ptr<const std::vector<std::string>> ParticipantCaller::coordinators() {
+    const std::lock_guard lock(mutex_);
+    return coordinators_;
+}
 
 void ParticipantCaller::replace_secret(std::string group_secret) {
     const std::lock_guard lock(mutex_);
@@ -295,10 +308,13 @@ void ParticipantCaller::send_group(CallGroup group) {
 }
 
 void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall& call) {
-    const wire::BranchRequest body = branch_request(call, options_.coordinators);
+    const wire::BranchRequest body = branch_request(call, *coordinators());
     Asked asked{.participant = call.participant.value(), .keys = {}, .spans = {}};
     asked.spans.push_back(begin_span(call));
-    transport::OutboundRequest request = single_request(call, body, asked.spans.front().context());
+    transport::OutboundRequest request =
+        call.ballot ? ballot_request(call)
+                    : single_request(call, body, asked.spans.front().context());
+    asked.is_ballot = call.ballot.has_value();
     request.target.insert(0, target->url.base_path);
     asked.keys.push_back(std::move(call.key));
     CONCORDAT_FAILPOINT("leader.send.*.before", name_of(body.operation));
@@ -345,8 +361,9 @@ void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, Batc
     traces.reserve(calls.size());
     asked.keys.reserve(calls.size());
     asked.spans.reserve(calls.size());
+    const auto urls = coordinators();
     for (core::ParticipantCall* call : calls) {
-        bodies.push_back(branch_request(*call, options_.coordinators));
+        bodies.push_back(branch_request(*call, *urls));
         asked.spans.push_back(begin_span(*call));
         asked.keys.push_back(std::move(call->key));
         traces.push_back(asked.spans.back().context());
@@ -403,6 +420,9 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
             results.push_back(
                 {std::move(key), std::move(answer), result.error().effect != Effect::none});
         }
+    } else if (asked.is_ballot) {
+        results.push_back(
+            {std::move(keys.front()), answer_to_ballot(result->status, result->body)});
     } else if (asked.batch) {
         Operations operations;
         operations.reserve(keys.size());

@@ -95,10 +95,8 @@ public:
     ParticipantCaller(const ParticipantCaller&) = delete;
     ParticipantCaller& operator=(const ParticipantCaller&) = delete;
 
-    /// Replaces CallerOptions::coordinators. Only before the first call().
-    void name_coordinators(std::vector<std::string> urls) {
-        options_.coordinators = std::move(urls);
-    }
+    /// Replaces CallerOptions::coordinators. Any thread.
+    void name_coordinators(std::vector<std::string> urls);
     /// All calls of one turn. Every call leads to exactly one result, unless stop() came first.
     void call(std::vector<core::ParticipantCall> calls);
     [[nodiscard]] CallerFigures figures() const;
@@ -129,12 +127,14 @@ private:
         std::vector<core::CallKey> keys;
         std::vector<tracing::Span> spans; ///< of the operations
         bool batch = false;
+        bool is_ballot = false;
         std::unique_ptr<const plain::Function> function{}; ///< of a plain service
         std::shared_ptr<const core::PlainInput> plain{};
         CircuitBreaker::Clock::time_point called = CircuitBreaker::Clock::now();
     };
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
+    [[nodiscard]] std::shared_ptr<const std::vector<std::string>> coordinators();
     void send_group(CallGroup group);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);
@@ -160,11 +160,12 @@ private:
     void deliver(std::vector<core::CallResult> results);
 
     transport::IoThreads& threads_;
-    CallerOptions options_; ///< constant from the first call on
+    const CallerOptions options_;
     const ResultSink sink_;
     const TroubleSink troubles_;
     std::mutex mutex_;
     std::map<std::string, TargetPtr> targets_; ///< by place_of()
+    std::shared_ptr<const std::vector<std::string>> coordinators_;
     std::string group_secret_;
     std::map<std::string, std::string> authorizations_; ///< made of it, by participant
     // Delivering and stopping exclude each other, so that no result comes after stop().

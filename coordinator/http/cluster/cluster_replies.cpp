@@ -1,5 +1,6 @@
 #include "coordinator/http/cluster/cluster_replies.hpp"
 
+#include "coordinator/core/levels.hpp"
 #include "coordinator/http/access.hpp"
 #include "coordinator/http/reply_text.hpp"
 
@@ -44,6 +45,18 @@ void append_node(std::string& out, const NodeView& node) {
         writer.number("level", *node.level);
     }
     writer.end();
+}
+
+void append_version_and_level(wire::ObjectWriter& writer, const ClusterView& view) {
+    writer.text("version", view.version);
+    writer.number("level", view.level);
+    writer.number("newest_level", core::known_level());
+    if (!view.stamp.empty()) {
+        writer.text("stamp", core::to_text(view.stamp));
+    }
+    if (view.is_dev) {
+        writer.boolean("is_dev", true);
+    }
 }
 
 } // namespace
@@ -109,8 +122,7 @@ transport::Response render_cluster(const ClusterView& view, int status) {
     if (!view.advice.empty()) {
         writer.text("advice", view.advice);
     }
-    writer.text("version", view.version);
-    writer.number("level", view.level);
+    append_version_and_level(writer, view);
     append_list(out, writer, "nodes", view.nodes,
                 [&out](const NodeView& node) { append_node(out, node); });
     if (!view.strangers.empty()) {

@@ -1,5 +1,7 @@
 #include "coordinator/http/cluster/cluster_requests.hpp"
 
+#include "coordinator/core/levels.hpp"
+
 #include <utility>
 
 namespace concordat::http {
@@ -42,6 +44,30 @@ Decoded<MemberBody> decode_member(std::string_view body) {
         reader.complain_about("id", "is missing");
     }
     return finished(reader, std::move(out));
+}
+
+Decoded<std::string> decode_level(std::string_view body) {
+    wire::JsonReader reader(body);
+    std::string reason;
+    bool has_level = false;
+    const bool is_object = reader.object([&](std::string_view key) {
+        if (key == "level") {
+            has_level = true;
+            const auto level = reader.integer(0, UINT32_MAX);
+            if (level && *level != core::level_of_0_6) {
+                reader.complain(
+                    "must be 6: lower levels rise with their first use, and none falls");
+            }
+        } else if (key == "reason") {
+            read_text(reader, reason, max_reason_length);
+        } else {
+            reader.unknown_member();
+        }
+    });
+    if (is_object && !has_level) {
+        reader.complain_about("level", "is missing");
+    }
+    return finished(reader, std::move(reason));
 }
 
 } // namespace concordat::http

@@ -26,4 +26,7 @@ struct MemberBody {
 };
 [[nodiscard]] Decoded<MemberBody> decode_member(std::string_view body);
 
+/// {level, reason?}; returns the reason.
+[[nodiscard]] Decoded<std::string> decode_level(std::string_view body);
+
 } // namespace concordat::http

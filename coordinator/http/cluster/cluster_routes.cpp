@@ -1,3 +1,4 @@
+#include "coordinator/core/levels.hpp"
 #include "coordinator/http/api.hpp"
 #include "coordinator/http/cluster/cluster_replies.hpp"
 #include "coordinator/http/cluster/cluster_requests.hpp"
@@ -158,6 +159,22 @@ void handle_remove_member(Api& api, const ExchangePtr& exchange) {
     change_member(api, exchange, core::NodeId{node}, false, std::move(reason));
 }
 
+transport::Response render_level(const core::Acknowledged&) {
+    transport::Response response;
+    response.body = R"({"level":)" + std::to_string(core::level_of_0_6) + "}";
+    return response;
+}
+
+void handle_level(Api& api, const ExchangePtr& exchange) {
+    auto reason = decode_level(exchange->request.body);
+    if (!reason) {
+        api.refuse(*exchange, std::move(reason.error()));
+        return;
+    }
+    api.ask<render_level>(exchange,
+                          core::RaiseLevelRequest{exchange->caller.name, std::move(*reason)});
+}
+
 void handle_drain(Api& api, const ExchangePtr& exchange) {
     auto reason = decode_reason(exchange->request.body);
     if (!reason) {
@@ -288,6 +305,7 @@ constexpr std::array cluster_table{
     Route{"GET", "/v1/cluster", observers, handle_cluster, true},
     Route{"GET", "/v1/history", observers, handle_history, true},
     Route{"POST", "/v1/cluster/transfer", operators, handle_transfer},
+    Route{"PUT", "/v1/cluster/level", operators, handle_level},
     Route{"POST", "/v1/cluster/members", operators, handle_add_member},
     Route{"DELETE", "/v1/cluster/members/{id}", operators, handle_remove_member, true},
     Route{"GET", "/v1/node/state", operators, handle_state, true},

@@ -61,6 +61,9 @@ void append_participant(std::string& out, const core::ParticipantName& name,
     }
     writer.text("call_timeout", wire::format_duration(definition.call_timeout));
     writer.number("max_concurrent_calls", definition.max_concurrent_calls);
+    if (definition.awaited) {
+        writer.boolean("awaited", true);
+    }
     if (definition.paused) {
         writer.boolean("paused", true);
     }

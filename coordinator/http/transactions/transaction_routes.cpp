@@ -5,6 +5,7 @@
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/request_headers.hpp"
 #include "coordinator/http/transactions/list_query.hpp"
+#include "coordinator/http/transactions/path_parameters.hpp"
 #include "coordinator/http/transactions/saga_requests.hpp"
 #include "coordinator/http/transactions/transaction_replies.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
@@ -82,19 +83,6 @@ transport::Response render_hooked(const core::Acknowledged&) {
     transport::Response response;
     response.body = "{}"; // some services take no other status than 200 for a success
     return response;
-}
-
-/// The xid of the path, or nothing after a refusal.
-std::optional<core::Xid> path_xid(Api& api, Exchange& exchange) {
-    auto xid = core::parse_xid(exchange.parameter);
-    if (!xid) {
-        Problem problem;
-        problem.code = ProblemCode::invalid_request;
-        problem.detail = "an xid matches [A-Za-z0-9._-]{1,64}";
-        exchange.parameter.clear();
-        api.refuse(exchange, std::move(problem));
-    }
-    return xid;
 }
 
 /// How long the core holds the answer: what the client prefers, within the limit.
@@ -391,7 +379,8 @@ core::Duration branch_age(const Exchange& exchange) {
 
 void handle_inquiry(Api& api, const ExchangePtr& exchange) {
     auto xid = path_xid(api, *exchange);
-    if (!xid) {
+    const auto stamp = xid ? path_stamp(api, *exchange) : std::nullopt;
+    if (!xid || !stamp) {
         return;
     }
     core::InquiryRequest request{std::move(*xid)};
@@ -405,6 +394,7 @@ void handle_inquiry(Api& api, const ExchangePtr& exchange) {
         request.branch = core::BranchNumber{name->branch};
         request.participant = core::ParticipantName{std::move(name->participant)};
     }
+    request.stamp = *stamp;
     request.age = branch_age(*exchange);
     request.peers_are_undecided =
         exchange->request.headers.find(wire::peers_header) == wire::peers_are_undecided;
@@ -413,7 +403,8 @@ void handle_inquiry(Api& api, const ExchangePtr& exchange) {
 
 void handle_promise(Api& api, const ExchangePtr& exchange) {
     auto xid = path_xid(api, *exchange);
-    if (!xid) {
+    const auto stamp = xid ? path_stamp(api, *exchange) : std::nullopt;
+    if (!xid || !stamp) {
         return;
     }
     auto body = decode_promise(exchange->request.body);
@@ -423,12 +414,13 @@ void handle_promise(Api& api, const ExchangePtr& exchange) {
     }
     api.ask<render_acceptor>(exchange, core::PromiseRequest{std::move(*xid), body->ballot,
                                                             std::move(body->capability),
-                                                            branch_age(*exchange)});
+                                                            branch_age(*exchange), *stamp});
 }
 
 void handle_accept(Api& api, const ExchangePtr& exchange) {
     auto xid = path_xid(api, *exchange);
-    if (!xid) {
+    const auto stamp = xid ? path_stamp(api, *exchange) : std::nullopt;
+    if (!xid || !stamp) {
         return;
     }
     auto body = decode_accept(exchange->request.body);
@@ -438,7 +430,12 @@ void handle_accept(Api& api, const ExchangePtr& exchange) {
     }
     api.ask<render_acceptor>(exchange, core::AcceptRequest{std::move(*xid), body->ballot,
                                                            body->value, std::move(body->capability),
-                                                           branch_age(*exchange)});
+                                                           branch_age(*exchange), *stamp});
+}
+
+constexpr Route with_stamp(Route route) {
+    route.takes_stamp = true;
+    return route;
 }
 
 constexpr std::array transaction_table{
@@ -456,9 +453,9 @@ constexpr std::array transaction_table{
     Route{"POST", "/v1/transactions/{xid}/answer", operators, handle_answer},
     Route{"POST", "/v1/hooks/{xid}", anyone, handle_hook, true},
     Route{"PUT", "/v1/hooks/{xid}", anyone, handle_hook, true},
-    Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry},
-    Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise},
-    Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept},
+    with_stamp(Route{"GET", "/v1/inquiry/{xid}", inquirers, handle_inquiry}),
+    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/promise", inquirers, handle_promise}),
+    with_stamp(Route{"POST", "/v1/transactions/{xid}/ballots/accept", inquirers, handle_accept}),
 };
 
 } // namespace

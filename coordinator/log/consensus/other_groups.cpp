@@ -41,14 +41,17 @@ bool are_of_one_group(const Introduction& one, const Introduction& other) {
     return have_met_one_disk || names(one, other.id) || names(other, one.id);
 }
 
-void OtherGroups::hear(const Introduction& stranger, Index last_index, Milliseconds now) {
+void OtherGroups::hear(const Introduction& stranger, Index last_index, Milliseconds now,
+                       bool is_alone) {
     expire(now);
     const NodeName node = node_of(stranger.id);
     if (strangers_.size() < most_strangers || strangers_.contains(node)) {
         const Index index = stranger.known_members.index;
         // Every index is later than the empty log of a learner, also those of its own group.
         strangers_[node] = {stranger.id, stranger.known_members, now,
-                            last_index > 0 && index >= beyond_the_past && index > last_index};
+                            last_index > 0 && index >= beyond_the_past && index > last_index,
+                            !is_alone && std::ranges::count_if(stranger.known_members.members,
+                                                               &VotingMember::votes) == 1};
         find_rivals();
     }
 }
@@ -81,7 +84,7 @@ bool OtherGroups::has_majority(const KnownMembers& group) const {
 void OtherGroups::find_rivals() {
     rivals_.clear();
     for (const auto& [node, stranger] : strangers_) {
-        if (stranger.is_restored_later || has_majority(stranger.group)) {
+        if (stranger.is_restored_later || (!stranger.is_ignored && has_majority(stranger.group))) {
             rivals_.push_back(node);
         }
     }

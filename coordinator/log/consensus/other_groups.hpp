@@ -12,6 +12,9 @@
 // aside. Both groups do so, because only an operator knows which one is right. One node of a group
 // that was restored later is a rival too: an operator has given this node's group up.
 //
+// A newly founded group of one voter is most likely a machine that has lost its disk and its list
+// of members. A larger group ignores it, so only the lone node stands aside.
+//
 // Threading: none; one caller at a time. The simulator runs the same object.
 
 #include "coordinator/log/consensus/consensus.hpp"
@@ -28,8 +31,9 @@ namespace concordat::log {
 class OtherGroups {
 public:
     /// The word of a node that are_of_one_group() does not count to this node's group.
-    /// `last_index`: of this node's log.
-    void hear(const Introduction& stranger, Index last_index, Milliseconds now);
+    /// `last_index`: of this node's log. `is_alone`: this node is the only voter of its group.
+    void hear(const Introduction& stranger, Index last_index, Milliseconds now,
+              bool is_alone = false);
     /// The node has an empty disk by now, or belongs to this node's group.
     void forget(NodeName node);
     /// Forgets silent strangers. Rivals stay: they may go on behind a partition.
@@ -47,6 +51,7 @@ private:
         KnownMembers group;
         Milliseconds heard_at = 0;
         bool is_restored_later = false;
+        bool is_ignored = false;
     };
     [[nodiscard]] bool has_majority(const KnownMembers& group) const;
     void find_rivals();

@@ -70,6 +70,12 @@ struct CommandWriter {
         out.mutable_leader_epoch()->set_leader(epoch.leader.value());
         out.mutable_leader_epoch()->set_nonce(epoch.nonce);
         out.mutable_leader_epoch()->set_group(epoch.group.value());
+        out.mutable_leader_epoch()->set_keeps_run(epoch.keeps_run);
+    }
+    void operator()(const core::RaiseLevel& raised) const {
+        out.mutable_raise_level()->set_group(raised.stamp.group.value());
+        out.mutable_raise_level()->set_run(raised.stamp.run.value());
+        out.mutable_raise_level()->set_at_ms(to_milliseconds(raised.at));
     }
     void operator()(const core::ReadBarrier&) const { out.mutable_read_barrier(); }
     void operator()(const core::PutParticipant& participant) const {
@@ -131,6 +137,10 @@ void clear_for(const core::Command& next, wire::Command& out) {
     }
 }
 
+core::RaiseLevel raise_of(const wire::RaiseLevel& raised) {
+    return {{core::GroupId{raised.group()}, core::RunId{raised.run()}}, wall_time(raised.at_ms())};
+}
+
 core::Command extract(wire::Command& command, Checked& check) {
     switch (command.kind_case()) {
     case wire::Command::kBegin:
@@ -148,9 +158,11 @@ core::Command extract(wire::Command& command, Checked& check) {
         return core::End{core::Xid{std::move(*command.mutable_end()->mutable_xid())},
                          wall_time(command.end().at_ms())};
     case wire::Command::kLeaderEpoch:
-        return core::LeaderEpoch{core::NodeId{command.leader_epoch().leader()},
-                                 command.leader_epoch().nonce(),
-                                 core::GroupId{command.leader_epoch().group()}};
+        return core::LeaderEpoch{
+            core::NodeId{command.leader_epoch().leader()}, command.leader_epoch().nonce(),
+            core::GroupId{command.leader_epoch().group()}, command.leader_epoch().keeps_run()};
+    case wire::Command::kRaiseLevel:
+        return raise_of(command.raise_level());
     case wire::Command::kReadBarrier:
         return core::ReadBarrier{};
     case wire::Command::kPutParticipant:

@@ -208,6 +208,15 @@ public:
         case wire::Snapshot::kGroupFieldNumber:
             content_.group = core::GroupId{value};
             break;
+        case wire::Snapshot::kStampGroupFieldNumber:
+            content_.stamp.group = core::GroupId{value};
+            break;
+        case wire::Snapshot::kStampRunFieldNumber:
+            content_.stamp.run = core::RunId{value};
+            break;
+        case wire::Snapshot::kRestoredAtMsFieldNumber:
+            content_.restored_at = wall_time(static_cast<std::int64_t>(value));
+            break;
         case wire::Snapshot::kLastClaimFieldNumber:
             content_.last_claim = value;
             break;
@@ -283,6 +292,20 @@ void put_locks(const core::SnapshotContent& content, wire::Snapshot& part,
     });
 }
 
+void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
+    part.set_applied_index(content.applied_index.value());
+    part.set_epoch(content.epoch.value());
+    part.set_leader(content.leader.value());
+    part.set_closed_below(content.closed_below.value());
+    part.set_restored(content.restored);
+    part.set_group(content.group.value());
+    part.set_last_claim(content.last_claim);
+    part.set_last_token(content.last_token);
+    part.set_stamp_group(content.stamp.group.value());
+    part.set_stamp_run(content.stamp.run.value());
+    part.set_restored_at_ms(to_milliseconds(content.restored_at));
+}
+
 /// Calls `take` with partial messages whose encodings, one after the other, are the snapshot's.
 template <class Take>
 void for_each_part(const core::SnapshotContent& content, const TermStarts& terms,
@@ -297,14 +320,7 @@ void for_each_part(const core::SnapshotContent& content, const TermStarts& terms
         part.mutable_terms()->add_indexes(start.index);
     }
     hand_over();
-    part.set_applied_index(content.applied_index.value());
-    part.set_epoch(content.epoch.value());
-    part.set_leader(content.leader.value());
-    part.set_closed_below(content.closed_below.value());
-    part.set_restored(content.restored);
-    part.set_group(content.group.value());
-    part.set_last_claim(content.last_claim);
-    part.set_last_token(content.last_token);
+    put_numbers(content, part);
     hand_over();
     const auto put_transaction = [&](const auto& record) {
         put(*record, *part.add_transactions());

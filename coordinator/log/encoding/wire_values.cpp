@@ -202,6 +202,7 @@ void put(const core::Begin& begin, wire::Begin& out) {
     out.set_created_at_ms(to_milliseconds(begin.created_at));
     out.set_capability(begin.capability);
     out.set_joined(begin.joined);
+    out.set_run(begin.run.value());
 }
 
 void put(const core::Decide& decide, wire::Decide& out) {
@@ -213,6 +214,8 @@ void put(const core::Decide& decide, wire::Decide& out) {
         out.add_without_effect(branch.value());
     }
     out.set_at_ms(to_milliseconds(decide.at));
+    out.set_run(decide.run.value());
+    out.set_resolves(decide.resolves);
 }
 
 void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinition& out) {
@@ -231,6 +234,8 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
         }
     }
     out.set_paused(definition.paused);
+    out.set_renews(definition.renews);
+    out.set_awaited(definition.awaited);
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
         item.set_key(key);
@@ -308,6 +313,7 @@ core::Begin extract(wire::Begin& begin, Checked& check) {
     result.created_at = wall_time(begin.created_at_ms());
     result.capability = std::move(*begin.mutable_capability());
     result.joined = begin.joined();
+    result.run = core::RunId{begin.run()};
     return result;
 }
 
@@ -324,6 +330,8 @@ core::Decide extract(wire::Decide& decide, Checked& check) {
         result.without_effect.emplace_back(static_cast<std::uint16_t>(branch));
     }
     result.at = wall_time(decide.at_ms());
+    result.run = core::RunId{decide.run()};
+    result.resolves = decide.resolves();
     return result;
 }
 
@@ -338,6 +346,8 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
             plain.hooks_url(), plain.has_level() ? plain.level() : core::first_level});
     }
     result.paused = definition.paused();
+    result.renews = definition.renews();
+    result.awaited = definition.awaited();
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();
     }

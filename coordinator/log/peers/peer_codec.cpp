@@ -9,6 +9,7 @@ namespace {
 
 constexpr std::uint32_t frame_marker = 0x50544343U; // "CCTP"
 constexpr std::size_t entry_overhead_bytes = 16;
+constexpr unsigned vouches_bit = 0x80U; ///< in the kind of a message
 
 enum class Kind : std::uint8_t {
     hello = 1,
@@ -74,7 +75,10 @@ public:
         }
         known_members(introduction.known_members);
     }
-    void operator()(const Message& message) { std::visit(*this, message.body); }
+    void operator()(const Message& message) {
+        kind_bits_ = message.vouches ? vouches_bit : 0U;
+        std::visit(*this, message.body);
+    }
     void operator()(const RequestVote& vote) {
         kind(Kind::request_vote);
         writer_.number(vote.term);
@@ -139,7 +143,9 @@ public:
     }
 
 private:
-    void kind(Kind value) { writer_.number(static_cast<std::uint8_t>(value)); }
+    void kind(Kind value) {
+        writer_.number(static_cast<std::uint8_t>(static_cast<unsigned>(value) | kind_bits_));
+    }
     void known_members(const KnownMembers& known_members) {
         writer_.number(known_members.index);
         writer_.number(static_cast<std::uint32_t>(known_members.members.size()));
@@ -156,6 +162,7 @@ private:
     }
 
     ByteWriter writer_;
+    unsigned kind_bits_ = 0;
 };
 
 class PayloadReader {
@@ -163,7 +170,14 @@ public:
     explicit PayloadReader(std::string_view payload) : reader_(payload) {}
 
     std::expected<PeerFrame, std::string> read() {
-        auto frame = read_kind();
+        const unsigned kind = number<std::uint8_t>();
+        const bool vouches = (kind & vouches_bit) != 0;
+        auto frame = read_kind(static_cast<Kind>(kind & ~vouches_bit));
+        if (auto* decoded = frame ? std::get_if<Message>(&*frame) : nullptr) {
+            decoded->vouches = vouches;
+        } else {
+            bad_ |= vouches;
+        }
         if (!frame || !reader_.ok() || bad_ || (reader_.remaining() != 0 && !may_be_longer_)) {
             return std::unexpected("a frame does not hold what its kind says");
         }
@@ -171,8 +185,8 @@ public:
     }
 
 private:
-    std::optional<PeerFrame> read_kind() {
-        switch (static_cast<Kind>(number<std::uint8_t>())) {
+    std::optional<PeerFrame> read_kind(Kind kind) {
+        switch (kind) {
         case Kind::hello: {
             Hello hello = read_hello();
             bad_ |= hello.version != first_peer_protocol;

@@ -40,6 +40,7 @@ void TcpPeerTransport::send(Message message) {
         if (append != nullptr && way->version < may_wait_since) {
             append->may_wait = false;
         }
+        message.vouches = message.vouches && way->version >= vouches_since;
         way->queue.push(std::move(message));
     }
 }

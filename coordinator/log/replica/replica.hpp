@@ -20,6 +20,7 @@
 #include "coordinator/log/decision_log.hpp"
 #include "coordinator/log/replica/own_snapshots.hpp"
 #include "coordinator/log/replica/replica_surroundings.hpp"
+#include "coordinator/log/replica/run_witness.hpp"
 #include "coordinator/log/replica/sent_snapshots.hpp"
 
 #include <cstdint>
@@ -127,7 +128,7 @@ private:
     void begin_group();
     void join_group(Peer member);
     void enter_group(std::expected<Recovered, std::string> begun);
-    [[nodiscard]] bool may_draw_group_id() const;
+    [[nodiscard]] bool may_found_with(core::Level level) const;
 
     [[nodiscard]] bool syncs_may_wait() const;
     /// Of the step that has appended entries which nobody waits for.
@@ -209,12 +210,14 @@ private:
     bool tick_postponed_ = false;
     Index last_known_at_start_ = 0;
     std::uint64_t leader_changes_ = 0;
+    RunWitness run_witness_;
 
     OtherGroups other_groups_;
     std::vector<NodeName> rivals_said_;
     Milliseconds started_at_ = 0; ///< of the engine
     std::optional<Milliseconds> asked_at_;
     bool is_called_by_unknown_ = false; ///< since then
+    std::vector<VotingMember> callers_; ///< the last such node, if this one is an only voter
 
     struct Appended {
         Index index = 0;

@@ -7,6 +7,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::log {
 namespace {
@@ -46,7 +47,8 @@ void Replica::ask_neighbours() {
             seen.insert(node_of(other.id));
         }
     }
-    for (const auto& nodes : {options_.list, others_, other_groups_.named()}) {
+    for (const auto& nodes :
+         {options_.list, others_, other_groups_.named(), std::exchange(callers_, {})}) {
         for (const VotingMember& node : nodes) {
             if (seen.insert(node_of(node.id)).second) {
                 peers_.ask(node);
@@ -68,8 +70,14 @@ bool Replica::hear_neighbour(const Introduction& other) {
         follow_other_groups();
         return true;
     }
+    const bool is_alone = is_only_voter(self(), engine_->members());
     if (other.known_members.members.empty() || !engine_started_) {
         is_called_by_unknown_ = is_called_by_unknown_ || !is_known_stranger;
+        // The caller's group ignores a lone node, whose settings may not name that group.
+        const auto caller = std::ranges::find(other.founders, other.id, &Founder::id);
+        if (is_alone && caller != other.founders.end() && !caller->address.empty()) {
+            callers_ = {{other.id, caller->address}};
+        }
         return false;
     }
     if (!is_known_stranger) {
@@ -77,7 +85,7 @@ bool Replica::hear_neighbour(const Introduction& other) {
     }
     // A log that ends before this node joined is also behind former members of its own group.
     const bool has_joined = std::ranges::count(engine_->members(), self(), &VotingMember::id) > 0;
-    other_groups_.hear(other, has_joined ? engine_->last_index() : 0, time());
+    other_groups_.hear(other, has_joined ? engine_->last_index() : 0, time(), is_alone);
     follow_other_groups();
     return false;
 }

@@ -1,5 +1,6 @@
 // What the engine asks for and what comes back from disk and peers.
 
+#include "coordinator/core/levels.hpp"
 #include "coordinator/log/encoding/command_codec.hpp"
 #include "coordinator/log/encoding/snapshot_codec.hpp"
 #include "coordinator/log/failpoint_kinds.hpp"
@@ -66,6 +67,7 @@ void Replica::fulfil_one(PersistEntries& obligation) {
 
 void Replica::fulfil_one(Send& obligation) {
     CONCORDAT_FAILPOINT("log.replicate.*.before", kinds_of(obligation.message));
+    obligation.message.vouches = run_witness_.vouches_in(obligation.message);
     if (hard_states_in_flight_ == 0) {
         transmit(std::move(obligation.message));
     } else if (held_.size() < max_held_messages) {
@@ -95,6 +97,10 @@ void Replica::fulfil_one(ApplyEntries& obligation) {
             process_.fatal("entry " + std::to_string(entry.index) + ": " + commands.error());
             return;
         }
+        if (entry.type == EntryType::command && engine_->role() == Role::leader &&
+            entry.term == engine_->hard_state().term) {
+            run_witness_.serves_in(entry.term);
+        }
         own_snapshots_.count(entry.bytes->size());
         CONCORDAT_FAILPOINT("log.apply.*.before", kinds_behind(last_known_at_start_, entry));
         machine_.apply(core::LogIndex{entry.index}, std::move(*commands));
@@ -113,7 +119,9 @@ void Replica::fulfil_one(RoleChanged& obligation) {
     }
     if (obligation.role == Role::leader) {
         membership_->leads_since(time());
-        change.draws_group_id = may_draw_group_id();
+        change.draws_group_id = may_found_with(core::level_of_0_5);
+        change.draws_stamp = may_found_with(core::level_of_0_6);
+        change.keeps_run = run_witness_.keeps_run(self(), obligation.term, engine_->members());
     }
     machine_.role_changed(change);
 }
@@ -145,7 +153,9 @@ void Replica::receive(Message message) {
     }
     CONCORDAT_FAILPOINT("log.receive.*.before", kinds_of(message));
     const bool may_wait = append != nullptr && append->may_wait;
+    run_witness_.hear(message, engine_->hard_state().term);
     Obligations obligations = engine_->receive(time(), std::move(message));
+    run_witness_.compare(engine_->standing().committed);
     if (may_wait) {
         let_wait(obligations);
     }

@@ -24,6 +24,7 @@
 {{- define "concordat.config" -}}
 {{- $node := dict "cluster_name" (.Values.clusterName | default .Release.Name) "data_directory" "/var/lib/concordat" "drain_notice" .Values.drainNotice -}}
 {{- $_ := set $node "members" (include "concordat.members" . | fromYamlArray) -}}
+{{- with .Values.level }}{{ $_ = set $node "level" (int .) }}{{ end -}}
 {{- $log := dict "peer_listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.peer)) -}}
 {{- $api := dict "listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.api)) "insecure" .Values.acceptUnencryptedTraffic -}}
 {{- if .Values.access.existingSecret -}}

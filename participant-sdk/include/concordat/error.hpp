@@ -78,6 +78,7 @@ enum class ErrorCode : std::uint8_t {
     cut_busy,
     participant_behind,
     participant_paused,
+    misdirected,
 };
 
 /// What a program can do about an error.
@@ -94,7 +95,7 @@ enum class ErrorKind : std::uint8_t {
 namespace vocabulary {
 
 template <>
-inline constexpr Spellings<46> spellings<ErrorCode>{"invalid-request",
+inline constexpr Spellings<47> spellings<ErrorCode>{"invalid-request",
                                                     "unauthenticated",
                                                     "forbidden",
                                                     "route-not-found",
@@ -139,7 +140,8 @@ inline constexpr Spellings<46> spellings<ErrorCode>{"invalid-request",
                                                     "cut-broken",
                                                     "cut-busy",
                                                     "participant-behind",
-                                                    "participant-paused"};
+                                                    "participant-paused",
+                                                    "misdirected"};
 template <>
 inline constexpr Spellings<7> spellings<ErrorKind>{
     "invalid", "forbidden", "not_found", "conflict", "unavailable", "stopped", "other"};

@@ -27,6 +27,36 @@ BranchKey key_at(const BranchKey& own, const Peer& peer) {
     return {own.xid, peer.branch};
 }
 
+// The final `/v1/g/STAMP` of a node's URL, or an empty text.
+std::string_view stamp_path_of(std::string_view url) {
+    constexpr std::string_view prefix = "/v1/g/";
+    const std::size_t name = url.rfind('/') + 1;
+    return name < url.size() && url.substr(0, name).ends_with(prefix)
+               ? url.substr(name - prefix.size())
+               : std::string_view{};
+}
+
+std::string node_of(const std::string& url) {
+    return url.substr(0, url.size() - stamp_path_of(url).size());
+}
+
+// The group may have moved to the configured nodes. They are asked only under the branch's stamp,
+// because another group would otherwise presume an abort.
+std::vector<std::string> with_configured(std::vector<std::string> urls,
+                                         const std::vector<std::string>& configured) {
+    const std::string stamp(stamp_path_of(urls.front()));
+    if (stamp.empty()) {
+        return urls;
+    }
+    for (const std::string& node : configured) {
+        std::string url = node.substr(0, node.find_last_not_of('/') + 1) + stamp;
+        if (std::ranges::find(urls, url) == urls.end()) {
+            urls.push_back(std::move(url));
+        }
+    }
+    return urls;
+}
+
 // The age keeps the group from presuming the abort of a transaction that it has forgotten.
 void add_age(OutboundCall& call, const InDoubtBranch& branch) {
     const auto age = std::chrono::floor<std::chrono::seconds>(branch.age);
@@ -78,6 +108,7 @@ std::size_t Recovery::look() {
             end_if_decided_here(one);
         }
     }
+    silent_nodes_.clear();
     inquire(cases, Inquiry::first);
     for (Case& one : cases) {
         if (one.left_to_peers && !one.answered && !resource_.holds_locks()) {
@@ -137,7 +168,8 @@ std::vector<Recovery::Case> Recovery::cases_of(std::vector<InDoubtBranch>&& list
                  .coordinators = options_.coordinators,
                  .reached = {}};
         if (one.branch.context && !one.branch.context->coordinators.empty()) {
-            one.coordinators = one.branch.context->coordinators;
+            one.coordinators =
+                with_configured(one.branch.context->coordinators, options_.coordinators);
         }
         cases.push_back(std::move(one));
     }
@@ -197,8 +229,7 @@ void Recovery::inquire(std::vector<Case>& cases, Inquiry inquiry) {
             return;
         }
         tried.insert(url);
-        counters_.inquiries += calls.size();
-        const auto replies = outbound_.exchange(calls, options_.call_timeout);
+        const auto replies = send_inquiries(node_of(url), calls);
         for (std::size_t index = 0; index < replies.size(); ++index) {
             if (replies[index]) {
                 asked[index]->reached.push_back(url);
@@ -211,6 +242,23 @@ void Recovery::inquire(std::vector<Case>& cases, Inquiry inquiry) {
             }
         }
     }
+}
+
+// Branches with different stamps name one node by different URLs.
+std::vector<OutboundResult> Recovery::send_inquiries(const std::string& node,
+                                                     const std::vector<OutboundCall>& calls) {
+    std::vector<OutboundResult> replies;
+    if (const auto silent = silent_nodes_.find(node); silent != silent_nodes_.end()) {
+        replies.assign(calls.size(), std::unexpected(silent->second));
+        return replies;
+    }
+    counters_.inquiries += calls.size();
+    replies = outbound_.exchange(calls, options_.call_timeout);
+    if (!replies.empty() &&
+        std::ranges::none_of(replies, [](const auto& reply) { return reply.has_value(); })) {
+        silent_nodes_.emplace(node, replies.front().error());
+    }
+    return replies;
 }
 
 OutboundCall Recovery::inquiry_of(const Case& one, const std::string& url, Inquiry inquiry) const {
@@ -252,7 +300,7 @@ void Recovery::read_inquiry(Case& one, const std::string& url, const OutboundRep
         fmt::format("status {}{}{}", reply.status, is_read && !said.empty() ? ", " : "",
                     is_read ? wire::plain_text(said, most_told_bytes) : "");
     if ((reply.status != 200 && reply.status != 202) || !is_read) {
-        return; // without a leader, or overloaded: no answer
+        return; // without a leader, overloaded, or of another group: no answer
     }
     if (const auto known = vocabulary::word_from<Outcome>(outcome)) {
         // A commit needs the vote of each of its branches, so it may not be about this one.

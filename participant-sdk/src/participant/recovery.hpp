@@ -75,6 +75,8 @@ private:
     void end_if_decided_here(Case& one);
     enum class Inquiry : std::uint8_t { first, after_peers };
     void inquire(std::vector<Case>& cases, Inquiry inquiry);
+    [[nodiscard]] std::vector<OutboundResult>
+    send_inquiries(const std::string& node, const std::vector<OutboundCall>& calls);
     [[nodiscard]] OutboundCall inquiry_of(const Case& one, const std::string& url,
                                           Inquiry inquiry) const;
     void read_inquiry(Case& one, const std::string& url, const OutboundReply& reply);
@@ -103,6 +105,8 @@ private:
     std::size_t skip_ = 0;              ///< oldest branches that this round has left as they are
     bool has_more_ = false;
     std::string store_problem_; ///< told last
+    /// Nodes that have not answered in this look, each with its error.
+    std::map<std::string, std::string> silent_nodes_;
 };
 
 } // namespace concordat::participant

@@ -33,7 +33,7 @@ SETTINGS = {
     "log.segment_size": "1MiB",  # a node reads its last segment whole when it starts, and here it starts very often
 }
 RECOVERY = ["--recovery-interval-ms", 100, "--recovery-grace-ms", 200]
-GIVE_UP_SECONDS = 30
+GIVE_UP_SECONDS = 40  # includes the 10 s for which a group that has restarted leaves unknown branches to their peers
 ROWS = 1000
 AT_START = 1_000_000_000
 PRICE = 10

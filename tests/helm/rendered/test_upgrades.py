@@ -215,3 +215,9 @@ def test_a_larger_volume_does_not_stop_an_upgrade(cluster):
 def test_a_statefulset_that_was_taken_away_comes_back_with_larger_volumes(cluster):
     claim = named(cluster.upgrade({**PLAIN, "storage": {"size": "20Gi"}}), "StatefulSet")["spec"]["volumeClaimTemplates"][0]
     assert claim["spec"]["resources"]["requests"]["storage"] == "20Gi"
+
+
+def test_nodes_get_a_level_only_if_it_is_set():
+    """Older images do not know the setting, and would not start."""
+    assert "level" not in settings_of(render(PLAIN))["node"]
+    assert settings_of(render(PLAIN, "--set", "level=6"))["node"]["level"] == 6

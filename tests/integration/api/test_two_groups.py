@@ -5,7 +5,7 @@ import subprocess
 
 from api_client import Api
 from pods import Pods
-from stack import Cluster, call, program, wait_until
+from stack import Cluster, Node, call, program, wait_until
 
 QUICK = {"log.election_timeout": "300ms", "log.heartbeat_interval": "30ms"}
 
@@ -69,8 +69,8 @@ def test_a_group_founded_beside_old_volumes_stops_when_they_return(tmp_path, spe
         pods.scale(1)
         pods.wait_until_ready()
         pods.scale(3)
-        for node, rivals in ((first, "nodes 2, 3"), (second, "node 1"), (third, "node 1")):
-            wait_for_rivals(pods, node, rivals)
+        wait_for_rivals(pods, first, "nodes 2, 3")
+        assert pods.wait_for_leader() in (second, third)
         status = subprocess.run(
             [program("concordat"), "--server", first.url, "cluster", "status"],
             timeout=60,
@@ -86,6 +86,40 @@ def test_a_group_founded_beside_old_volumes_stops_when_they_return(tmp_path, spe
         first.start()
         leader = pods.wait_for_leader()
         assert call("GET", f"{leader.url}/v1/inquiry/order-17").json["outcome"] == "committed"
+
+
+def test_a_machine_that_was_set_up_without_members_stops_only_itself(tmp_path, specification):
+    def run(*command):
+        return subprocess.run(command, timeout=30, capture_output=True, text=True, check=False)
+
+    with Cluster(3, tmp_path, QUICK) as three:
+        three.start()
+        first, second, third = three.nodes
+        assert run(program("concordat"), "-s", first.url, "cluster", "save", tmp_path / "saved").returncode == 0
+        empty(third)
+        three.wait_for_leader()
+        refused = run(*third.command, "--restore", tmp_path / "saved")
+        assert refused.returncode == 65 and "has a leader" in refused.stderr, refused
+
+        peer_listen = ["--peer-listen", third.members[2].split(",")[1]]
+        third.command = Node(3, int(third.url.rsplit(":", 1)[1]), 0, [], tmp_path, QUICK).command
+        refused = run(*third.command, *peer_listen)
+        assert refused.returncode == 2 and "node.members: is missing" in refused.stderr, refused
+        assert not third.data.exists()
+
+        third.start()  # with a log it is only warned
+        third.wait_until_ready()
+        third.kill()
+        third.command += peer_listen
+        third.start()
+        wait_for_rivals(three, third, "nodes 1, 2")
+        assert "node.members: is missing" in third.log_since_start()
+        second.kill()
+        second.start()
+        for node in (first, second):
+            wait_until(lambda url=node.url: call("GET", f"{url}/v1/cluster").member("strangers"), "it has met node 3")
+        commit(three.wait_for_leader(), specification, "order-17")
+        assert call("GET", f"{third.url}/healthz").status == 503
 
 
 def test_a_former_member_joins_a_group_whose_disks_are_all_new(tmp_path):

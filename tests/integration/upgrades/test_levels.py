@@ -78,6 +78,6 @@ def test_what_is_new_waits_for_the_last_node(tmp_path, rng, round_):
         assert first.terminate() == 0, first.log_tail()
         first.command[0] = str(program("concordatd"))
         first.start()
-        assert first.wait_for_exit() != 0
+        assert first.wait_for_exit() == 2
         assert "a newer version wrote it" in first.log_text()
         assert submit(later[0], "without-it").member("outcome") == "committed", group.log_tails()

@@ -17,7 +17,7 @@ LIFE = _TRANSACTIONS + "lifecycle.cpp"
 PLAN = _TRANSACTIONS + "two_phase/plan.cpp"
 QUORUM = _TRANSACTIONS + "quorum/driver.cpp"
 QUORUM_PLAN = _TRANSACTIONS + "quorum/plan.cpp"
-READS = _TRANSACTIONS + "reads.cpp"
+INQUIRIES = _TRANSACTIONS + "inquiries.cpp"
 TABLE = _TRANSACTIONS + "transaction_table.cpp"
 
 SENDING = [
@@ -58,7 +58,7 @@ SENDING = [
     Mutant(
         "inquiry_answered_before_commit", "I3", "participants are told a decision that is only proposed",
         "world", ("I3",),
-        (expression(READS, "!transaction->is_live()",
+        (expression(INQUIRIES, "!transaction->is_live()",
                     "!transaction->is_live() || transaction->decision_proposed"),)),
     Mutant(
         "leadership_lost_taken_for_failure", "C5", "who waits when leadership is lost is told 'aborted'",
@@ -175,9 +175,10 @@ LEARNING = [
     Mutant(
         "unknown_inquiry_answered_without_abort", "I3", "an unknown transaction is 'aborted' and the log does not say so",
         "world", ("I3",),
-        (statement(READS, """
-            propose_tombstone(request.xid, DecisionReason::inquiry_before_decision, {});
-            inquire_later(token, request.xid);""", """
+        (statement(INQUIRIES, """
+            propose_tombstone(request.xid, DecisionReason::inquiry_before_decision, {},
+                              is_stamped ? request.stamp.run : state_.stamp().run);
+            inquire_later(token, request);""", """
             turn_.reply(token, InquiryReply{request.xid, Outcome::aborted});"""),)),
     Mutant(
         "late_answer_counted", "M1", "a late answer to PRE-COMMIT acknowledges the COMMIT",
@@ -227,9 +228,9 @@ LEADING = [
     Mutant(
         "serves_before_epoch", "C10", "a new leader serves before its own epoch entry is applied",
         "world", ("I", "assertion: !for_entries_.empty()"),
-        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number(), group);", """
+        (statement(COORDINATOR, "turn_.become_leader(capabilities_.next_number(), group, election.keeps_run);", """
             const std::uint64_t nonce = capabilities_.next_number();
-            turn_.become_leader(nonce, group);
+            turn_.become_leader(nonce, group, election.keeps_run);
             static_cast<void>(turn_.applied(LeaderEpoch{options_.node, nonce}));
             transactions_.begin_leadership();"""),)),
     Mutant(

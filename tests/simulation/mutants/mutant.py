@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators")
+SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators", "histories")
 ACTIVE = "::concordat::mutants::active"
 
 
@@ -97,7 +97,7 @@ def check(mutants: list[Mutant]) -> None:
             raise CatalogueError(f"{mutant.name}: there are two of that name")
         if not re.fullmatch(r"[a-z][a-z0-9_]*", mutant.name):
             raise CatalogueError(f"{mutant.name}: not a name")
-        if not re.fullmatch(r"[IQCPMRSLEK]\d+(, [IQCPMRSLEK]\d+)*", mutant.rule):
+        if not re.fullmatch(r"[IQCPMRSLEKH]\d+(, [IQCPMRSLEKH]\d+)*", mutant.rule):
             raise CatalogueError(f"{mutant.name}: '{mutant.rule}' names no rule")
         if mutant.scene not in SCENES or not mutant.caught_by or not mutant.edits or not mutant.breaks:
             raise CatalogueError(f"{mutant.name}: scene, caught_by, breaks and edits must be given")

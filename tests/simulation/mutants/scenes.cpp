@@ -44,6 +44,9 @@ void run_scene(Scene scene, std::uint64_t seed) {
     case Scene::cuts:
         run_cuts(seed);
         return;
+    case Scene::histories:
+        run_histories(seed);
+        return;
     case Scene::operators:
         run_operators(seed);
         return;
@@ -70,6 +73,8 @@ const char* name_of(Scene scene) {
         return "plain";
     case Scene::cuts:
         return "cuts";
+    case Scene::histories:
+        return "histories";
     case Scene::operators:
         return "operators";
     }

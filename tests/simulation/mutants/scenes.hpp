@@ -14,21 +14,22 @@
 namespace concordat::mutants {
 
 enum class Scene : std::uint8_t {
-    world,    ///< the whole system, tests/simulation
-    group,    ///< the consensus engine alone, more nodes and more elections
-    disk,     ///< a data directory under power cuts, flipped bits and cut files
-    core,     ///< one transaction core, server-made xids, short memory, repeated requests
-    quorum,   ///< the SDK's acceptors and proposers of one transaction, any order of messages
-    restore,  ///< the whole system, whose group is restored from a saved state and grows from one
-              ///< node
-    locks,    ///< the table of locks alone, claims inside others, one command after another
-    plain,    ///< the whole system with sagas over plain services, also in a restored group
-    cuts,     ///< the whole system with cuts, pauses and rechecks, also in a restored group
-    operators ///< the whole system: an old disk returns at once, and second groups arise
+    world,     ///< the whole system, tests/simulation
+    group,     ///< the consensus engine alone, more nodes and more elections
+    disk,      ///< a data directory under power cuts, flipped bits and cut files
+    core,      ///< one transaction core, server-made xids, short memory, repeated requests
+    quorum,    ///< the SDK's acceptors and proposers of one transaction, any order of messages
+    restore,   ///< the whole system, whose group is restored from a saved state and grows from one
+               ///< node
+    locks,     ///< the table of locks alone, claims inside others, one command after another
+    plain,     ///< the whole system with sagas over plain services, also in a restored group
+    cuts,      ///< the whole system with cuts, pauses and rechecks, also in a restored group
+    histories, ///< the whole system: groups lack records, and addresses move
+    operators  ///< the whole system: an old disk returns at once, and second groups arise
 };
-inline constexpr Scene scenes[] = {Scene::world,  Scene::group,    Scene::disk,  Scene::core,
-                                   Scene::quorum, Scene::restore,  Scene::locks, Scene::plain,
-                                   Scene::cuts,   Scene::operators};
+inline constexpr Scene scenes[] = {Scene::world,  Scene::group,     Scene::disk,     Scene::core,
+                                   Scene::quorum, Scene::restore,   Scene::locks,    Scene::plain,
+                                   Scene::cuts,   Scene::histories, Scene::operators};
 
 struct Mutant {
     int number = 0; ///< what `active` is set to
@@ -56,6 +57,7 @@ void run_disk(std::uint64_t seed);
 void run_core(std::uint64_t seed);
 void run_quorum(std::uint64_t seed);
 void run_restore(std::uint64_t seed);
+void run_histories(std::uint64_t seed);
 void run_operators(std::uint64_t seed);
 void run_locks(std::uint64_t seed);
 void run_plain(std::uint64_t seed);

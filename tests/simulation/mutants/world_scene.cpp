@@ -24,6 +24,14 @@ void run_operators(std::uint64_t seed) {
     }
 }
 
+void run_histories(std::uint64_t seed) {
+    using simulation::Course;
+    for (const Course course : {Course::empty_group, Course::old_disks, Course::repeated_commits,
+                                Course::moved_participants}) {
+        static_cast<void>(simulation::World(seed, simulation::Bug::none).run(course));
+    }
+}
+
 void run_plain(std::uint64_t seed) {
     for (const auto course :
          {simulation::Course::plain_services, simulation::Course::plain_restored}) {

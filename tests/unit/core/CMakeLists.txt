@@ -31,6 +31,7 @@ concordat_add_test(
         saga_plan_test.cpp
         saga_results_test.cpp
         shared_pages_test.cpp
+        stamps_test.cpp
         timer_queue_test.cpp
         told_effects_test.cpp
         transaction_locks_test.cpp

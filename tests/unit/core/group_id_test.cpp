@@ -36,7 +36,7 @@ public:
         return std::get<TransactionReply>(replies.at(0).second).view.xid;
     }
     void elect(bool draws_group_id = false) {
-        core.became_leader(draws_group_id);
+        core.became_leader({.draws_group_id = draws_group_id});
         turn();
     }
     void restore(SnapshotContent saved) {

@@ -19,7 +19,7 @@ protected:
     explicit OneNode(CoordinatorOptions options = defaults(), bool draws_group_id = false)
         : core(options) {
         core.advance(now, {});
-        core.became_leader(draws_group_id);
+        core.became_leader({.draws_group_id = draws_group_id});
         turn();
         for (const char* name : {"a", "b"}) {
             core.request(

@@ -65,7 +65,7 @@ core::Decide sample_decide() {
 }
 
 std::vector<core::Command> one_of_each_kind() {
-    static_assert(std::variant_size_v<core::Command> == 21, "add the new kind of command here");
+    static_assert(std::variant_size_v<core::Command> == 22, "add the new kind of command here");
     return {
         sample_begin(),
         core::Enlist{core::Xid{"x"}, {core::ParticipantName{"p"}, bytes_of("1"), {}}, {}},
@@ -90,7 +90,9 @@ std::vector<core::Command> one_of_each_kind() {
         core::DescribeSession{core::SessionId{"s"}, sample_session().metadata},
         core::NoteDone{"lock", "name", core::WallTime{std::chrono::milliseconds{7}}},
         core::StepBegun{core::Xid{"x"}, 63, true, 511, core::CallStage::accepted,
-                        core::WallTime{std::chrono::milliseconds{8}}}};
+                        core::WallTime{std::chrono::milliseconds{8}}},
+        core::RaiseLevel{{core::GroupId{3}, core::RunId{4}},
+                         core::WallTime{std::chrono::milliseconds{9}}}};
 }
 
 TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
@@ -210,6 +212,20 @@ TEST(CommandCodec, keeps_the_id_of_a_group_from_released_versions) {
     const auto content = decode_snapshot(snapshot);
     ASSERT_TRUE(content) << content.error();
     EXPECT_EQ(content->group, group);
+}
+
+TEST(CommandCodec, marks_stamps_with_level_6_but_not_a_kept_run) {
+    core::Begin begin = sample_begin();
+    begin.run = core::RunId{6};
+    const std::string entry = encode_commands(std::vector<core::Command>{begin});
+    EXPECT_EQ(entry.substr(0, 4), "CCE6");
+    EXPECT_EQ(std::get<core::Begin>(decode_commands(entry).value().front()).run, begin.run);
+    EXPECT_EQ(encode_commands(std::vector<core::Command>{core::RaiseLevel{}}).substr(0, 4), "CCE6");
+
+    const core::LeaderEpoch epoch{core::NodeId{1}, 7, {}, true};
+    const std::string kept = encode_commands(std::vector<core::Command>{epoch});
+    EXPECT_EQ(kept.substr(0, 4), "CCE1");
+    EXPECT_TRUE(std::get<core::LeaderEpoch>(decode_commands(kept).value().front()).keeps_run);
 }
 
 TEST(CommandCodec, refuses_a_command_it_does_not_know) {

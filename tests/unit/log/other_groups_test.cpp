@@ -91,6 +91,17 @@ TEST(OtherGroups, need_no_majority_if_they_were_restored_later) {
     EXPECT_EQ(groups.rivals(), Nodes{2});
 }
 
+TEST(OtherGroups, of_one_voter_stop_a_larger_group_only_after_a_restore) {
+    OtherGroups groups;
+    groups.hear(member(3, 23, {}, {3}), 50, 0);
+    EXPECT_EQ(groups.strangers(), Nodes{3});
+    EXPECT_EQ(groups.rivals(), Nodes{});
+    groups.hear(member(3, 23, {}, {3}), 50, 0, true);
+    EXPECT_EQ(groups.rivals(), Nodes{3}) << "this node is alone too";
+    groups.hear(member(3, 23, {}, {3}, 2 * beyond_the_past), 50, 0);
+    EXPECT_EQ(groups.rivals(), Nodes{3});
+}
+
 TEST(OtherGroups, stay_rivals_when_they_fall_silent) {
     OtherGroups groups;
     groups.hear(founder(2), 1, 0);

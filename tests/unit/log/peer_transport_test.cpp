@@ -276,8 +276,9 @@ TEST(PeerTransport, says_that_it_leaves_to_whom_it_can) {
     }
 }
 
-TEST(PeerTransport, says_that_entries_may_wait_to_whom_it_can) {
-    for (const std::uint32_t version : {may_wait_since - 1, may_wait_since}) {
+TEST(PeerTransport, sends_only_the_flags_that_the_peer_knows) {
+    for (const std::uint32_t version :
+         {may_wait_since - 1, may_wait_since, vouches_since - 1, vouches_since}) {
         const auto members = two_members();
         DeafPeer peer{port_of(members[1])};
         Inbox inbox;
@@ -285,10 +286,11 @@ TEST(PeerTransport, says_that_entries_may_wait_to_whom_it_can) {
         ASSERT_TRUE(first->start());
         peer.greet_next({version, "test", 2, 1, 200});
         ASSERT_TRUE(is_connected_in_time(*first, 1));
-        first->send({1, 2, AppendEntries{.term = 1, .entries = {}, .may_wait = true}});
+        first->send({1, 2, AppendEntries{.term = 1, .entries = {}, .may_wait = true}, true});
         const auto messages = peer.read_through<AppendEntries>();
         ASSERT_EQ(messages.size(), 1U);
-        EXPECT_EQ(std::get<AppendEntries>(messages[0].body).may_wait, version == may_wait_since);
+        EXPECT_EQ(std::get<AppendEntries>(messages[0].body).may_wait, version >= may_wait_since);
+        EXPECT_EQ(messages[0].vouches, version == vouches_since);
     }
 }
 

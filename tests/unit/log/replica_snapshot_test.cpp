@@ -47,13 +47,14 @@ public:
     PeerHealth health(Peer) const override { return way; }
     bool has_waiting_messages() const override { return false; }
     void tell(const LogStanding&) override {}
-    void send(Message) override {}
+    void send(Message message) override { sent.push_back(std::move(message)); }
     void send_snapshot(Message message) override { snapshots.push_back(std::move(message)); }
     void hang_up(Peer) override {}
     void introduce(Introduction) override {}
     void ask(const VotingMember&) override {}
     void set_others(std::vector<VotingMember>) override {}
 
+    std::vector<Message> sent;
     std::vector<Message> snapshots;
     PeerHealth way{.connected = true, .connections = 1};
 };
@@ -189,7 +190,9 @@ struct ElectedFounder {
         recovered.entries = bootstrap_state(three_members()).entries;
         recovered.entries.push_back({2, 2, EntryType::barrier, bytes_of("")});
     }
-    bool draws_group_id() {
+    bool draws_group_id() { return elect().draws_group_id; }
+    /// `heard`: before the election. `vouches`: the other voter.
+    RoleChange elect(const std::vector<Message>& heard = {}, bool vouches = false) {
         Milliseconds now = 1;
         RecordingMachine machine;
         Replica replica{{.node = 1, .list = three_members()},
@@ -199,16 +202,21 @@ struct ElectedFounder {
                         {[&now] { return now; }, [](const std::string&) {}},
                         recovered,
                         {}};
+        replica.tick({});
+        for (const Message& message : heard) {
+            replica.receive(message);
+            replica.disk_done(std::exchange(disk.done, {}));
+        }
         for (int i = 0; i < 100 && replica.engine().role() != Role::leader; ++i) {
             now += 50;
             replica.tick({});
             replica.disk_done(std::exchange(disk.done, {}));
             const Term next = replica.engine().hard_state().term + 1;
-            replica.receive({2, 1, RequestVoteResult{next, true, true}});
-            replica.receive({2, 1, RequestVoteResult{next, true, false}});
+            replica.receive({2, 1, RequestVoteResult{next, true, true}, true});
+            replica.receive({2, 1, RequestVoteResult{next, true, false}, vouches});
         }
         EXPECT_EQ(machine.role().role, Role::leader);
-        return machine.role().draws_group_id;
+        return machine.role();
     }
 
     PromptDisk disk;
@@ -247,6 +255,50 @@ TEST(ReplicaGroupId, is_not_drawn_after_a_command_or_a_snapshot) {
     with_snapshot.recovered.snapshot =
         Snapshot{{10, 2, 1, encode_configuration(three_members())}, nullptr};
     EXPECT_FALSE(with_snapshot.draws_group_id());
+}
+
+TEST(ReplicaStamp, is_drawn_only_if_all_founders_understand_it) {
+    EXPECT_TRUE(ElectedFounder{}.elect().draws_stamp);
+    ElectedFounder down;
+    down.disk.peers[3] = incarnation_mark_of_0_5 << random_incarnation_bits;
+    ElectedFounder gone_back;
+    gone_back.ways.way = {.connected = true, .level = core::level_of_0_5};
+    for (const RoleChange& change : {down.elect(), gone_back.elect()}) {
+        EXPECT_TRUE(change.draws_group_id);
+        EXPECT_FALSE(change.draws_stamp);
+    }
+}
+
+TEST(ReplicaRun, is_kept_only_by_a_majority_that_has_caught_up_with_a_serving_leader) {
+    const auto keeps_run = [](const std::vector<Message>& heard, bool vouches) {
+        ElectedFounder founder;
+        founder.recovered.committed = 2;
+        return founder.elect(heard, vouches).keeps_run;
+    };
+    const AppendEntries all{3, 2, 2, 3, {{3, 3, EntryType::barrier, bytes_of("")}}};
+    AppendEntries part = all;
+    part.leader_commit = 9;
+    EXPECT_TRUE(keeps_run({{3, 1, all, true}}, true));
+    EXPECT_FALSE(keeps_run({{3, 1, all, true}}, false)) << "the other voter has just started";
+    EXPECT_FALSE(keeps_run({}, true)) << "it has only its disk";
+    EXPECT_FALSE(keeps_run({{3, 1, all, false}}, true)) << "that leader has never served";
+    EXPECT_FALSE(keeps_run({{3, 1, part, true}}, true)) << "it has not caught up";
+    EXPECT_FALSE(keeps_run({{3, 1, AppendEntries{1, 1, 1, 1, {}}, true}}, true)) << "an old term";
+}
+
+TEST(ReplicaRun, is_vouched_for_by_a_leader_once_its_first_command_is_committed) {
+    LeadingReplica leader;
+    Replica& replica = leader.replica();
+    const auto heartbeat_vouches = [&leader] {
+        leader.ways.sent.clear();
+        leader.pass(50);
+        return leader.ways.sent.at(0).vouches;
+    };
+    core::Command command = core::LeaderEpoch{core::NodeId{1}, 7};
+    ASSERT_TRUE(replica.append({&command, 1}, core::Urgency::awaited));
+    EXPECT_FALSE(heartbeat_vouches());
+    replica.receive({2, 1, AppendEntriesResult{leader.term(), 0, replica.engine().last_index()}});
+    EXPECT_TRUE(heartbeat_vouches());
 }
 
 } // namespace

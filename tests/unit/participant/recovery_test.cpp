@@ -162,6 +162,23 @@ TEST_F(RecoveryTest, asks_the_next_coordinator_when_one_does_not_answer) {
     EXPECT_EQ(stores[0]->state_of(key_of("x", 0)), BranchState::aborted);
 }
 
+// Purpose: a dead node costs one time-out under all stamps, and the alarm quotes another group.
+TEST_F(RecoveryTest, asks_the_configured_nodes_under_each_stamp) {
+    for (const char* name : {"x", "y"}) {
+        BranchContext stamped = context(Protocol::two_phase);
+        stamped.peers.clear();
+        stamped.coordinators = {std::string("http://dead/v1/g/") + name};
+        (void)stores[0]->prepare({key_of(name, 0), 1, "{}", stamped});
+    }
+    network.coordinators["http://new/v1/g/x"] = {200, R"({"outcome":"committed"})"};
+    network.coordinators["http://new/v1/g/y"] = {421, R"({"detail":"this is group 7"})"};
+    EXPECT_EQ(look({.alarm_age = {}, .coordinators = {"http://dead", "http://new/"}}), 1U);
+    EXPECT_EQ(network.log.size(), 3U);
+    EXPECT_EQ(stores[0]->state_of(key_of("y", 0)), BranchState::prepared);
+    ASSERT_EQ(alarms.size(), 1U);
+    EXPECT_TRUE(alarms[0].detail.ends_with("status 421, this is group 7")) << alarms[0].detail;
+}
+
 // Purpose: Q11: a living coordinator that has not decided is waited for; nothing is started.
 TEST_F(RecoveryTest, leaves_an_undecided_branch_to_a_living_coordinator) {
     prepare(Protocol::three_phase);

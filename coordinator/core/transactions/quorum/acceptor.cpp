@@ -41,13 +41,16 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
         turn_.reject(token, RejectCode::invalid_request, "the ballot must be above (0, 0)", xid);
         return;
     }
+    const InquiryRequest inquiry{
+        .xid = xid, .age = request.age, .stamp = request.stamp, .is_ballot = true};
     VolatileTransaction* transaction = live_.find(xid);
-    if (transaction == nullptr) {
+    if (transaction == nullptr || is_of_other_group(request.stamp)) {
         const TransactionRecord* record = state_.find(xid);
-        if (record != nullptr && record->decision) {
+        if (record != nullptr && record->decision && !is_of_other_group(request.stamp) &&
+            holds_for(*record, record->decision->outcome, request.stamp)) {
             answer_ballot(token, request);
         } else {
-            serve(token, InquiryRequest{.xid = xid, .age = request.age});
+            serve(token, inquiry);
         }
         return;
     }
@@ -68,7 +71,7 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
     if (quorum_.may_abort(*transaction)) {
         quorum_.abort(*transaction, DecisionReason::inquiry_before_decision,
                       "a participant terminates the transaction");
-    } else if (transaction->stage != Stage::delivering) {
+    } else if (transaction->stage != Stage::delivering && transaction->stage != Stage::sealing) {
         transaction->superseded = true;
         turn_.propose(command_of(request, turn_.wall()));
     }

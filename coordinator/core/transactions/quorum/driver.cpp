@@ -44,13 +44,20 @@ void QuorumDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
         const Quorum quorum = quorum_of(branch.transaction->branches.size());
         call.quorum = static_cast<std::uint16_t>(quorum.accepts_needed);
         call.coordinator_is_acceptor = quorum.coordinator_is_acceptor;
+    } else if (const auto& own = branch.transaction->ballot;
+               own && branch.operation == Operation::learn &&
+               own->unasked.erase(branch.branch) > 0) {
+        call.ballot = own->ballot;
+        call.value = own->value;
+        call.capability = branch.transaction->begin.capability;
     }
 }
 
 // ---------------------------------------------------------------------------------------- answers
 
 void QuorumDriver::answered(VolatileBranch& branch, CallResult& result) {
-    if (branch.operation != Operation::pre_commit && branch.operation != Operation::learn) {
+    if ((branch.operation != Operation::pre_commit && branch.operation != Operation::learn) ||
+        branch.transaction->stage == Stage::sealing) {
         TwoPhaseDriver::answered(branch, result);
     } else if (branch.transaction->decision_proposed) {
         return;
@@ -82,6 +89,9 @@ void QuorumDriver::pre_commit_answered(VolatileBranch& branch, CallResult& resul
         advance(transaction);
     } else if (const auto* refused = std::get_if<CallResult::Refused>(&result.answer)) {
         // Something higher than ballot 0 was promised: the participants are deciding by themselves.
+        if (refused->reason == "ballot") { // the contract's word; no service's text gets here
+            outbid_at(branch);
+        }
         live_.note(transaction, EventKind::superseded, &branch, refused->reason);
         transaction.superseded = true;
         branch.operation = Operation::learn;
@@ -95,6 +105,10 @@ void QuorumDriver::pre_commit_answered(VolatileBranch& branch, CallResult& resul
 void QuorumDriver::learn_answered(VolatileBranch& branch, CallResult& result) {
     if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
         participants_decided(branch, decided->outcome);
+    } else if (const auto* answer = std::get_if<CallResult::Balloted>(&result.answer)) {
+        ballot_answered(branch, *answer);
+    } else if (std::holds_alternative<CallResult::Done>(result.answer)) {
+        calls_.again_later(branch, "the participants have not decided yet");
     } else {
         calls_.again_later(branch, result);
     }

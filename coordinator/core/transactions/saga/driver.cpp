@@ -259,8 +259,10 @@ bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgres
         now.stuck = plan.all(); // also steps that are parked, queued or not begun
     }
     // A group that is lost may have committed it. A person may know.
-    const bool may_be_committed = plan.open(now) != 0 && state_.is_restored() &&
-                                  !plan.decides_first() && !is_own(transaction, state_.epoch());
+    const bool may_be_committed =
+        plan.open(now) != 0 &&
+        (state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_)) &&
+        !plan.decides_first() && !is_own(transaction, state_.epoch());
     return transaction.saga->turned_back && plan.may_give_up(now) && !may_be_committed;
 }
 
@@ -367,7 +369,8 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
     }
     // A client may have used its xid before, when nobody remembers it any more. So a participant
     // that can be reached is asked.
-    return is_own(transaction, state_.epoch()) || (branch.was_unsent && !state_.is_restored());
+    return is_own(transaction, state_.epoch()) ||
+           (branch.was_unsent && !state_.may_lack_history(turn_.wall()));
 }
 
 /// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.

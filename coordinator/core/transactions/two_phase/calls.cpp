@@ -52,6 +52,10 @@ void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
     if (kind_of_refusal(result.answer) == RefusalKind::conflict) {
         branch.lane->contended_until = turn_.now() + contention_lasts;
     }
+    if (!is_settled && branch.transaction->stage == Stage::sealing) {
+        proof_answered(branch, result);
+        return;
+    }
     switch (branch.operation) {
     case Operation::prepare:
         prepare_answered(branch, result);

@@ -196,7 +196,11 @@ bool TwoPhaseDriver::may_abort(const VolatileTransaction& transaction) const {
 
 void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
                            std::string detail) {
-    if (may_abort(transaction)) {
+    const bool is_operator = reason == DecisionReason::operator_aborted;
+    const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision_proposed;
+    if (may_abort(transaction) && !is_operator && needs_proof(transaction)) {
+        seek_proof(transaction, reason, std::move(detail));
+    } else if (may_abort(transaction) || (is_sealing && is_operator)) {
         decide(transaction, Outcome::aborted, reason, std::move(detail));
     } else if (transaction.stage == Stage::one_phase && !transaction.decision_proposed &&
                !transaction.wanted_abort) {

@@ -5,7 +5,7 @@
 // delivered only after the log has committed it (I3).
 //
 // driver.cpp: proposals, and what follows when they are committed; calls.cpp: what participants are
-// asked, and what they answer.
+// asked, and what they answer; sealing.cpp: aborts that need a proof after a restore.
 //
 // Sources: Gray & Reuter, Transaction Processing, ch. 10 (two-phase commit, presumed abort);
 // Mohan, Lindsay & Obermarck 1986 (presumed abort, read-only optimisation); Gray & Lamport 2006
@@ -51,6 +51,8 @@ public:
     void begun(VolatileTransaction& transaction, const TransactionRecord& record) override;
     void enlisted(VolatileTransaction& transaction, const TransactionRecord& record) override;
     void decided(VolatileTransaction& transaction, const TransactionRecord& record) override;
+    /// An operator decides a transaction that is sealing.
+    void resolve(VolatileTransaction& transaction, Outcome outcome, std::string detail);
 
 protected:
     // What a quorum does in another way.
@@ -79,6 +81,10 @@ private:
     void deliver(VolatileTransaction& transaction, const TransactionRecord& record);
     [[nodiscard]] static std::vector<ParticipantName>
     because_of(const VolatileTransaction& transaction, const Decide& decision);
+
+    [[nodiscard]] bool needs_proof(const VolatileTransaction& transaction) const;
+    void seek_proof(VolatileTransaction& transaction, DecisionReason reason, std::string detail);
+    void proof_answered(VolatileBranch& branch, CallResult& result);
 
     void prepare_answered(VolatileBranch& branch, CallResult& result);
     void one_phase_answered(VolatileBranch& branch, CallResult& result);

@@ -103,6 +103,7 @@ void plan(const VolatileTransaction& transaction, NextStep& next) {
         return;
     case Stage::queued:
     case Stage::open:
+    case Stage::sealing:
     case Stage::precommitting: // see quorum/plan.hpp
     case Stage::stepping:      // see SagaPlan
     case Stage::finished:

@@ -12,6 +12,8 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +33,8 @@ const (
 )
 
 var errTooLong = errors.New("in_doubt_too_long: no coordinator or participant knows the outcome after a minute")
+
+var stampPath = regexp.MustCompile(`/v1/g/[^/]+$`)
 
 // Results of an inquiry that are no outcome.
 const (
@@ -254,11 +258,24 @@ func (r *Recovery) groupHeader(branch participant.Doubt) http.Header {
 	return header
 }
 
+// coordinatorsOf adds the configured nodes, to which the group may have moved. Only a stamp keeps another group there
+// from answering.
 func (r *Recovery) coordinatorsOf(branch participant.Doubt) []string {
+	configured := shared.URLsOf(r.options.Coordinators)
 	if branch.Context == nil {
-		return shared.URLsOf(r.options.Coordinators)
+		return configured
 	}
-	return shared.URLsOf(cmp.Or(strings.Join(branch.Context.Coordinators, ","), r.options.Coordinators))
+	urls := shared.URLsOf(strings.Join(branch.Context.Coordinators, ","))
+	if len(urls) == 0 {
+		return configured
+	}
+	stamp := stampPath.FindString(urls[0])
+	for _, node := range configured {
+		if stamp != "" && !slices.Contains(urls, node+stamp) {
+			urls = append(urls, node+stamp)
+		}
+	}
+	return urls
 }
 
 // request skips a host that has not answered in this round, so a silent host costs one time-out a round.

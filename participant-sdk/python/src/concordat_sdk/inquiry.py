@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlsplit
@@ -13,6 +14,7 @@ from concordat_sdk.http_calls import Response, base_urls, bearer
 from concordat_sdk.options import Settings
 
 OUTCOMES = ("committed", "aborted")
+_STAMP_PATH = re.compile(r"/v1/g/[^/]+$")
 
 
 class Inquiry:
@@ -53,7 +55,12 @@ class Inquiry:
         return (answer, "coordinator") if answer in OUTCOMES else None
 
     def _coordinators(self, branch: Mapping[str, Any]) -> list[str]:
-        return base_urls(branch["context"].get("coordinators") or self._settings.coordinators)
+        """The group may have moved to the configured nodes. Only a stamp keeps another group there from answering."""
+        stored = base_urls(branch["context"].get("coordinators") or ())
+        configured = base_urls(self._settings.coordinators)
+        if stored and (stamp := _STAMP_PATH.search(stored[0])):
+            return list(dict.fromkeys(stored + [node + stamp[0] for node in configured]))
+        return stored or configured
 
     def _group_headers(self, branch: Mapping[str, Any]) -> dict[str, str]:
         """The age keeps the group from presuming the abort of a transaction that it has forgotten."""

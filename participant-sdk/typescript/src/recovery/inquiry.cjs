@@ -16,6 +16,8 @@ const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.
 /** @typedef {Pick<ParticipantOptions, "token" | "tls"> & { coordinators: string[], grace: number }} Settings */
 /** @typedef {{ outcome: string, by: "coordinator" | "peers" | "ballot" }} Decision */
 
+const STAMP_PATH = /\/v1\/g\/[^/]+$/;
+
 /** @param {unknown} outcome @returns {outcome is string} */
 const isOutcome = (outcome) => outcome === "committed" || outcome === "aborted";
 
@@ -61,9 +63,16 @@ class Inquiry {
     return decision(await this.#queryCoordinators(doubt, { "Concordat-Peers": "undecided" }), "coordinator");
   }
 
-  /** @param {Doubt} doubt */
+  /**
+   * The group may have moved to the configured nodes. Only a stamp keeps another group there from answering.
+   * @param {Doubt} doubt
+   */
   #coordinatorsOf({ context }) {
-    return context?.coordinators?.length ? baseUrls(context.coordinators) : this.#settings.coordinators;
+    const configured = this.#settings.coordinators;
+    if (!context?.coordinators?.length) return configured;
+    const stored = baseUrls(context.coordinators);
+    const stamp = stored[0]?.match(STAMP_PATH)?.[0];
+    return stamp ? [...new Set([...stored, ...configured.map((node) => node + stamp)])] : stored;
   }
 
   /** The age keeps the group from presuming the abort of a transaction that it has forgotten. @param {Doubt} doubt */

@@ -5,6 +5,8 @@
 #include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/levels.hpp"
 
+#include <algorithm>
+
 namespace concordat::core {
 namespace {
 
@@ -21,11 +23,10 @@ Level known_level() noexcept {
 }
 
 Level level_of(const Command& command) noexcept {
-    if (const auto* epoch = std::get_if<LeaderEpoch>(&command)) {
-        return Declaration<LeaderEpoch>::level(*epoch);
-    }
+    const Level declared = std::visit(
+        []<class Fact>(const Fact& fact) { return Declaration<Fact>::level(fact); }, command);
     const auto* begin = std::get_if<Begin>(&command);
-    return begin == nullptr ? first_level : level_by(begin->metadata);
+    return begin == nullptr ? declared : std::max(declared, level_by(begin->metadata));
 }
 
 Level level_of(const ClientRequest& request) noexcept {

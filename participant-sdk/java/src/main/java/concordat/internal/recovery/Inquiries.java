@@ -20,6 +20,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * Finds the outcomes of branches in doubt during one poll of recovery: from a coordinator, from
@@ -33,6 +35,7 @@ final class Inquiries {
     private static final String UNKNOWN = "unknown";
 
     private static final String SILENT = "silent";
+    private static final Pattern STAMP_PATH = Pattern.compile("/v1/g/[^/]+$");
 
     /** `operation` is commit or abort. `source` is a label of concordat_branch_recovered_total. */
     record Decision(String operation, String source) {}
@@ -57,12 +60,13 @@ final class Inquiries {
      * otherwise wait for it one after the other.
      */
     Response request(String base, Supplier<Response> send) {
-        if (silentHosts.contains(base)) {
-            return Response.none(base + " does not answer", false);
+        String host = STAMP_PATH.matcher(base).replaceFirst("");
+        if (silentHosts.contains(host)) {
+            return Response.none(host + " does not answer", false);
         }
         Response response = send.get();
         if (response.status() == 0) {
-            silentHosts.add(base);
+            silentHosts.add(host);
         }
         return response;
     }
@@ -116,10 +120,21 @@ final class Inquiries {
                 .asText();
     }
 
+    /**
+     * The group may have moved to the configured nodes. Only a stamp keeps another group there from
+     * answering.
+     */
     private List<String> coordinatorsOf(Call call) {
         List<String> named = new ArrayList<>();
         call.body().path("coordinators").forEach(one -> named.add(one.asText()));
-        return named.isEmpty() ? settings.coordinators() : named;
+        if (named.isEmpty()) {
+            return settings.coordinators();
+        }
+        Matcher stamp = STAMP_PATH.matcher(named.get(0));
+        if (stamp.find()) {
+            settings.coordinators().forEach(node -> named.add(node + stamp.group()));
+        }
+        return named.stream().distinct().toList();
     }
 
     /** The age keeps the group from presuming the abort of a transaction that it has forgotten. */

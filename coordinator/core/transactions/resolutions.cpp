@@ -1,0 +1,212 @@
+#include "coordinator/core/transactions/resolutions.hpp"
+
+#include "coordinator/core/transactions/refusals.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace concordat::core {
+namespace {
+
+constexpr std::size_t most_resolutions = 16;
+/// Branches that are read-only, prepared or silent show no outcome.
+constexpr std::size_t numbers_without_outcome = 8;
+constexpr Duration longest_question = std::chrono::seconds{3};
+
+} // namespace
+
+void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
+    const Xid xid = request.xid;
+    const auto* asking = waits_.branches_of(xid);
+    const VolatileTransaction* live = live_.find(xid);
+    if (state_.stamp().empty()) {
+        turn_.reject(token, RejectCode::invalid_request,
+                     "a resolution needs level 6: run `concordat cluster raise-level` first", xid);
+        return;
+    }
+    if (asking == nullptr && live == nullptr && request.branches.empty() && !logged_outcome(xid)) {
+        turn_.reject(token, RejectCode::transaction_not_found,
+                     "no branch of this xid has asked this leader: name the branch", xid);
+        return;
+    }
+    if (is_running(xid) || jobs_.size() >= most_resolutions) {
+        turn_.reply(token, overloaded(Limit::requests, "other resolutions are running"));
+        return;
+    }
+    if (asking != nullptr) {
+        request.branches.insert(asking->begin(), asking->end());
+    }
+    if (live != nullptr && live->stage == Stage::sealing) {
+        for (const VolatileBranch& branch : live->branches) {
+            request.branches.insert({branch.spec.participant, branch.branch});
+        }
+    }
+    ResolveReply reply{.xid = xid, .outcome = request.outcome, .unconfirmed = request.branches};
+    Job& job = jobs_.emplace(xid, Job{token, std::move(request), std::move(reply)}).first->second;
+    for (const BranchPlace& place : job.request.branches) {
+        job.known_below = std::max<std::size_t>(job.known_below, place.branch.value() + 1U);
+    }
+    ask(job);
+}
+
+void Resolutions::ask(Job& job) {
+    const std::size_t end = std::min(job.known_below + numbers_without_outcome,
+                                     std::max(options_.max_branches, max_steps));
+    for (; job.asked_below < end; ++job.asked_below) {
+        const BranchNumber number{static_cast<std::uint16_t>(job.asked_below)};
+        for (const auto& [name, definition] : state_.registry().participants()) {
+            if (!definition->plain && !job.reply.silent.contains(name) &&
+                !call(job, {name, number}, Operation::learn)) {
+                job.reply.silent.insert(name);
+            }
+        }
+    }
+    if (job.calls.empty()) {
+        decide(job);
+    }
+}
+
+std::optional<Outcome> Resolutions::logged_outcome(const Xid& xid) const {
+    if (const TransactionRecord* record = state_.find(xid)) {
+        return record->decision ? std::optional{record->decision->outcome} : std::nullopt;
+    }
+    const auto name = state_.transactions().names().find(FinishedNames::Kind::xid, xid.value());
+    return name ? std::optional{name->ending.outcome} : std::nullopt;
+}
+
+/// A saga may have branches with both outcomes. Then neither outcome is refused.
+std::optional<Rejected> Resolutions::objection(const Job& job) const {
+    const Outcome wanted = job.request.outcome;
+    const bool is_witnessed = job.witnesses.contains(wanted);
+    const auto logged = logged_outcome(job.request.xid);
+    const VolatileTransaction* live = live_.find(job.request.xid);
+    if (live != nullptr && !logged && (live->stage != Stage::sealing || live->decision_proposed)) {
+        return rejected(
+            RejectCode::nothing_to_settle,
+            "the group is deciding this transaction; `txn get` shows what it waits for");
+    }
+    if (!job.witnesses.empty() && !is_witnessed) {
+        const auto& [outcome, place] = *job.witnesses.begin();
+        return rejected(RejectCode::already_decided,
+                        "branch " + std::to_string(place.branch.value()) + " is " +
+                            std::string(name_of(outcome)) + " at participant '" +
+                            place.participant.value() + "'");
+    }
+    // The log may have aborted a later use of the xid, whose first use has committed.
+    const bool is_later_use =
+        logged == Outcome::aborted && live == nullptr && is_witnessed && job.witnesses.size() == 1;
+    if (logged && logged != wanted && !is_later_use) {
+        return rejected(RejectCode::already_decided,
+                        "the log says that it is " + std::string(name_of(*logged)));
+    }
+    return std::nullopt;
+}
+
+void Resolutions::decide(Job& job) {
+    if (auto refusal = objection(job)) {
+        finish(job, std::move(*refusal));
+        return;
+    }
+    const ResolveRequest& request = job.request;
+    registry_.audit(request.who, "resolve", request.xid.value(),
+                    std::string(name_of(request.outcome)) + ": " + request.why);
+    if (!logged_outcome(request.xid)) {
+        std::string detail = "resolved by an operator: " + request.why;
+        if (VolatileTransaction* live = live_.find(request.xid)) {
+            driver_.resolve(*live, request.outcome, std::move(detail));
+        } else {
+            turn_.propose(Decide{request.xid,
+                                 request.outcome,
+                                 reason_of_resolution(request.outcome),
+                                 std::move(detail),
+                                 {},
+                                 turn_.wall(),
+                                 {},
+                                 true});
+        }
+    }
+    job.is_proposed = true;
+    turn_.after_commit([this, &job] { deliver(job); });
+}
+
+void Resolutions::deliver(Job& job) {
+    if (!logged_outcome(job.request.xid)) { // a cut holds the commit back
+        turn_.after_commit([this, &job] { deliver(job); });
+        return;
+    }
+    if (auto refusal = objection(job)) { // another decision was faster
+        finish(job, std::move(*refusal));
+        return;
+    }
+    for (const BranchPlace& place : job.request.branches) {
+        call(job, place,
+             job.request.outcome == Outcome::committed ? Operation::commit : Operation::abort);
+    }
+    if (job.calls.empty()) {
+        finish(job, job.reply);
+    }
+}
+
+bool Resolutions::call(Job& job, const BranchPlace& place, Operation operation) {
+    const auto& participants = state_.registry().participants();
+    const auto known = participants.find(place.participant);
+    if (known == participants.end() || known->second->plain || known->second->awaited) {
+        return false;
+    }
+    ParticipantCall& call = unsent_.emplace_back();
+    call.key = {job.request.xid, place.branch, operation, first_resolution_attempt + ++attempts_};
+    call.participant = place.participant;
+    call.target = known->second;
+    call.epoch = state_.epoch();
+    call.timeout = std::min(known->second->call_timeout, longest_question);
+    job.calls.emplace(call.key.attempt, place);
+    return true;
+}
+
+void Resolutions::take_calls(std::vector<ParticipantCall>& calls) {
+    std::ranges::move(std::exchange(unsent_, {}), std::back_inserter(calls));
+}
+
+void Resolutions::answered(const CallResult& result) {
+    const auto found = jobs_.find(result.key.xid);
+    if (found == jobs_.end() || !found->second.calls.contains(result.key.attempt)) {
+        return; // an earlier leadership has sent it
+    }
+    Job& job = found->second;
+    const BranchPlace place = job.calls.extract(result.key.attempt).mapped();
+    const bool is_done = std::holds_alternative<CallResult::Done>(result.answer);
+    if (job.is_proposed) {
+        if (is_done) {
+            job.reply.ended.insert(job.reply.unconfirmed.extract(place));
+        }
+    } else if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
+        job.witnesses.emplace(decided->outcome, place);
+        job.known_below = std::max<std::size_t>(job.known_below, place.branch.value() + 1U);
+    } else if (!is_done) {
+        job.reply.silent.insert(place.participant);
+    }
+    if (job.calls.empty()) {
+        job.is_proposed ? finish(job, job.reply) : ask(job);
+    }
+}
+
+void Resolutions::finish(const Job& job, Reply reply) {
+    if (std::holds_alternative<ResolveReply>(reply) && job.reply.unconfirmed.empty()) {
+        waits_.erase(job.request.xid);
+    }
+    turn_.reply(job.token, std::move(reply));
+    jobs_.erase(jobs_.find(job.request.xid));
+}
+
+void Resolutions::end_leadership() {
+    for (const auto& [xid, job] : std::exchange(jobs_, {})) {
+        turn_.reply(job.token, job.is_proposed
+                                   ? rejected(RejectCode::outcome_unknown,
+                                              "the leader has changed: repeat the request")
+                                   : turn_.no_leader());
+    }
+    unsent_.clear();
+}
+
+} // namespace concordat::core

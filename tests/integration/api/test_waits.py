@@ -1,0 +1,233 @@
+"""Stamped routes, waits, resolutions and the level: over HTTP and on the command line."""
+
+import json
+import subprocess
+
+import pytest
+from api_client import Api, transaction
+from fake_participant import answer
+from stack import Cluster, metric, program, wait_until
+from stub import Stub
+
+OK, REFUSED, USAGE, UNREACHABLE, NOT_FOUND, CONFLICT, OUTCOME_UNKNOWN, UNHEALTHY = range(8)
+FOREIGN = f"{'a' * 16}-{'b' * 16}"
+CONSENT = ("--yes", "--reason", "ticket 7")
+PROMISE = {"ballot": {"round": 1, "proposer": 1}, "capability": "4f2a"}
+QUESTIONS = [
+    ("GET", "/v1/inquiry/{}", None),
+    ("POST", "/v1/transactions/{}/ballots/promise", PROMISE),
+    ("POST", "/v1/transactions/{}/ballots/accept", {**PROMISE, "value": "aborted"}),
+]
+
+
+def concordat(server, *arguments, code=OK):
+    command = [program("concordat"), "--server", server.url, *arguments]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done
+
+
+def ask_as_stranger(api, xid, participant):
+    headers = {"Concordat-Branch": f"1 {participant.name}"}
+    api.problem("GET", f"/v1/g/{FOREIGN}/v1/inquiry/{xid}", 421, "misdirected", headers=headers)
+
+
+def waits(api):
+    return api("GET", "/v1/waits").json["items"]
+
+
+@pytest.fixture
+def group(tmp_path):
+    """A node that is not shared, because its waits fail `cluster status`. It is not started yet."""
+    with Cluster(1, tmp_path, {"transactions.attention_after": "200ms"}) as one:
+        yield one
+
+
+@pytest.fixture
+def own(group, specification):
+    return Api(group.urls[0], specification)
+
+
+@pytest.mark.parametrize(("method", "path", "body"), QUESTIONS)
+def test_a_follower_passes_the_stamp_on(three_nodes, specification, method, path, body):
+    follower = Api(three_nodes.follower().url, specification)
+    xid = f"stamped-{QUESTIONS.index((method, path, body))}"
+    route = path.format(xid)
+    stamp = follower("GET", "/v1/cluster?consistency=leader").json["stamp"]
+    follower.problem(method, f"/v1/g/{FOREIGN}{route}", 421, "misdirected", body)
+    earlier = f"{stamp[:16]}-{'c' * 16}"
+    follower.problem(method, f"/v1/g/{earlier}{route}", 404, "transaction-not-found", body)
+    assert (xid, "unknown_history", earlier) in [
+        (one["xid"], one["cause"], one.get("stamp")) for one in waits(follower)
+    ]
+    follower.problem("GET", f"/v1/transactions/{xid}", 404, "transaction-not-found")
+    assert follower(method, f"/v1/g/{stamp}{route}", body).json["outcome"] == "aborted"
+    assert xid not in [one["xid"] for one in waits(follower)]
+    metrics = follower("GET", "/metrics").text
+    assert f'"{path.format("{xid}")}"' in metrics
+    assert "/v1/g/" not in metrics
+
+
+def test_a_malformed_stamp_is_never_taken_for_a_missing_record(api, xid):
+    for stamp in ("", "/", "/x", "/%zz", "/a/b", f"/{FOREIGN}0", f"/{FOREIGN.upper()}", f"/{'a' * 16}-{'0' * 16}"):
+        for method, path, body in QUESTIONS:
+            api.problem(method, f"/v1/g{stamp}{path.format(xid)}", 400, "invalid-request", body)
+    api.problem("GET", f"/v1/transactions/{xid}", 404, "transaction-not-found")
+    api.problem("GET", f"/v1/g/{FOREIGN}/v1/cluster", 404, "route-not-found")
+
+
+def test_a_page_of_another_site_cannot_inquire_under_a_stamp(api, xid):
+    target = f"/v1/g/{api('GET', '/v1/cluster').json['stamp']}/v1/inquiry/{xid}"
+    api.problem("GET", target, 403, "forbidden", headers={"Sec-Fetch-Site": "cross-site"})
+
+
+def test_wrong_bodies_are_refused(api):
+    good = {"outcome": "aborted", "reason": "lost"}
+    for body, pointer in [
+        ({"reason": "lost"}, "/outcome"),
+        ({"outcome": "aborted"}, "/reason"),
+        ({**good, "outcome": "undecided"}, "/outcome"),
+        ({**good, "force": True}, "/force"),
+        ({**good, "branches": ["a:1"]}, "/branches/0"),
+        ({**good, "branches": [{"participant": "a"}]}, "/branches/0/branch"),
+        ({**good, "branches": [{"branch": 0}]}, "/branches/0/participant"),
+        ({**good, "branches": [{"participant": "A", "branch": 0}]}, "/branches/0/participant"),
+        ({**good, "branches": [{"participant": "a", "branch": 65536}]}, "/branches/0/branch"),
+        ({**good, "branches": [{"participant": "a", "branch": n} for n in range(65)]}, "/branches"),
+    ]:
+        refused = api.problem("POST", "/v1/transactions/x/resolve", 400, "invalid-request", body)
+        assert [error["pointer"] for error in refused["errors"]] == [pointer]
+    api.problem("POST", "/v1/transactions/a%20b/resolve", 400, "invalid-request", good)
+    api.problem("POST", "/v1/transactions/never-asked/resolve", 404, "transaction-not-found", good)
+    for body in ({}, {"level": 5}, {"level": 7}, {"level": "6"}, {"level": 6, "force": True}):
+        api.problem("PUT", "/v1/cluster/level", 400, "invalid-request", body)
+
+
+def test_wrong_arguments_are_refused(api):
+    for arguments in (
+        "x",
+        "--abort",
+        "x --all --abort",
+        "x --commit --abort",
+        "x --abort --dry-run",
+        "--all --abort --branch a:1",
+        *(f"x --abort --branch {branch}" for branch in ("a", "a:", ":1", "a:1x", "a:65536", "A:1")),
+    ):
+        concordat(api, "txn", "resolve", *arguments.split(), *CONSENT, code=USAGE)
+    assert "restore it first" in concordat(api, "txn", "resolve", "x", "--abort", "--reason", "r", code=USAGE).stderr
+    assert "restore it first" in concordat(api, "txn", "resolve", "--help").stdout
+
+
+def test_a_wait_fails_the_status_until_it_is_resolved(group, own, make_participant):
+    group.start()
+    stock, mute = make_participant(group), make_participant(group)
+    mute.script("learn", answer(500))
+    ask_as_stranger(own, "order-1", stock)
+    assert "concordat txn resolve order-1 " in concordat(own, "cluster", "status").stderr
+    wait_until(lambda: ask_as_stranger(own, "order-1", stock) or waits(own)[0]["needs_attention"], "the wait is long")
+    assert "concordat txn resolve order-1 " in concordat(own, "cluster", "status", code=UNHEALTHY).stderr
+    wait_until(lambda: metric(own.url, "concordat_transactions_needing_attention") == 1, "the gauge counts it")
+    row = concordat(own, "txn", "waits").stdout.splitlines()[1]
+    assert row.split()[:3] == ["order-1", "other_group", f"{stock.name}:1"]
+
+    stock.script("commit", answer(409, reason="no such branch"))
+    failed = concordat(own, "txn", "resolve", "order-1", "--commit", *CONSENT, code=OUTCOME_UNKNOWN)
+    assert f"{stock.name}:1 did not confirm" in failed.stderr
+    assert f"{mute.name} did not say" in failed.stderr
+    concordat(own, "txn", "resolve", "order-1", "--abort", *CONSENT, code=CONFLICT)
+    stock.script("commit")
+    done = concordat(
+        own, "-o", "json", "txn", "resolve", "--branch", f"{stock.name}:2", "order-1", "--commit", *CONSENT
+    )
+    own.specification.validate(json.loads(done.stdout), {"$ref": "#/components/schemas/Resolution"})
+    assert [place["branch"] for place in json.loads(done.stdout)["ended"]] == [1, 2]
+    assert concordat(own, "cluster", "status").stderr == ""
+    assert own("GET", "/v1/audit").json["actions"][0]["action"] == "resolve"
+
+
+def test_resolving_all_goes_on_after_a_refusal(group, own, make_participant):
+    group.start()
+    stock = make_participant(group)
+    for xid in ("order-1", "order-2"):
+        ask_as_stranger(own, xid, stock)
+    assert "order-2" in concordat(own, "txn", "resolve", "--all", "--dry-run").stdout
+    assert stock.calls == []
+    stock.script("learn", answer(200, outcome="committed"), answer(200))
+    done = concordat(own, "txn", "resolve", "--all", "--abort", *CONSENT, code=CONFLICT)
+    assert "resolve order-1 has failed" in done.stderr
+    assert [one.xid for one in stock.calls if one.operation == "abort"] == ["order-2"]
+    assert [one["xid"] for one in waits(own)] == ["order-1"]
+
+
+def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_participant, tmp_path):
+    group.start()
+    service, mute, other = (make_participant(group) for _ in range(3))
+    own("PUT", f"/v1/participants/{service.name}?renew=true", {"base_url": service.url})
+    concordat(own, "cluster", "save", tmp_path / "saved")
+    [node] = group.nodes
+    node.kill()
+    node.data.rename(tmp_path / "lost")
+    subprocess.run([*node.command, "--restore", tmp_path / "saved"], timeout=60, check=True)
+    group.start()
+    assert own("GET", f"/v1/participants/{service.name}").json["awaited"]
+    assert "AWAITED" in concordat(own, "participant", "list").stdout
+    for operation in ("prepare", "commit-one-phase", "seal"):
+        mute.script(operation, answer(500))
+        other.script(operation, answer(500))
+    step = {"name": "hotel", "participant": mute.name, "payload": {}, "compensation": {}}
+    for xid, body in {"order-1": transaction(mute, other), "trip-1": {"protocol": "saga", "steps": [step]}}.items():
+        own("PUT", f"/v1/transactions/{xid}", {**body, "timeout": "300ms"}, {"Prefer": "respond-async"})
+    wait_until(lambda: len(waits(own)) == 3, lambda: f"three waits: {waits(own)}")
+    assert {one["cause"] for one in waits(own)} == {"awaited_service", "unproven_abort", "unproven_undo"}
+    assert "1 transaction matches" in concordat(own, "txn", "resolve", "--all", "--dry-run").stderr
+    for one in waits(own):
+        concordat(own, *one["command"].replace("--commit|", "").split()[1:])
+    assert waits(own) == []
+
+
+@pytest.mark.parametrize("way", ["command", "setting"])
+def test_an_older_group_is_raised(group, own, way):
+    [node] = group.nodes
+    node.command.append("--dev")  # founds a group below level 6
+    group.start()
+    assert concordat(own, "cluster", "status").stderr == ""
+    node.kill()
+    node.command.remove("--dev")
+    group.start()
+    assert "way back" in concordat(own, "cluster", "raise-level", "--reason", "r", code=USAGE).stderr
+    assert "cluster raise-level" in concordat(own, "cluster", "status").stderr
+    view = own("GET", "/v1/cluster").json
+    assert (view["level"], view["newest_level"], view.get("stamp")) == (5, 6, None)
+    if way == "command":
+        assert "Save a backup" in concordat(own, "cluster", "raise-level", *CONSENT).stderr
+    else:
+        node.kill()
+        node.command += ["--set", "node.level=6"]
+        group.start()
+    stamp = wait_until(lambda: own("GET", "/v1/cluster").member("stamp"), "the group has a stamp")
+    assert own("PUT", "/v1/cluster/level", {"level": 6}).json == {"level": 6}
+    status = concordat(own, "cluster", "status")
+    assert stamp in status.stdout
+    assert status.stderr == ""
+    assert [one["action"] for one in own("GET", "/v1/audit").json["actions"]] == ["cluster.raise-level"]
+
+
+def test_an_unknown_level_stops_the_start():
+    command = [program("concordatd"), "--dev", "--check-config", "--set", "node.level=7"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode != 0
+    assert "node.level" in done.stderr
+
+
+def test_the_status_fails_without_the_waits_unless_the_node_is_older(api):
+    view = api("GET", "/v1/cluster").json
+    view["nodes"][0].pop("api_url", None)
+    with Stub(lambda _, path, *__: (200, view if path == "/v1/cluster" else {})) as node:
+        assert "waits could not be listed" in concordat(node, "cluster", "status", code=UNHEALTHY).stderr
+        del view["newest_level"], view["stamp"]
+        assert concordat(node, "cluster", "status").stderr == ""
+
+
+def test_resolving_all_fails_if_the_list_is_incomplete():
+    with Stub(lambda *_: (200, {"total": 1, "items": []})) as node:
+        assert "repeat" in concordat(node, "txn", "resolve", "--all", "--abort", *CONSENT, code=OUTCOME_UNKNOWN).stderr

@@ -1,0 +1,122 @@
+// Groups that lack the records of branches in doubt, and addresses that move.
+
+#include "tests/simulation/world.hpp"
+
+#include <utility>
+
+namespace concordat::simulation {
+
+void World::raise_level() {
+    if (leader() == 0 || node(leader()).state().stamp().empty()) {
+        tell_leader(core::RaiseLevelRequest{"operator", "test"});
+        timeline_.after(1'000, [this] { raise_level(); });
+    }
+}
+
+/// Half of the services renew, so a restored group waits for them.
+void World::renew_participants() {
+    for (const std::string name : {"alpha", "beta"}) {
+        tell_leader(core::PutParticipantRequest{
+            .name = core::ParticipantName{name},
+            .definition = {"http://" + name, "", std::chrono::seconds{1}, 8},
+            .who = name,
+            .is_renewal = true});
+    }
+    timeline_.after(timeline_.between(1'000, 4'000), [this] { renew_participants(); });
+}
+
+/// A participant dies amid many transactions, and all nodes stop a moment later.
+void World::leave_branches_in_doubt() {
+    faults_on_ = true;
+    for (int order = 0; order < 30; ++order) {
+        timeline_.after(timeline_.pick(300), [this] { place_order(); });
+    }
+    timeline_.after(timeline_.between(100, 300), [this] { crash_participant(); });
+    timeline_.run_until(timeline_.now() + timeline_.between(300, 340));
+    for (const auto& one : nodes_) {
+        one->kill();
+    }
+}
+
+void World::lose_history_unnoticed(bool disks_are_empty) {
+    only_commits_ = group_may_be_restored_ = true;
+    bring_up();
+    go_without_trouble();
+    core::SnapshotContent copied = node(1).state().capture();
+    for (const auto& one : nodes_) {
+        one->disk().keep_copy();
+    }
+    leave_branches_in_doubt();
+    timeline_.tell("-", "world", disks_are_empty ? "all disks lost" : "all disks put back");
+    timeline_.run_until(timeline_.now() + 50); // the nodes' last messages reach nobody
+    for (const auto& one : nodes_) {
+        disks_are_empty ? one->lose_disk(addresses()) : one->put_old_disk_back();
+    }
+    ledger_.restored(disks_are_empty ? core::SnapshotContent{} : std::move(copied));
+    give_up_orders();
+    heal_nodes();
+    renew_participants();
+    for (int fault = 0; fault < 6; ++fault) {
+        timeline_.chance(500) ? crash_participant() : cut_power_of(some_voter());
+        timeline_.run_until(timeline_.now() + timeline_.pick(4'000));
+    }
+    heal();
+    timeline_.run_until(timeline_.now() + 5'000);
+    if (disks_are_empty) {
+        registered_.clear();
+        register_participants();
+        timeline_.run_until(timeline_.now() + 1'000);
+        resolve_waits();
+    }
+    come_to_rest();
+}
+
+/// The operator aborts all that is listed, and relies on the group to refuse where that is wrong.
+void World::resolve_waits() {
+    timeline_.after(3'000, [this] { resolve_waits(); });
+    inquire(some_voter(), core::ListWaitsRequest{}, [this](const core::Reply& reply) {
+        if (const auto* waits = std::get_if<core::WaitsReply>(&reply)) {
+            for (const core::ListedWait& wait : waits->items) {
+                tell_leader(core::ResolveRequest{wait.xid, core::Outcome::aborted});
+            }
+        }
+    });
+}
+
+/// The repetitions name a lock, which a restored group grants only after their deadlines.
+void World::repeat_lost_commits() {
+    only_commits_ = group_may_be_restored_ = true;
+    bring_up();
+    timeline_.run_until(timeline_.now() + 5'000);
+    const log::SnapshotMetadata saved = node(1).saved_as();
+    core::SnapshotContent content = node(1).state().capture();
+    leave_branches_in_doubt();
+    restore_group(saved, std::move(content));
+    heal();
+    for (auto& [name, order] : orders_) {
+        if (order.begin.xid && order.begin.mode == core::Mode::submit) {
+            order.begin.locks = {{"stock"}};
+            order.step = Order::Step::begin;
+            try_again(name);
+        }
+    }
+    come_to_rest();
+}
+
+/// Participants ballot in vain while the group is down, and so outbid it.
+void World::move_participants() {
+    only_commits_ = peers_have_moved_ = true;
+    bring_up();
+    go_without_trouble();
+    leave_branches_in_doubt();
+    timeline_.run_until(timeline_.now() + 5'000);
+    heal_nodes();
+    make_trouble();
+    timeline_.run_until(timeline_.now() + timeline_.pick(15'000));
+    heal();
+    timeline_.run_until(timeline_.now() + 20'000);
+    resolve_waits();
+    come_to_rest();
+}
+
+} // namespace concordat::simulation
