@@ -44,8 +44,8 @@ using vocabulary::Operation;
 /// Body of an operation. JSON members, all snake_case:
 ///   operation, epoch, attempt, protocol ("2pc"|"3pc"), participant (name the coordinator knows),
 ///   payload (prepare and commit-one-phase; raw JSON, passed through), and for prepare:
-///   participants [{branch, participant, base_url}] (all others), quorum, coordinator_is_acceptor,
-///   capability, coordinators [url] (where to inquire), joined.
+///   participants [{branch, participant, base_url, database?}] (all others), quorum,
+///   coordinator_is_acceptor, capability, coordinators [url] (where to inquire), joined.
 struct BranchRequest {
     std::string xid;
     std::uint16_t branch = 0;
@@ -64,6 +64,10 @@ struct BranchRequest {
     bool is_step = false; ///< of a saga: the request has results_header; not in the body
     bool joined =
         false; ///< prepare only: a request has done the work, and this call asks for the vote
+    /// The use of the xid that this call belongs to: see is_use(). Empty: absent.
+    std::string use{};
+    /// Undos only: the time since the step was done, if that was in the same database.
+    std::optional<std::chrono::seconds> step_age{};
 };
 
 /// Body of an answer: {status, vote?, outcome?, reason?, kind?, result?, retry_after_ms?}. `status`
@@ -80,6 +84,10 @@ struct BranchAnswer {
     std::size_t refused_result_bytes = 0;
     /// Of a refusal. Absent: see vocabulary::kind_of_reason().
     std::optional<vocabulary::RefusalKind> kind{};
+    /// The use under which the branch's work was first done. Sent only if the call has a use.
+    std::string use{};
+    /// Prepared or committed. A decoded answer has both `use` and `state`, or neither.
+    std::optional<BranchState> state{};
 };
 
 struct BallotRequest { ///< promise: value absent; accept: value present
@@ -156,6 +164,18 @@ decode_ballot_request(std::string_view xid, std::uint16_t branch, std::string_vi
 [[nodiscard]] bool is_xid(std::string_view text) noexcept;
 /// `[a-z0-9-]{1,63}`.
 [[nodiscard]] bool is_participant_name(std::string_view text) noexcept;
+/// `[0-9a-f]{16}`.
+[[nodiscard]] bool is_database_id(std::string_view text) noexcept;
+/// `GROUP-RUN.NONCE.DIGEST`, each `[0-9a-f]{16}`.
+[[nodiscard]] bool is_use(std::string_view text) noexcept;
+/// `GROUP-RUN`; empty for an empty use.
+[[nodiscard]] constexpr std::string_view stamp_of_use(std::string_view use) {
+    return use.substr(0, 33);
+}
+/// `DIGEST`, which covers the client's whole request; empty for an empty use.
+[[nodiscard]] constexpr std::string_view digest_of_use(std::string_view use) {
+    return use.substr(use.rfind('.') + 1);
+}
 
 inline constexpr std::size_t max_batch = 256;
 inline constexpr std::size_t max_payload_bytes = 256UL << 10;
@@ -173,6 +193,12 @@ inline constexpr std::size_t max_result_bytes = 16UL << 10;
 
 inline constexpr std::string_view capability_header = "Concordat-Capability";
 inline constexpr std::string_view batch_header = "Concordat-Batch";
+/// In a call: the id of the database that it is meant for. In a registration and in the answer 421:
+/// the ids of the participant's database, sorted and joined by commas.
+inline constexpr std::string_view database_header = "Concordat-Database";
+inline constexpr std::size_t max_database_ids = 16;
+/// No database has this id. The leader sends it to learn a participant's ids from the 421.
+inline constexpr std::string_view probing_database_id = "ffffffffffffffff";
 /// "1" with steps of sagas and their undos, and with nothing else: results are understood. Earlier
 /// coordinators refuse what they do not know.
 inline constexpr std::string_view results_header = "Concordat-Results";

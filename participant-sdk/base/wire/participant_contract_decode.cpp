@@ -119,7 +119,8 @@ void read_participant_name(JsonReader& reader, std::string& out) {
 }
 
 void read_peer(JsonReader& reader, Peer& peer) {
-    static constexpr std::array<std::string_view, 3> names{"branch", "participant", "base_url"};
+    static constexpr std::array<std::string_view, 4> names{"branch", "participant", "base_url",
+                                                           "database"};
     const Members members = read_object(reader, names, [&](unsigned member) {
         switch (member) {
         case 0:
@@ -128,8 +129,14 @@ void read_peer(JsonReader& reader, Peer& peer) {
         case 1:
             read_participant_name(reader, peer.participant);
             break;
-        default:
+        case 2:
             read_text(reader, peer.base_url, max_url_bytes);
+            break;
+        default:
+            read_string(reader, peer.database);
+            if (!is_database_id(peer.database)) {
+                reader.complain("is not a database id");
+            }
             break;
         }
     });
@@ -140,6 +147,13 @@ void read_peer(JsonReader& reader, Peer& peer) {
 
 void read_url(JsonReader& reader, std::string& url) {
     read_text(reader, url, max_url_bytes);
+}
+
+void read_use(JsonReader& reader, std::string& use) {
+    read_string(reader, use);
+    if (!is_use(use)) {
+        reader.complain("is not GROUP-RUN.NONCE.DIGEST");
+    }
 }
 
 std::string read_reason(JsonReader& reader) {
@@ -161,14 +175,17 @@ enum RequestMember : unsigned {
     m_xid,
     m_branch,
     m_reason,
-    m_joined
+    m_joined,
+    m_use,
+    m_step_age
 };
-constexpr std::array<std::string_view, 15> request_members{
+constexpr std::array<std::string_view, 17> request_members{
     "operation",    "epoch",        "attempt",
     "protocol",     "participant",  "payload",
     "participants", "quorum",       "coordinator_is_acceptor",
     "capability",   "coordinators", "xid",
-    "branch",       "reason",       "joined"};
+    "branch",       "reason",       "joined",
+    "use",          "step_age"};
 
 void read_request_member(JsonReader& reader, unsigned member, BranchRequest& request) {
     switch (static_cast<RequestMember>(member)) {
@@ -226,6 +243,12 @@ void read_request_member(JsonReader& reader, unsigned member, BranchRequest& req
     case m_reason:
         request.reason = read_reason(reader);
         break;
+    case m_use:
+        read_use(reader, request.use);
+        break;
+    case m_step_age:
+        request.step_age = std::chrono::seconds(reader.integer(0, INT64_MAX).value_or(0));
+        break;
     }
 }
 
@@ -250,18 +273,18 @@ std::uint16_t read_status(JsonReader& reader) {
     return static_cast<std::uint16_t>(reader.integer(100, 599).value_or(0));
 }
 
-/// Released participants may use this name for something else, so other values are no error.
-std::optional<vocabulary::RefusalKind> read_kind(JsonReader& reader) {
+/// Released participants may use newer names for something else, so other values are no error.
+std::string read_if_string(JsonReader& reader) {
     if (reader.next() != '"') {
         reader.raw();
-        return std::nullopt;
+        return {};
     }
-    return vocabulary::word_from<vocabulary::RefusalKind>(reader.string().value_or(""));
+    return reader.string().value_or("");
 }
 
 void read_answer(JsonReader& reader, BranchAnswer& answer) {
-    static constexpr std::array<std::string_view, 7> names{
-        "status", "vote", "outcome", "reason", "result", "kind", "retry_after_ms"};
+    static constexpr std::array<std::string_view, 9> names{
+        "status", "vote", "outcome", "reason", "result", "kind", "retry_after_ms", "use", "state"};
     const Members members = read_object(reader, names, [&](unsigned member) {
         switch (member) {
         case 0:
@@ -284,16 +307,27 @@ void read_answer(JsonReader& reader, BranchAnswer& answer) {
             }
             break;
         case 5:
-            answer.kind = read_kind(reader);
+            answer.kind = vocabulary::word_from<vocabulary::RefusalKind>(read_if_string(reader));
             break;
-        default:
+        case 6:
             answer.retry_after = std::chrono::milliseconds(
                 std::min(reader.integer(0, UINT64_MAX).value_or(0), max_retry_after_ms));
+            break;
+        case 7:
+            answer.use = read_if_string(reader);
+            break;
+        default:
+            answer.state = vocabulary::word_from<BranchState>(read_if_string(reader));
             break;
         }
     });
     if (!members.has(0)) {
         reader.complain("needs status");
+    }
+    if (!is_use(answer.use) ||
+        (answer.state != BranchState::prepared && answer.state != BranchState::committed)) {
+        answer.use.clear();
+        answer.state.reset();
     }
 }
 

@@ -26,6 +26,9 @@ void append_peers(std::string& out, const std::vector<Peer>& peers) {
         object.number("branch", peer.branch);
         object.text("participant", peer.participant);
         object.text("base_url", peer.base_url);
+        if (!peer.database.empty()) {
+            object.text("database", peer.database);
+        }
         object.end();
     }
     out += ']';
@@ -76,11 +79,17 @@ void append_request(std::string& out, const BranchRequest& request, bool with_ke
         out += ']';
     }
     append_reason(object, request.reason);
+    if (!request.use.empty()) {
+        object.text("use", request.use);
+    }
+    if (request.step_age && request.step_age->count() >= 0) {
+        object.number("step_age", static_cast<std::uint64_t>(request.step_age->count()));
+    }
     object.end();
 }
 
 std::size_t approximate_bytes(const BranchRequest& request) {
-    return request.payload.size() + 300 + 128 * request.participants.size();
+    return request.payload.size() + 400 + 128 * request.participants.size();
 }
 
 void append_answer(std::string& out, const BranchAnswer& answer) {
@@ -103,6 +112,12 @@ void append_answer(std::string& out, const BranchAnswer& answer) {
     if (answer.retry_after && answer.retry_after->count() >= 0) {
         object.number("retry_after_ms", static_cast<std::uint64_t>(answer.retry_after->count()));
     }
+    if (!answer.use.empty()) {
+        object.text("use", answer.use);
+    }
+    if (answer.state) {
+        object.text("state", name_of(*answer.state));
+    }
     object.end();
 }
 
@@ -122,6 +137,16 @@ constexpr std::array<bool, 256> is_xid_character = [] {
     return table;
 }();
 
+// No branch depends on a digit: random digits would defeat the processor's prediction.
+bool are_16_hex_digits(const char* digits) noexcept {
+    unsigned count = 0;
+    for (const char c : std::string_view(digits, 16)) {
+        count += static_cast<unsigned>(static_cast<unsigned char>(c - '0') < 10) +
+                 static_cast<unsigned>(static_cast<unsigned char>(c - 'a') < 6);
+    }
+    return count == 16;
+}
+
 } // namespace
 
 bool is_xid(std::string_view text) noexcept {
@@ -134,6 +159,16 @@ bool is_participant_name(std::string_view text) noexcept {
     return !text.empty() && text.size() <= 63 && std::all_of(text.begin(), text.end(), [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
     });
+}
+
+bool is_database_id(std::string_view text) noexcept {
+    return text.size() == 16 && are_16_hex_digits(&text.front());
+}
+
+bool is_use(std::string_view text) noexcept {
+    return text.size() == 67 && text[16] == '-' && text[33] == '.' && text[50] == '.' &&
+           are_16_hex_digits(&text.front()) && are_16_hex_digits(&text[17]) &&
+           are_16_hex_digits(&text[34]) && are_16_hex_digits(&text[51]);
 }
 
 std::string target_of(const BranchRequest& request) {

@@ -31,6 +31,7 @@ struct Peer {
     std::uint16_t branch = 0;
     std::string participant;
     std::string base_url;
+    std::string database{}; ///< the id of the database that holds the branch; empty: unknown
     bool operator==(const Peer&) const = default;
 };
 

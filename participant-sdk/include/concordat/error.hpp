@@ -79,6 +79,7 @@ enum class ErrorCode : std::uint8_t {
     participant_behind,
     participant_paused,
     misdirected,
+    database_mismatch,
 };
 
 /// What a program can do about an error.
@@ -95,7 +96,7 @@ enum class ErrorKind : std::uint8_t {
 namespace vocabulary {
 
 template <>
-inline constexpr Spellings<47> spellings<ErrorCode>{"invalid-request",
+inline constexpr Spellings<48> spellings<ErrorCode>{"invalid-request",
                                                     "unauthenticated",
                                                     "forbidden",
                                                     "route-not-found",
@@ -141,7 +142,8 @@ inline constexpr Spellings<47> spellings<ErrorCode>{"invalid-request",
                                                     "cut-busy",
                                                     "participant-behind",
                                                     "participant-paused",
-                                                    "misdirected"};
+                                                    "misdirected",
+                                                    "database-mismatch"};
 template <>
 inline constexpr Spellings<7> spellings<ErrorKind>{
     "invalid", "forbidden", "not_found", "conflict", "unavailable", "stopped", "other"};
