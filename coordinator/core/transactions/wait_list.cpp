@@ -138,10 +138,10 @@ std::size_t WaitList::needing_attention() const {
     for (const ListedWait& wait : waits_of_restore()) {
         const VolatileTransaction* transaction = live_.find(wait.xid);
         count +=
-            wait.needs_attention && (transaction == nullptr || !transaction->attention) ? 1 : 0;
+            wait.needs_attention && (transaction == nullptr || !transaction->attention) ? 1U : 0U;
     }
     for (const auto& [xid, stray] : strays_) {
-        count += still_asks(stray) && stray.wait.needs_attention ? 1 : 0;
+        count += still_asks(stray) && stray.wait.needs_attention ? 1U : 0U;
     }
     return count;
 }
