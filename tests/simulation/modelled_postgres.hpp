@@ -24,6 +24,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -116,6 +117,10 @@ public:
 
     ModelledPostgres(Timeline& timeline, Fibers& fibers, DatabaseObserver& observer)
         : timeline_(timeline), fibers_(fibers), observer_(observer) {}
+
+    /// The one row of concordat_identity. Crashes keep it.
+    void set_id(std::string id) { id_ = std::move(id); }
+    [[nodiscard]] const std::string& id() const noexcept { return id_; }
 
     // For sessions.
 
@@ -246,6 +251,7 @@ private:
     Timeline& timeline_;
     Fibers& fibers_;
     DatabaseObserver& observer_;
+    std::string id_ = "0000000000000001";
     bool is_up_ = true;
     std::uint64_t last_transaction_ = 0;
     std::uint64_t last_change_ = 0;

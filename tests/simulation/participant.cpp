@@ -158,6 +158,8 @@ void Participant::ask(const participant::OutboundCall& call, PeerAnswer answer) 
     for (const auto& [name, value] : call.headers) {
         if (name == wire::capability_header) {
             request.capability = value;
+        } else if (name == wire::database_header) {
+            request.database = value;
         }
     }
     host_.send(

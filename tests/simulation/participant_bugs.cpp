@@ -34,6 +34,12 @@ public:
     std::expected<void, NotDone> abort(const BranchKey& key) override {
         return resource_->abort(key);
     }
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        return resource_->abort_use(key, use);
+    }
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
+        return resource_->database_ids(earlier);
+    }
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
         return resource_->commit_one_phase(order);
     }

@@ -104,6 +104,9 @@ Replica::Replica(ReplicaHost& host)
     : host_(host),
       resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
+      database_check_(*resource_, [this] {
+          return std::chrono::steady_clock::time_point(std::chrono::milliseconds(host_.timeline().now()));
+      }),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
       recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
@@ -169,15 +172,16 @@ void Replica::run(std::function<std::function<void()>()> work, std::function<voi
 // ---------------------------------------------------------------- requests
 
 void Replica::serve(const core::ParticipantCall& call,
-                    std::function<void(core::CallResult)> answer) {
+                    std::function<void(core::CallResult)> answer, std::string database) {
     const std::string body = wire::encode(http::branch_request(call, host_.coordinators()));
     if (call.key.operation == core::Operation::commit_one_phase) {
         host_.commits_in_one_phase(call.key.xid.value());
     }
     run(
-        [this, key = call.key, body, answer, epoch = call.epoch,
+        [this, key = call.key, body, answer, epoch = call.epoch, database = std::move(database),
          before = host_.bound_to(call.key.xid.value())]() -> std::function<void()> {
-            const wire::BranchAnswer told = deliver(key.xid.value(), key.branch.value(), body);
+            const auto refusal = database_check_.refusal_of(database);
+const wire::BranchAnswer told = refusal ? refusal->answer : deliver(key.xid.value(), key.branch.value(), body);
             if (told.vote && key.operation == core::Operation::prepare) {
                 host_.obeyed(key.xid.value(), *told.vote, epoch, before);
             }
@@ -259,6 +263,9 @@ participant::OutboundReply Replica::answer_peer(const PeerCall& call) {
     const auto route = participant::branch_route(call.target);
     if (!route || route->method != call.method || !route->key) {
         return {404, {}};
+    }
+    if (const auto refusal = database_check_.refusal_of(call.database)) {
+        return {refusal->answer.status, wire::encode(refusal->answer)};
     }
     const std::string& xid = route->key->xid.value();
     const std::uint16_t branch = route->key->branch;

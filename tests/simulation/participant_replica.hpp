@@ -5,6 +5,7 @@
 
 #include "coordinator/core/coordinator.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
+#include "participant-sdk/src/participant/database_check.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "participant-sdk/src/participant/recovery.hpp"
@@ -31,6 +32,7 @@ struct PeerCall {
     std::string target;
     std::string capability; ///< of the header
     std::string body;
+    std::string database{}; ///< wire::database_header; empty: absent
 };
 using PeerAnswer = std::function<void(participant::OutboundReply)>;
 
@@ -74,7 +76,8 @@ public:
 
     /// Starts its recovery.
     void start();
-    void serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer);
+    /// `database` is wire::database_header, or empty.
+    void serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer, std::string database = {});
     void serve(const PeerCall& call, PeerAnswer answer);
     /// Stops the process for that long.
     void pause(Milliseconds duration);
@@ -105,6 +108,7 @@ private:
     const std::shared_ptr<ClientProcess> process_ = std::make_shared<ClientProcess>();
     const std::shared_ptr<Resource> resource_;
     const std::unique_ptr<participant::Outbound> outbound_;
+    participant::DatabaseCheck database_check_;
     participant::Counters counters_;
     participant::Delivery delivery_;
     participant::Recovery recovery_;

@@ -22,11 +22,12 @@ int main() {
     }
     concordat::Participant participant(*resource, {});
     concordat::ParticipantServer server(participant, {.port = 8082});
-    if (!server.start()) {
+    const auto ids = participant.database_ids();
+    if (!ids || !server.start()) {
         return 1;
     }
     concordat::Client client({.coordinators = {"http://127.0.0.1:8700"}});
-    while (!client.register_participant("inventory", {.base_url = "http://127.0.0.1:8082"})) {
+    while (!client.register_participant("inventory", {.base_url = "http://127.0.0.1:8082", .database_ids = *ids})) {
     } // the coordinators may start later
     pause(); // until a signal ends the program
 }

@@ -173,6 +173,8 @@ struct ParticipantRegistration {
     std::string base_url{};
     std::optional<std::chrono::milliseconds> call_timeout{};
     std::optional<std::uint32_t> max_concurrent_calls{};
+    /// From Participant::database_ids(). With them, calls for this name reach no other database.
+    std::vector<std::string> database_ids{};
 };
 
 struct CutOptions {

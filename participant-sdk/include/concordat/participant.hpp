@@ -151,6 +151,9 @@ public:
     [[nodiscard]] std::string metrics() const;
     /// Empty when ready for work.
     [[nodiscard]] std::string problem();
+    /// Reads the ids of the database for a ParticipantRegistration; empty if the store has none.
+    /// Error: the database has never answered. Do not register then.
+    [[nodiscard]] std::expected<std::vector<std::string>, std::string> database_ids();
 
 private:
     class Impl;

@@ -38,6 +38,8 @@ struct BranchContext {
     bool coordinator_is_acceptor = false;
     std::string capability{};                ///< secret shared by the peers of this transaction
     std::vector<std::string> coordinators{}; ///< base URLs to inquire at
+    /// Tells the uses of one xid apart: `GROUP-RUN.NONCE.DIGEST`, or empty. See FirstUse.
+    std::string use{};
     bool operator==(const BranchContext&) const = default;
 };
 
@@ -50,7 +52,21 @@ struct PrepareOrder {
     /// In one phase: a step of a saga, or the undo of one. It stays committed although the saga may
     /// abort.
     bool is_step = false;
+    /// For an undo: the time since its step was done in this store. While the store surely keeps
+    /// outcomes of that age, it refuses the undo unless the step is committed.
+    std::optional<std::chrono::seconds> step_age{};
 };
+
+/// The use under which a prepared or committed branch did its work. A store need not keep uses. It
+/// must report only the stored one, never that of the call: coordinators take it as proof.
+struct FirstUse {
+    std::string use{}; ///< empty: none is stored
+    BranchState state = BranchState::unknown;
+};
+
+/// The ids of a store's database, sorted. Nothing: this kind of store has no ids, and serves every
+/// call. An empty list: the database lacks their table.
+using DatabaseIds = std::optional<std::vector<std::string>>;
 
 /// Why an operation did not do its work.
 struct NotDone {
@@ -63,6 +79,7 @@ struct NotDone {
     std::string reason{};             ///< for people
     std::optional<Outcome> outcome{}; ///< of this branch, when known
     std::chrono::milliseconds retry_after{0};
+    FirstUse first_use{}; ///< with a refusal
 };
 
 struct VoteCast {
@@ -70,6 +87,7 @@ struct VoteCast {
     std::string reason{}; ///< of a no; see escaped_reason()
     /// For a step of a saga, JSON text of at most 16 KiB: what its undo and later steps get.
     std::string result{};
+    FirstUse first_use{}; ///< set by the Resource, not by the work
 };
 
 /// What a Resource stores and returns when the service's work refuses with `reason`. A stored
@@ -83,6 +101,7 @@ struct OnePhaseResult {
     Outcome outcome = Outcome::aborted;
     std::string reason{};
     std::string result{}; ///< as in VoteCast, also when it is asked again
+    std::string use{};    ///< of a committed branch: see FirstUse
 };
 
 /// A branch as an acceptor of the decision (Gray & Lamport 2006; Keidar & Dolev 1998).
@@ -94,6 +113,7 @@ struct AcceptorState {
     Outcome accepted_value = Outcome::aborted; ///< meaningful with `accepted`
     std::string reason{}; ///< of an aborted branch, where it is known; of a tombstone to be written
     std::string result{}; ///< of a committed branch, where it has one
+    std::string use{};    ///< of a prepared or committed branch: see FirstUse
     bool operator==(const AcceptorState&) const = default;
 };
 
@@ -171,6 +191,17 @@ public:
     virtual std::expected<VoteCast, NotDone> vote_joined(const PrepareOrder& /*order*/) {
         return std::unexpected(NotDone{
             NotDone::Kind::refused, "this participant cannot join: that needs a PostgresResource"});
+    }
+    /// abort() for a call with a use. refused, with `first_use`: the branch is prepared under
+    /// another stamp, or committed. A resource that wraps another passes it on.
+    virtual std::expected<void, NotDone> abort_use(const BranchKey& key,
+                                                   const std::string& /*use*/) {
+        return abort(key);
+    }
+    /// Reads the ids. A database without any durably gets `earlier`, or a random id if that is
+    /// empty. A resource that wraps another passes it on.
+    virtual std::expected<DatabaseIds, NotDone> database_ids(const std::string& /*earlier*/) {
+        return DatabaseIds{};
     }
 };
 

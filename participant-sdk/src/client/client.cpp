@@ -1,3 +1,4 @@
+#include "participant-sdk/base/wire/database_ids.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/src/client/background.hpp"
 #include "participant-sdk/src/client/cut.hpp"
@@ -332,14 +333,18 @@ public:
 
     ClientResult<void> register_participant(const ParticipantName& name,
                                             const ParticipantRegistration& where) {
-        const auto answer = exchange_.run({.method = "PUT",
-                                           .target = "/v1/participants/" + name.value(),
-                                           .body = client::write_registration(where),
-                                           .headers = {},
-                                           .idempotent = true,
-                                           .xid = {},
-                                           .held = {}},
-                                          deadline());
+        client::Call call{.method = "PUT",
+                          .target = "/v1/participants/" + name.value(),
+                          .body = client::write_registration(where),
+                          .headers = {},
+                          .idempotent = true,
+                          .xid = {},
+                          .held = {}};
+        if (!where.database_ids.empty()) {
+            call.headers.emplace_back(wire::database_header, wire::list_of_ids(where.database_ids));
+            call.held = wire::longest_registration_hold;
+        }
+        const auto answer = exchange_.run(call, deadline());
         if (!answer) {
             return std::unexpected(answer.error());
         }

@@ -7,6 +7,7 @@ concordat_add_library(
         branch_routes.cpp
         call_headers.cpp
         callers.cpp
+        database_check.cpp
         delivery.cpp
         metrics.cpp
         operations.cpp

@@ -27,6 +27,8 @@ PrepareOrder order_of(wire::BranchRequest&& request, const BranchKey& key) {
     context.coordinator_is_acceptor = request.coordinator_is_acceptor;
     context.capability = std::move(request.capability);
     context.coordinators = std::move(request.coordinators);
+    context.use = std::move(request.use);
+    order.step_age = request.step_age;
     order.is_step = request.is_step && request.operation == wire::Operation::commit_one_phase;
     return order;
 }
@@ -36,6 +38,13 @@ wire::BranchAnswer refusal(std::string reason) {
     answer.status = 409;
     answer.reason = std::move(reason);
     return answer;
+}
+
+void set_use(wire::BranchAnswer& answer, const std::string& use, BranchState state) {
+    if (!use.empty() && (state == BranchState::prepared || state == BranchState::committed)) {
+        answer.use = use;
+        answer.state = state;
+    }
 }
 
 std::string name_of_branch(const BranchKey& key) {
@@ -59,6 +68,7 @@ wire::BranchAnswer Delivery::answer_of(const NotDone& failure) {
     case NotDone::Kind::refused:
         ++counters_.refused;
         answer.status = 409;
+        set_use(answer, failure.first_use.use, failure.first_use.state);
         break;
     case NotDone::Kind::later:
         ++counters_.later;
@@ -96,6 +106,16 @@ bool Delivery::announce(std::vector<wire::BranchRequest>&& prepares) {
 }
 
 wire::BranchAnswer Delivery::run(wire::BranchRequest&& request, bool is_announced) {
+    const bool has_use = !request.use.empty();
+    wire::BranchAnswer answer = carry_out(std::move(request), is_announced);
+    if (!has_use) { // coordinators before 0.3.0 reject members that they do not know
+        answer.use.clear();
+        answer.state.reset();
+    }
+    return answer;
+}
+
+wire::BranchAnswer Delivery::carry_out(wire::BranchRequest&& request, bool is_announced) {
     CONCORDAT_FAILPOINT("participant.*.received", name_of(request.operation));
     const auto xid = Xid::parse(request.xid);
     if (!xid) {
@@ -121,11 +141,10 @@ wire::BranchAnswer Delivery::run(wire::BranchRequest&& request, bool is_announce
     case wire::Operation::seal:
         return seal(key, request.reason);
     case wire::Operation::commit:
-    case wire::Operation::abort: {
-        const Outcome outcome =
-            request.operation == wire::Operation::commit ? Outcome::committed : Outcome::aborted;
-        return answer_of(outcome, finish(key, outcome));
-    }
+        return answer_of(Outcome::committed, finish(key, Outcome::committed));
+    case wire::Operation::abort:
+        return request.use.empty() ? answer_of(Outcome::aborted, finish(key, Outcome::aborted))
+                                   : abort_use(key, request.use);
     }
     return refusal("unknown operation");
 }
@@ -188,6 +207,7 @@ wire::BranchAnswer Delivery::answer_to_vote(const std::expected<VoteCast, NotDon
     switch (cast->vote) {
     case Vote::yes:
         ++counters_.votes_yes;
+        set_use(answer, cast->first_use.use, cast->first_use.state);
         break;
     case Vote::no:
         ++counters_.votes_no;
@@ -210,6 +230,8 @@ wire::BranchAnswer Delivery::commit_one_phase(const PrepareOrder& order) {
     answer.outcome = done->outcome;
     if (done->outcome == Outcome::aborted) {
         set_refusal(answer, done->reason);
+    } else {
+        set_use(answer, done->use, BranchState::committed);
     }
     answer.result = done->result;
     return answer;
@@ -219,6 +241,15 @@ std::expected<void, NotDone> Delivery::finish(const BranchKey& key, Outcome outc
     auto done = outcome == Outcome::committed ? resource_.commit(key) : resource_.abort(key);
     note_end(key, outcome, done);
     return done;
+}
+
+// The work of another use contradicts no decision, so it raises no alarm.
+wire::BranchAnswer Delivery::abort_use(const BranchKey& key, const std::string& use) {
+    const auto done = resource_.abort_use(key, use);
+    if (done || done.error().first_use.use.empty() || done.error().first_use.use == use) {
+        note_end(key, Outcome::aborted, done);
+    }
+    return answer_of(Outcome::aborted, done);
 }
 
 void Delivery::note_end(const BranchKey& key, Outcome outcome,
@@ -272,8 +303,9 @@ wire::BranchAnswer Delivery::seal(const BranchKey& key, const std::string& reaso
     wire::BranchAnswer answer;
     answer.outcome = outcome_of(*state);
     if (!answer.outcome) {
-        return refusal("the branch is prepared, for another transaction of this xid");
+        answer = refusal("the branch is prepared, for another transaction of this xid");
     }
+    set_use(answer, state->use, state->state);
     if (answer.outcome == Outcome::aborted) {
         set_refusal(answer, state->reason);
     }

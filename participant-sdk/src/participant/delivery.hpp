@@ -40,6 +40,8 @@ public:
     [[nodiscard]] std::expected<void, NotDone> finish(const BranchKey& key, Outcome outcome);
 
 private:
+    [[nodiscard]] wire::BranchAnswer carry_out(wire::BranchRequest&& request, bool is_announced);
+    [[nodiscard]] wire::BranchAnswer abort_use(const BranchKey& key, const std::string& use);
     void note_end(const BranchKey& key, Outcome outcome, const std::expected<void, NotDone>& done);
     [[nodiscard]] wire::BranchAnswer answer_of(Outcome outcome,
                                                const std::expected<void, NotDone>& done);

@@ -97,6 +97,7 @@ void Operations::run_now(Job&& job, bool is_announced) {
     about.operation = job.order.operation;
     about.epoch = job.order.epoch;
     about.capability = job.order.capability;
+    about.use = job.order.use;
     const CallScope call(job.headers);
     const wire::BranchAnswer done =
         run_traced(std::move(job.order), std::move(job.trace), is_announced);

@@ -7,6 +7,7 @@
 #include "participant-sdk/src/participant/branch_routes.hpp"
 #include "participant-sdk/src/participant/callers.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
+#include "participant-sdk/src/participant/database_check.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/operations.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
@@ -71,6 +72,14 @@ HttpResponse response_of(const wire::BranchAnswer& answer) {
     return response;
 }
 
+HttpResponse response_of(const participant::DatabaseCheck::Refusal& refusal) {
+    HttpResponse response = response_of(refusal.answer);
+    if (!refusal.own_ids.empty()) {
+        response.headers.emplace_back(wire::database_header, refusal.own_ids);
+    }
+    return response;
+}
+
 HttpResponse problem_response(int status, std::string_view code, std::string_view detail) {
     HttpResponse response = response_of(status, wire::write_problem({.title = code,
                                                                      .status = status,
@@ -129,19 +138,40 @@ public:
             answer(std::move(*refusal));
             return;
         }
-        switch (route->kind) {
+        const std::string_view wanted = header_of(request, wire::database_header);
+        // In this order, because a read may end between the two.
+        const bool may_read = !wanted.empty() && database_.is_worth_a_read(wanted);
+        const auto refusal = database_.cached_refusal_of(wanted);
+        if (!refusal) {
+            dispatch(*route, request, std::move(answer));
+            return;
+        }
+        // The caller may be a thread of the server, which must not wait for the database.
+        if (!may_read ||
+            !id_reader_.submit([this, route, request = std::move(request), answer] {
+                const auto still = database_.refusal_of(header_of(request, wire::database_header));
+                still ? answer(response_of(*still)) : dispatch(*route, request, answer);
+            })) {
+            answer(response_of(*refusal));
+        }
+    }
+
+    std::expected<std::vector<std::string>, std::string> database_ids() { return database_.read(); }
+
+    void dispatch(const BranchRoute& route, const HttpRequest& request, Answer answer) {
+        switch (route.kind) {
         case BranchRoute::Kind::operation:
-            run_operation(*route, request, std::move(answer));
+            run_operation(route, request, std::move(answer));
             return;
         case BranchRoute::Kind::batch:
             run_batch(request, std::move(answer));
             return;
         case BranchRoute::Kind::promise:
         case BranchRoute::Kind::accept:
-            run_ballot(*route, request, std::move(answer));
+            run_ballot(route, request, std::move(answer));
             return;
         case BranchRoute::Kind::status:
-            finish(answer, [this, answer, key = *route->key,
+            finish(answer, [this, answer, key = *route.key,
                             capability = std::string(header_of(request, wire::capability_header))] {
                 const auto status = delivery_.status(key, capability);
                 answer(status ? response_of(200, wire::encode(*status))
@@ -193,6 +223,7 @@ public:
         if (recovery_thread_.joinable()) {
             recovery_thread_.join();
         }
+        id_reader_.stop();
         operations_.stop();
         resource_->wait_for_hooks();
     }
@@ -374,6 +405,7 @@ private:
         std::uniform_int_distribution<std::int64_t> pause_ms(longest - longest / 2, longest);
         bool has_backlog = false;
         for (std::uint64_t look = 1; !stop.stop_requested(); ++look) {
+            static_cast<void>(database_.read()); // the look reports a database that is away
             const std::chrono::milliseconds pause(look_on() ? 0 : pause_ms(random));
             const auto next_look = std::chrono::steady_clock::now() + pause;
             if (has_backlog || look % looks_between_forgetting == 0) {
@@ -408,6 +440,8 @@ private:
     std::condition_variable wake_;
     bool stopped_ = false;
     participant::Operations operations_;
+    participant::DatabaseCheck database_{*resource_};
+    participant::WorkerPool id_reader_{"database-id", 1, options_.max_queued};
     std::jthread recovery_thread_;
 };
 
@@ -464,6 +498,9 @@ ParticipantFigures Participant::figures() const {
 }
 std::string Participant::problem() {
     return impl_->problem();
+}
+std::expected<std::vector<std::string>, std::string> Participant::database_ids() {
+    return impl_->database_ids();
 }
 
 } // namespace concordat

@@ -27,6 +27,13 @@ BranchKey key_at(const BranchKey& own, const Peer& peer) {
     return {own.xid, peer.branch};
 }
 
+decltype(OutboundCall::headers) headers_for(const Peer& peer) {
+    if (peer.database.empty()) {
+        return {};
+    }
+    return {{std::string(wire::database_header), peer.database}};
+}
+
 // The final `/v1/g/STAMP` of a node's URL, or an empty text.
 std::string_view stamp_path_of(std::string_view url) {
     constexpr std::string_view prefix = "/v1/g/";
@@ -42,9 +49,14 @@ std::string node_of(const std::string& url) {
 
 // The group may have moved to the configured nodes. They are asked only under the branch's stamp,
 // because another group would otherwise presume an abort.
-std::vector<std::string> with_configured(std::vector<std::string> urls,
-                                         const std::vector<std::string>& configured) {
-    const std::string stamp(stamp_path_of(urls.front()));
+std::vector<std::string> nodes_to_ask(const BranchContext& context,
+                                      const std::vector<std::string>& configured) {
+    std::vector<std::string> urls = context.coordinators;
+    if (urls.empty() && context.use.empty()) {
+        return configured;
+    }
+    const std::string stamp = urls.empty() ? fmt::format("/v1/g/{}", wire::stamp_of_use(context.use))
+                                           : std::string(stamp_path_of(urls.front()));
     if (stamp.empty()) {
         return urls;
     }
@@ -167,9 +179,9 @@ std::vector<Recovery::Case> Recovery::cases_of(std::vector<InDoubtBranch>&& list
         Case one{.branch = std::move(listed[index]),
                  .coordinators = options_.coordinators,
                  .reached = {}};
-        if (one.branch.context && !one.branch.context->coordinators.empty()) {
+        if (one.branch.context) {
             one.coordinators =
-                with_configured(one.branch.context->coordinators, options_.coordinators);
+                nodes_to_ask(*one.branch.context, options_.coordinators);
         }
         cases.push_back(std::move(one));
     }
@@ -353,9 +365,9 @@ void Recovery::ask_peers(std::vector<Case>& cases) {
             calls.push_back({.base_url = peer.base_url,
                              .method = "GET",
                              .target = branch_target(key_at(one.branch.key, peer)),
-                             .headers = {{std::string(wire::capability_header),
-                                          one.branch.context->capability}},
+                             .headers = headers_for(peer),
                              .body = {}});
+            calls.back().headers.emplace_back(wire::capability_header, one.branch.context->capability);
             asking.push_back(&one);
         }
     }
@@ -502,7 +514,7 @@ void Recovery::ask_peers_of(Attempt& attempt, Questions& questions) const {
             {.base_url = peer.base_url,
              .method = "POST",
              .target = branch_target(key_at(branch.key, peer)).append(ballot_step(questions.phase)),
-             .headers = {},
+             .headers = headers_for(peer),
              .body = ballot_body(attempt.terminator, branch.context->capability)});
         questions.asked.emplace_back(&attempt, peer.branch);
     }
@@ -562,7 +574,7 @@ void Recovery::tell_peers(const Case& one, Outcome outcome, std::vector<Outbound
         calls.push_back({.base_url = peer.base_url,
                          .method = "POST",
                          .target = wire::target_of(request),
-                         .headers = {},
+                         .headers = headers_for(peer),
                          .body = wire::encode(request)});
     }
 }

@@ -56,7 +56,7 @@ bool Repetitions::begin(const wire::BranchRequest& order, const Answer& answer) 
     }
     const auto [run, is_new] = runs_.try_emplace({order.xid, order.branch});
     if (is_new || run->second.result) {
-        run->second = {order.epoch, order.capability, std::nullopt, {}};
+        run->second = {order.epoch, order.capability, order.use, std::nullopt, {}};
     }
     return true;
 }

@@ -48,11 +48,12 @@ private:
     struct Run {
         std::uint64_t epoch = 0;
         std::string capability;
+        std::string use;
         std::optional<wire::BranchAnswer> result; ///< nothing while it runs
         std::vector<Answer> waiting;
 
         [[nodiscard]] bool is_of(const wire::BranchRequest& order) const {
-            return epoch == order.epoch && capability == order.capability;
+            return epoch == order.epoch && capability == order.capability && use == order.use;
         }
     };
     bool join(std::unique_lock<std::mutex>& lock, const wire::BranchRequest& order,

@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/addresses.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
+#include "participant-sdk/base/wire/database_ids.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 
@@ -11,7 +12,7 @@
 namespace concordat::service {
 namespace {
 
-constexpr std::chrono::seconds later_timeout{3};
+constexpr std::chrono::seconds later_timeout = wire::longest_registration_hold + std::chrono::seconds(2);
 
 /// The other statuses of failure say that the group is down or busy.
 bool is_refusal(int status) {
@@ -29,25 +30,47 @@ bool is_uncallable(const std::string& url, const std::vector<std::string>& coord
 }
 
 Registration::Registration(std::string name, std::string url, const ClientOptions& client,
-                           std::unique_ptr<participant::Outbound> outbound)
+                           std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids)
     : name_(std::move(name)),
       url_(std::move(url)),
       coordinators_(client.coordinators),
       token_(client.bearer_token, client.token_file),
-      outbound_(std::move(outbound)) {}
+      outbound_(std::move(outbound)),
+      read_ids_(std::move(read_ids)) {}
+
+// A registration without ids would free the name for any other database.
+bool Registration::read_ids() {
+    const auto ids = read_ids_();
+    if (!ids) {
+        const std::string why = "the id of the database cannot be read: " + ids.error();
+        set_problem("the service is not registered: " + why);
+        if (std::exchange(logged_, why) != why) {
+            wire::log({LogLevel::warning, "service_not_registered", why});
+        }
+        return false;
+    }
+    ids_ = wire::list_of_ids(*ids);
+    return true;
+}
 
 participant::OutboundResult Registration::ask(const std::string& coordinator,
                                               const std::string& method) {
-    const participant::OutboundCall call{
+    participant::OutboundCall call{
         .base_url = coordinator,
         .method = method,
         .target = "/v1/participants/" + name_ + (is_registered_ ? "?renew=true" : ""),
         .headers = participant::headers_with(token_),
         .body = method == "PUT" ? client::write_registration({.base_url = url_}) : ""};
+    if (method == "PUT" && !ids_.empty()) {
+        call.headers.emplace_back(wire::database_header, ids_);
+    }
     return std::move(outbound_->exchange({call}, timeout_).front());
 }
 
 bool Registration::attempt(const std::stop_token& stop) {
+    if (!read_ids()) {
+        return true;
+    }
     std::string failure;
     std::string refusal;
     bool is_known = is_registered_;
@@ -79,6 +102,9 @@ bool Registration::attempt(const std::stop_token& stop) {
         }
         failure = coordinator + " answers " + std::to_string(reply->status) + ": " + error.detail;
         refusal = is_refusal(reply->status) ? failure : refusal;
+        if (error.code == "database-mismatch") {
+            break; // the leader has answered, and would ask the other database again for each node
+        }
         if (reply->status == 403 && !is_known) { // an operator may have registered the service
             const auto found = ask(coordinator, "GET");
             is_known = found && found->status == 200;

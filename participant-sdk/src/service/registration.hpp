@@ -16,6 +16,8 @@
 #include <concordat/client.hpp>
 
 #include <chrono>
+#include <expected>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <stop_token>
@@ -30,8 +32,11 @@ namespace concordat::service {
 
 class Registration {
 public:
+    /// See Participant::database_ids().
+    using ReadIds = std::function<std::expected<std::vector<std::string>, std::string>()>;
+
     Registration(std::string name, std::string url, const ClientOptions& client,
-                 std::unique_ptr<participant::Outbound> outbound);
+                 std::unique_ptr<participant::Outbound> outbound, ReadIds read_ids);
 
     /// Asks one node after the other. False: an operator has removed the participant, so no further
     /// attempt may follow.
@@ -41,6 +46,7 @@ public:
 
 private:
     participant::OutboundResult ask(const std::string& coordinator, const std::string& method);
+    [[nodiscard]] bool read_ids();
     void set_problem(std::string problem);
 
     const std::string name_;
@@ -48,6 +54,8 @@ private:
     const std::vector<std::string> coordinators_;
     const wire::TokenSource token_;
     const std::unique_ptr<participant::Outbound> outbound_;
+    const ReadIds read_ids_;
+    std::string ids_; ///< as the header has them
     std::chrono::milliseconds timeout_{1000}; ///< short at first, because readiness waits for it
     bool is_registered_ = false;
     std::string logged_;

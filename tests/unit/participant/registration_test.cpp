@@ -18,6 +18,7 @@ protected:
         exchange(const std::vector<participant::OutboundCall>& calls,
                  std::chrono::milliseconds /*timeout*/) override {
             test.last_call = calls.front().method + " " + calls.front().target;
+            test.last_headers = calls.front().headers;
             const int status = test.statuses.at(0);
             test.statuses.pop_front();
             if (status == 0) {
@@ -38,10 +39,12 @@ protected:
     std::deque<int> statuses;
     std::string body;
     std::string last_call;
+    decltype(participant::OutboundCall::headers) last_headers;
+    std::expected<std::vector<std::string>, std::string> ids;
     Registration registration{"orders",
                               "http://orders",
                               {.coordinators = {"http://a", "http://b"}},
-                              std::make_unique<Nodes>(*this)};
+                              std::make_unique<Nodes>(*this), [this] { return ids; }};
 };
 
 TEST_F(ServiceRegistration, only_a_refusal_of_the_first_registration_takes_readiness_away) {
@@ -64,6 +67,18 @@ TEST_F(ServiceRegistration, a_removal_ends_the_renewals) {
     body = R"({"code":"participant-not-found","effect":"none"})";
     EXPECT_FALSE(registration.attempt());
     EXPECT_EQ(registration.problem(), "");
+}
+
+TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
+    ids = std::unexpected("connection refused");
+    EXPECT_FALSE(is_ready_after({}));
+    ids = std::vector<std::string>{"000000000000000a", "000000000000000b"};
+    body = R"({"code":"database-mismatch","effect":"none"})";
+    EXPECT_FALSE(is_ready_after({409}));
+    EXPECT_TRUE(is_ready_after({200}));
+    ASSERT_EQ(last_headers.size(), 1U);
+    EXPECT_EQ(last_headers[0].first, "Concordat-Database");
+    EXPECT_EQ(last_headers[0].second, "000000000000000a,000000000000000b");
 }
 
 // configure() calls no coordinator.

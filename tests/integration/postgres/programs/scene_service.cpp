@@ -79,6 +79,12 @@ public:
         return of(key).commit(key);
     }
     std::expected<void, NotDone> abort(const BranchKey& key) override { return of(key).abort(key); }
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        return of(key).abort_use(key, use);
+    }
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
+        return prepared_->database_ids(earlier);
+    }
     std::expected<AcceptorState, NotDone> change_acceptor(const BranchKey& key,
                                                           const AcceptorRule& rule) override {
         return of(key).change_acceptor(key, rule);
