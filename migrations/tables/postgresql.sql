@@ -53,6 +53,22 @@ CREATE TABLE concordat_alarm (
 COMMENT ON TABLE concordat_alarm IS
     'Branches whose outcome differs from the decision of their transaction; for a person to settle.';
 
+-- The ids of this database. A service inserts the first one. Coordinators name one of them in each call.
+CREATE TABLE concordat_identity (
+    id text COLLATE "C" PRIMARY KEY CHECK (id ~ '^[0-9a-f]{16}$' AND id !~ '^(0+|f+)$')
+);
+
+-- The use of the xid under which a branch first did its work. A new column of concordat_outcome would have to wait for
+-- prepared branches.
+CREATE TABLE concordat_use (
+    xid       text COLLATE "C" NOT NULL,
+    branch    integer NOT NULL,
+    first_use text COLLATE "C" NOT NULL,
+    stored_at timestamptz NOT NULL DEFAULT now(),
+    PRIMARY KEY (xid, branch)
+);
+CREATE INDEX concordat_use_stored_at ON concordat_use USING brin (stored_at);
+
 CREATE TABLE concordat_outbox (
     -- The writing transaction. The column comes before "id" on purpose: defaults are evaluated in
     -- column order, so a transaction has its number before it draws an id. The relay relies on it:

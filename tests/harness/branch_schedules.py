@@ -21,11 +21,13 @@ from branch_model import ENDED, Branch, Call, allowed
 from branch_process import exchange
 from run_seed import SEED
 from stack import wait_until
+from use_stories import STAMP
 
 SEEDS = range(SEED, SEED + int(os.environ.get("CONCORDAT_SCHEDULES", "10")))
 FIRST_UNDO = 32768
 TWO_PHASES = ("prepare",) * 5 + ("promise", "accept") * 3 + ("pre-commit",) * 2 + ("commit", "abort", "seal", "status")
 ONE_PHASE = ("commit-one-phase",) * 4 + ("seal", "seal", "abort", "learn", "status")
+WITH_USE = ("prepare", "commit-one-phase", "seal", "abort")
 _NUMBERS = itertools.count()
 
 
@@ -71,6 +73,7 @@ class Schedule:
         self.xid, self.branch = f"x{next(_NUMBERS)}", Branch(subject.reserves)
         self.is_step = self.random.random() < 0.35
         self.history = [f"seed {seed}"]
+        self.has_uses, self.reported_uses, self.last_answer = seed % 2 == 1, set(), {}
 
     def run(self, races=True):
         """Without `races` a seed always gives the same run."""
@@ -132,7 +135,11 @@ class Schedule:
             body["payload"] = {"compensates": "step", "branch": 0, "payload": work, "result": None} if branch else work
         if operation != "commit-one-phase":
             body["capability"] = "bad" if call.is_stranger else f"4f2{call.work}"
-        answer = self.subject.send(operation, self.xid, branch, body)
+        if self.has_uses and call.operation in WITH_USE:
+            body["use"] = f"{STAMP}.{len(self.history):016x}.{call.work * 16}"
+        answer = self.last_answer = self.subject.send(operation, self.xid, branch, body)
+        if "use" in answer:
+            self.reported_uses.add(answer["use"])
         self.history.append(f"{call}: {answer}")
         return _meaning(answer)
 
@@ -155,6 +162,10 @@ class Schedule:
             meanwhile.clear()
         self.expect("the answer", answer, answers)
         self.branch = answers[answer]
+        if call.operation in WITH_USE and answer != "later":
+            states = {"prepared": "prepared", "confirming": "prepared", "committed": "committed"}
+            right = states.get(self.branch.state) if self.has_uses else None
+            self.expect("the state beside the use", self.last_answer.get("state"), [right])
 
     def race(self, calls):
         """Sends the calls at once. Some order of them must explain the answers. Two acceptances could hide theirs."""
@@ -180,6 +191,7 @@ class Schedule:
         self.subject.age(self.xid, days, is_leap)
 
     def check_database(self):
+        self.expect("the number of reported uses", len(self.reported_uses), [0, 1])
         [(booked,)] = self.subject.sql(f"SELECT coalesce(sum(value), 0) FROM item WHERE name = '{self.xid}'")
         self.expect("the effect", booked, [self.branch.effect()])
         listed = [one.get("outcome") for one in self.subject.in_doubt() if one["xid"] == self.xid]

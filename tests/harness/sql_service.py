@@ -67,12 +67,13 @@ class Calls:
             self.connection.execute("ROLLBACK")
             return self.call("answer", operation, xid, branch, str(error), getattr(error, "sqlstate", None) or "")
 
-    def finish(self, operation: str, xid: str, branch: int) -> str:
+    def finish(self, operation: str, xid: str, branch: int, call: str | None = None) -> str:
         try:
             self.connection.execute(f"{'COMMIT' if operation == 'commit' else 'ROLLBACK'} PREPARED '{self.home['prefix']}:{xid}:{branch}'")
         except (psycopg.errors.UndefinedObject, psycopg.errors.FeatureNotSupported, psycopg.errors.ObjectNotInPrerequisiteState):
             pass  # concordat_answer() tells why
-        return self.call("answer", operation, xid, branch, "the transaction was aborted" if operation == "abort" else None)
+        values = (operation, xid, branch, "the transaction was aborted" if operation == "abort" else None)
+        return self.call("answer_call", *values, "", call) if call else self.call("answer", *values)
 
 
 class SqlService(Stub):

@@ -9,6 +9,7 @@
 --
 -- Both return {"outcome"}, or {"ballot", "requests"}, or {} if there is nothing to do before the next attempt.
 -- A request is {"acceptor", "base_url", "path", "body"}. Without "base_url" it goes to any node of the group.
+-- Its "database", if it has one, is the value of the header Concordat-Database.
 -- Call both with autocommit: the own promise and acceptance must be durable before a request leaves.
 
 -- The ballots of a locked branch. They count only while it is prepared or reserved.
@@ -84,6 +85,7 @@ SQL SECURITY INVOKER BEGIN
         ELSEIF acceptor <> the_branch AND url IS NOT NULL THEN
             SET url = JSON_QUOTE(TRIM(TRAILING '/' FROM url));
             SET requests = CONCAT_WS(', ', requests, CONCAT('{"acceptor": ', acceptor, ', "base_url": ', url,
+                COALESCE(CONCAT(', "database": ', JSON_EXTRACT(peer, '$.database')), ''),
                 ', "path": "/v1/branches/', name, '/', acceptor, step, '", "body": ', body, '}'));
         END IF;
     END LOOP;

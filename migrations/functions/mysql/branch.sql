@@ -57,18 +57,24 @@ END;
 CREATE PROCEDURE concordat_vote_answer(
     the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4, the_work blob,
     known varchar(9) CHARSET utf8mb4, detail mediumtext CHARSET utf8mb4, its_epoch bigint unsigned,
-    its_work varbinary(16), has_context boolean, OUT answer mediumtext CHARSET utf8mb4)
+    its_work varbinary(16), INOUT its_context mediumtext CHARSET utf8mb4, OUT answer mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
     DECLARE other_work text CHARSET utf8mb4 DEFAULT
         'another payload was submitted under this xid before: begin a new transaction';
     DECLARE wanted bigint unsigned DEFAULT COALESCE(JSON_VALUE(body, '$.epoch'), 0);
     DECLARE one_phase boolean DEFAULT JSON_CONTAINS(body, '"commit-one-phase"', '$.operation') IS TRUE;
     DECLARE is_same boolean DEFAULT (its_work = '' OR the_work IN ('', its_work)) IS NOT FALSE;
+    DECLARE its_use text CHARSET utf8mb4 DEFAULT JSON_VALUE(body, '$.use');
+    DECLARE first_use text CHARSET utf8mb4 DEFAULT JSON_VALUE(its_context, '$.first_use');
     IF JSON_CONTAINS(body, 'true', '$.joined') THEN
         SET is_same = known = 'unknown' OR (its_work LIKE 'j%') IS TRUE;
+        SET first_use = IF(its_context IS NULL AND known = 'prepared', its_use, first_use);
     ELSEIF known = 'reserved' THEN
         SELECT is_same AND is_one_phase = one_phase INTO is_same FROM concordat_reservation
          WHERE xid = the_xid AND branch = the_branch;
+    END IF;
+    IF RIGHT(first_use, 16) <> RIGHT(its_use, 16) AND NOT one_phase THEN
+        SET is_same = FALSE;
     END IF;
     IF its_epoch > wanted AND NOT one_phase THEN
         SET answer = '{"status": 409, "reason": "a later epoch has been seen"}';
@@ -77,7 +83,9 @@ SQL SECURITY INVOKER BEGIN
             SET known = 'aborted', detail = other_work;
             CALL concordat_refuse(the_xid, the_branch, detail);
         END IF;
-        IF wanted > its_epoch OR NOT has_context THEN
+        IF wanted > its_epoch OR its_context IS NULL THEN
+            CALL concordat_next_context(its_context, first_use, body);
+            SET its_context = IF(is_same, body, its_context);
             UPDATE concordat_branch SET epoch = wanted, context = IF(is_same, body, context)
              WHERE xid = the_xid AND branch = the_branch;
             UPDATE concordat_reservation SET epoch = wanted, context = IF(is_same, body, context)
@@ -167,12 +175,18 @@ SQL SECURITY INVOKER BEGIN
             SET answer = '{"status": 503, "retry_after_ms": 250, "reason": "the database is not available"}';
         ELSEIF known <> 'busy' AND operation = 'prepare' THEN
             CALL concordat_vote_answer(the_xid, the_branch, body, the_work, known, detail, its_epoch, its_work,
-                                         its_context IS NOT NULL, answer);
+                                         its_context, answer);
         ELSEIF known <> 'busy' AND operation = 'commit-one-phase' THEN -- old coordinators reject a kind, and send no undo
             CALL concordat_step_answer(the_xid, the_branch, known, detail, the_branch >= 32768, answer);
         ELSEIF known <> 'busy' AND operation IN ('commit', 'abort') THEN
-            CALL concordat_decision_answer(operation, the_xid, the_branch, known, detail, answer);
+            IF operation = 'abort' THEN
+                CALL concordat_check_abort(body, known, its_context, answer);
+            END IF;
+            IF answer IS NULL THEN
+                CALL concordat_decision_answer(operation, the_xid, the_branch, known, detail, answer);
+            END IF;
         END IF;
+        CALL concordat_with_use(body, known, its_context, answer);
     END; END IF;
     IF answer IS NULL OR answer LIKE '{"send"%' THEN
         ROLLBACK;
@@ -231,6 +245,7 @@ SQL SECURITY INVOKER BEGIN
                                     JSON_VALUE(body, '$.ballot.proposer'), proposal, answer);
         ELSEIF operation = 'seal' THEN
             CALL concordat_step_answer(the_xid, the_branch, known, detail, TRUE, answer);
+            CALL concordat_with_use(body, known, its_context, answer);
             IF answer IS NULL AND known = 'reserved' THEN -- after 500 the leader's pauses grow
                 SET answer = '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';
             END IF;

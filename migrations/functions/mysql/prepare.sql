@@ -30,21 +30,40 @@ SQL SECURITY INVOKER BEGIN
     RELEASE SAVEPOINT concordat;
 END;
 
+-- Tells whether an undo lacks its step. The service adds "undoes" to the body: the branch of the step. Even if the clock
+-- leaps, concordat_forget() keeps that step for a week. The reads lock, so they do not fix the snapshot of the work.
+CREATE PROCEDURE concordat_find_step(the_xid varbinary(64), body mediumtext CHARSET utf8mb4, OUT is_missing boolean)
+SQL SECURITY INVOKER BEGIN
+    DECLARE step int DEFAULT JSON_VALUE(body, '$.undoes');
+    IF step IS NOT NULL AND JSON_VALUE(body, '$.step_age') < 604800 THEN
+        SELECT COUNT(*) = 0 INTO is_missing FROM concordat_reservation
+         WHERE xid = the_xid AND branch = step AND state IN ('committed', 'read_only') FOR UPDATE;
+    END IF;
+    IF is_missing THEN
+        SELECT COUNT(*) = 0 INTO is_missing FROM concordat_outcome
+         WHERE xid = the_xid AND branch = step AND outcome <> 'aborted' FOR UPDATE;
+    END IF;
+END;
+
 -- Claims an XA branch (prepare) or a step (commit-one-phase). No read precedes a write: it would lock a gap.
 -- A step is aborted until concordat_leave(), so that work which commits half-way does not count as done.
+-- The result has the "use" that is stored with the work, or the "refusal" of an undo, or neither.
 CREATE PROCEDURE concordat_claim(
     operation varchar(16) CHARSET utf8mb4, the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4,
     the_work mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
     DECLARE half_done text CHARSET utf8mb4 DEFAULT 'the work has committed by itself, so a part of it may remain';
+    DECLARE its_use text CHARSET utf8mb4 DEFAULT JSON_VALUE(body, '$.use');
     DECLARE is_free boolean DEFAULT TRUE;
+    DECLARE lacks_step boolean;
     DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
     DECLARE EXIT HANDLER FOR 1062, 1205, 1213 BEGIN SET innodb_lock_wait_timeout = waits; SELECT NULL AS answer; END;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
     CALL concordat_begin_claim();
     IF operation = 'prepare' THEN
         INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'committed', reason = '',
-            epoch = COALESCE(JSON_VALUE(body, '$.epoch'), 0), context = body, decided_at = UTC_TIMESTAMP(6),
+            epoch = COALESCE(JSON_VALUE(body, '$.epoch'), 0), decided_at = UTC_TIMESTAMP(6),
+            context = IF(its_use IS NULL, body, JSON_SET(body, '$.first_use', its_use)),
             work = IF(the_work REGEXP '^[0-9a-f]{1,16}$', the_work, '');
     ELSE
         INSERT INTO concordat_reservation SET xid = the_xid, branch = the_branch, changed_at = UTC_TIMESTAMP(6)
@@ -54,11 +73,13 @@ SQL SECURITY INVOKER BEGIN
         SET is_free = ROW_COUNT() = 1;
         IF is_free THEN
             INSERT INTO concordat_outcome SET xid = the_xid, branch = the_branch, outcome = 'aborted', reason = half_done,
-                decided_at = UTC_TIMESTAMP(6);
+                context = CONCAT('{"first_use": ', JSON_QUOTE(its_use), '}'), decided_at = UTC_TIMESTAMP(6);
+            CALL concordat_find_step(the_xid, body, lacks_step);
         END IF;
     END IF;
     SET innodb_lock_wait_timeout = waits;
-    SELECT IF(is_free, '{}', NULL) AS answer;
+    SELECT (CASE WHEN lacks_step THEN '{"refusal": "this database has no record of the step, so there is nothing to undo"}'
+                 WHEN is_free THEN COALESCE(CONCAT('{"use": ', JSON_QUOTE(its_use), '}'), '{}') END) AS answer;
 END;
 
 -- The last call in the transaction of a step. `undoes` is the branch of the step that this one undoes.

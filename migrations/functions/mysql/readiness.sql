@@ -55,11 +55,12 @@ END;
 
 -- Returns {"version", "tag", "xa", "refusal", "problem", "warning"}. `prepares` is 0 for a service that wants no XA.
 -- If "xa" is false, "refusal" is the reason for a no to each prepare but a reservation's. Each text names its remedy.
+-- The member "identity" tells whether the service may call concordat_identify().
 CREATE PROCEDURE concordat_ready(
     prepares int, ignored_tables mediumtext CHARSET utf8mb4, heard mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER this: BEGIN
     DECLARE tag, detaches, cluster text CHARSET utf8mb4;
-    DECLARE refusal, problem mediumtext CHARSET utf8mb4;
+    DECLARE refusal, problem, no_identity mediumtext CHARSET utf8mb4;
     IF prepares = 0 THEN
         SET refusal = 'this service has switched prepared transactions off: use a saga or a reservation';
     ELSEIF VERSION() LIKE '%MariaDB%' THEN
@@ -82,9 +83,11 @@ SQL SECURITY INVOKER this: BEGIN
     IF problem IS NULL THEN
         CALL concordat_check_server(ignored_tables, problem);
     END IF;
+    CALL concordat_check_table('concordat_identity', 'id', no_identity);
     CALL concordat_tag(tag);
     SELECT CONCAT('{"version": 1, "tag": "', tag, '", "xa": ', IF(refusal IS NULL, 'true', 'false'),
         ', "refusal": ', COALESCE(JSON_QUOTE(refusal), 'null'), ', "problem": ', COALESCE(JSON_QUOTE(problem), 'null'),
+        ', "identity": ', IF(no_identity IS NULL, 'true', 'false'),
         ', "warning": ', IF(refusal IS NULL AND @@innodb_lock_wait_timeout > 10,
             '"a deadlock across databases lasts as long as innodb_lock_wait_timeout: set it to 5"', 'null'), '}') AS answer;
 END;

@@ -16,6 +16,10 @@ SQL SECURITY INVOKER BEGIN
     DECLARE wanted bigint unsigned DEFAULT COALESCE(JSON_VALUE(body, '$.epoch'), 0);
     DECLARE one_phase boolean DEFAULT JSON_CONTAINS(body, '"commit-one-phase"', '$.operation') IS TRUE;
     DECLARE digest varbinary(16) DEFAULT IF(the_work REGEXP '^[0-9a-f]{1,16}$', the_work, '');
+    DECLARE its_use text CHARSET utf8mb4 DEFAULT JSON_VALUE(body, '$.use');
+    IF its_use IS NOT NULL THEN
+        SET body = JSON_SET(body, '$.first_use', its_use);
+    END IF;
     INSERT INTO concordat_reservation SET xid = the_xid, branch = the_branch, changed_at = UTC_TIMESTAMP(6)
         ON DUPLICATE KEY UPDATE calls = calls + 1;
     UPDATE concordat_reservation SET epoch = wanted, work = digest, context = body, payload = the_payload,
@@ -45,12 +49,13 @@ SQL SECURITY INVOKER BEGIN
     SELECT IF(is_free, '{}', NULL) AS answer;
 END;
 
--- Claims a reservation for prepare (reserve), commit (confirm) or abort (release). Only prepare takes the last three
--- arguments. The others return {"participant", "payload"}, where "payload" is JSON text.
+-- Claims a reservation for prepare (reserve), commit (confirm) or abort (release). Only prepare takes the last two
+-- arguments, and gets the "use" that is stored. The others return {"participant", "payload"}, where "payload" is JSON text.
 CREATE PROCEDURE concordat_claim_reservation(
     operation varchar(16) CHARSET utf8mb4, the_xid varbinary(64), the_branch int, body mediumtext CHARSET utf8mb4,
     the_work mediumtext CHARSET utf8mb4, the_payload mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
+    DECLARE its_use varbinary(255) DEFAULT JSON_VALUE(NULLIF(body, ''), '$.use');
     DECLARE is_free boolean;
     DECLARE answer longtext CHARSET utf8mb4;
     DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
@@ -63,12 +68,14 @@ SQL SECURITY INVOKER BEGIN
         UPDATE concordat_reservation
            SET state = 'aborted', reason = 'the work has committed by itself, so a part of it may remain'
          WHERE xid = the_xid AND branch = the_branch AND is_free;
-        SET answer = IF(is_free, '{}', NULL);
+        SET answer = IF(is_free, COALESCE(CONCAT('{"use": ', JSON_EXTRACT(body, '$.use'), '}'), '{}'), NULL);
     ELSE
         SELECT CONCAT('{"participant": ', COALESCE(JSON_EXTRACT(context, '$.participant'), 'null'),
                       ', "payload": ', JSON_QUOTE(payload), '}')
           INTO answer FROM concordat_reservation FORCE INDEX (PRIMARY)
          WHERE xid = the_xid AND branch = the_branch AND is_open AND (operation = 'abort' OR state = 'reserved')
+           AND (operation = 'abort' AND state = 'reserved'
+                AND LEFT(JSON_VALUE(context, '$.first_use'), 33) <> LEFT(its_use, 33)) IS NOT TRUE
            FOR UPDATE;
         UPDATE concordat_reservation
            SET reason = IF(operation = 'abort' AND state <> 'aborted', 'the transaction was aborted', reason),

@@ -9,6 +9,7 @@
 --
 -- Both return {"outcome"}, or {"ballot", "requests"}, or {} if there is nothing to do before the next attempt.
 -- A request is {"acceptor", "base_url", "path", "body"}. Without "base_url" it goes to any node of the group.
+-- Its "database", if it has one, is the value of the header Concordat-Database.
 -- Call both with autocommit: the own promise and acceptance must be durable before a request leaves.
 
 -- The acceptor of quorum three-phase commit. Without a value a ballot asks for a promise, with one it is to be
@@ -60,9 +61,10 @@ DECLARE
     requests jsonb;
 BEGIN
     SELECT coalesce(jsonb_agg(jsonb_build_object('acceptor', p.branch, 'base_url', rtrim(p.base_url, '/'), 'body', body,
-                                                 'path', format('/v1/branches/%s/%s%s', $1.xid, p.branch, step))), '[]')
+                                                 'path', format('/v1/branches/%s/%s%s', $1.xid, p.branch, step))
+                              || jsonb_strip_nulls(jsonb_build_object('database', p.database))), '[]')
       INTO requests
-      FROM jsonb_to_recordset(coalesce(context -> 'participants', '[]')) AS p (branch integer, base_url text)
+      FROM jsonb_to_recordset(coalesce(context -> 'participants', '[]')) AS p (branch integer, base_url text, database text)
      WHERE p.branch <> $1.branch;
     IF context -> 'coordinator_is_acceptor' = 'true' THEN
         requests := requests || jsonb_build_object('acceptor', 65535, 'body', body,

@@ -171,14 +171,15 @@ BEGIN
         RETURN concordat_ballot(branch, known.state, (call #>> '{ballot,round}')::bigint, (call #>> '{ballot,proposer}')::integer,
                                 CASE operation WHEN 'accept' THEN call ->> 'value' END);
     ELSIF known.state IN ('committed', 'aborted') THEN
-        RETURN CASE operation WHEN 'seal' THEN concordat_outcome_answer(known.state, known.detail)
+        RETURN CASE operation WHEN 'seal' THEN concordat_with_use(concordat_outcome_answer(known.state, known.detail), the_xid, the_branch, body)
                               ELSE jsonb_build_object('status', 200, 'outcome', known.state)::text END;
     ELSIF operation = 'learn' THEN
         RETURN '{"status": 200}';
     ELSIF operation = 'seal' AND concordat_is_one_phase(branch.context) THEN -- after 500 the leader's pauses grow
         RETURN '{"status": 500, "reason": "the step is reserved, and confirm is slow or fails"}';
     ELSIF operation = 'seal' THEN
-        RETURN '{"status": 409, "reason": "the branch is prepared, for another transaction of this xid"}';
+        RETURN concordat_with_use('{"status": 409, "reason": "the branch is prepared, for another transaction of this xid"}',
+                                  the_xid, the_branch, body);
     ELSIF known.state <> 'prepared' THEN
         RETURN '{"status": 409, "reason": "the branch is not prepared"}';
     END IF;

@@ -83,5 +83,5 @@ BEGIN
         RETURN answer;
     END IF;
     PERFORM set_config('synchronous_commit', durability, true); -- no PREPARE TRANSACTION will flush the context
-    RETURN concordat_answer('prepare', the_xid, the_branch);
+    RETURN concordat_answer_call('prepare', the_xid, the_branch, NULL, '', call);
 END $$;

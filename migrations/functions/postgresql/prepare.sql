@@ -29,6 +29,8 @@ DECLARE
     wanted  bigint := call::jsonb ->> 'epoch';
     here    text := concordat_digest(payload);
     told    text := call::jsonb || jsonb_build_object('digest', here);
+    its_use text := concordat_use_of(call);
+    stored  text;
     branch  concordat_branch;
     is_same boolean;
     known   record;
@@ -36,8 +38,10 @@ BEGIN
     INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
     VALUES (the_xid, the_branch, wanted, told, coalesce(work, here)) ON CONFLICT DO NOTHING;
     IF FOUND THEN
-        PERFORM set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
-        RETURN NULL;
+        IF concordat_begin_use(the_xid, the_branch, its_use) THEN
+            PERFORM set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+            RETURN NULL;
+        END IF;
     END IF;
     SELECT * INTO branch FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) FOR UPDATE;
     IF NOT FOUND THEN -- concordat_forget() has just removed it
@@ -48,22 +52,33 @@ BEGIN
         -- The C++ SDK of 0.5.0 stores a commit in one phase as a prepare without a capability.
         is_same := is_same AND concordat_is_one_phase(call) AND coalesce(branch.context::jsonb ->> 'capability', '') = '';
     END IF;
+    known := concordat_state(the_xid, the_branch);
+    IF its_use IS NOT NULL THEN
+        stored := CASE WHEN branch.context IS NULL THEN concordat_keep_use(the_xid, the_branch, its_use)
+                       ELSE concordat_stored_use(the_xid, the_branch) END;
+        told := concordat_next_context(coalesce(branch.context, told), told, stored);
+    END IF;
+    IF right(stored, 16) <> right(its_use, 16) THEN -- nothing of this call is kept; a step that was done repeats its outcome
+        is_same := is_same AND concordat_is_one_phase(call) AND known.state <> 'unknown';
+        SELECT branch.context, NULL, NULL INTO told, work, here;
+    END IF;
     UPDATE concordat_branch b SET epoch = greatest(branch.epoch, wanted), payload = coalesce(branch.payload, work, here),
         context = CASE WHEN branch.context IS NULL OR is_same AND wanted > branch.epoch THEN told ELSE branch.context END
      WHERE (b.xid, b.branch) = (the_xid, the_branch);
     IF branch.epoch > wanted THEN
-        RETURN '{"status": 409, "reason": "a later epoch has been seen"}';
+        RETURN concordat_with_use('{"status": 409, "reason": "a later epoch has been seen"}', the_xid, the_branch, call);
     END IF;
-    known := concordat_state(the_xid, the_branch);
     IF known.state = 'unknown' AND is_same THEN
         RETURN NULL;
     ELSIF is_same OR known.state = 'aborted' THEN
-        RETURN concordat_answer('prepare', the_xid, the_branch);
+        RETURN concordat_answer_call('prepare', the_xid, the_branch, NULL, '', call);
     ELSIF known.state = 'unknown' THEN
-        RETURN concordat_answer('prepare', the_xid, the_branch, 'another payload was submitted under this xid before: begin a new transaction');
+        RETURN concordat_answer_call('prepare', the_xid, the_branch,
+            'another payload was submitted under this xid before: begin a new transaction', '', call);
     END IF;
-    RETURN '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}'::jsonb
-        || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END;
+    RETURN concordat_with_use((
+        '{"status": 409, "reason": "another payload was submitted under this xid before: begin a new transaction"}'::jsonb
+        || CASE known.state WHEN 'committed' THEN '{"outcome": "committed"}'::jsonb ELSE '{}' END)::text, the_xid, the_branch, call);
 END $$;
 
 -- Does for several new branches what concordat_enter() does, in a transaction of its own. `calls` is a JSON array of
@@ -73,9 +88,10 @@ CREATE OR REPLACE FUNCTION concordat_enter_all(calls text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     ignored text := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
-    entered text;
+    entered jsonb := '[]';
+    fresh   record;
 BEGIN
-    WITH listed AS (
+    FOR fresh IN WITH listed AS (
         SELECT DISTINCT ON (1, 2) one ->> 0 AS xid, (one ->> 1)::integer AS branch, (one ->> 2)::jsonb AS call,
                concordat_digest(one ->> 3) AS digest, one ->> 4 AS work, number
           FROM jsonb_array_elements(calls::jsonb) WITH ORDINALITY AS given (one, number)
@@ -87,7 +103,11 @@ BEGIN
           FROM listed
         ON CONFLICT DO NOTHING RETURNING xid, branch
     )
-    SELECT coalesce(json_agg(number - 1), '[]') INTO entered FROM listed JOIN added USING (xid, branch);
+    SELECT xid, branch, call, number FROM listed JOIN added USING (xid, branch) LOOP
+        IF concordat_begin_use(fresh.xid, fresh.branch, concordat_use_of(fresh.call::text)) THEN
+            entered := entered || to_jsonb(fresh.number - 1);
+        END IF;
+    END LOOP;
     RETURN entered;
 END $$;
 

@@ -92,5 +92,5 @@ BEGIN
     DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY(
         SELECT ctid FROM concordat_outcome WHERE decided_at < now() - keep_days * interval '1 day' LIMIT 1000));
     GET DIAGNOSTICS outcomes = ROW_COUNT;
-    RETURN greatest(branches, outcomes);
+    RETURN greatest(branches, outcomes, concordat_forget_uses(keep_days * interval '1 day'));
 END $$;

@@ -38,12 +38,13 @@ BEGIN
     -- A repeated call also writes, so that it waits for a synchronous standby.
     UPDATE concordat_branch b SET reserved = true, payload = 'begun:' || $4, created_at = clock_timestamp()
      WHERE (b.xid, b.branch) = (the_xid, the_branch) AND (concordat_state(the_xid, the_branch)).state = 'unknown';
-    RETURN CASE WHEN NOT FOUND THEN concordat_answer('prepare', the_xid, the_branch) END;
+    RETURN CASE WHEN NOT FOUND THEN concordat_answer_call('prepare', the_xid, the_branch, NULL, '', call) END;
 END $$;
 
 -- The first call in the transaction of one of the three functions. `operation` is prepare (reserve), commit (confirm)
 -- or abort (release). The result is {"ending", "participant", "payload"}; "ending" is the SQL that ends the work, and
 -- "payload" is JSON text. NULL means that the function must not run: roll back and call concordat_answer().
+-- A prepare also gets the stored "use", if there is one.
 CREATE OR REPLACE FUNCTION concordat_claim_reservation(operation text, the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -63,7 +64,9 @@ BEGIN
     END IF;
     RETURN jsonb_build_object('ending', concordat_guard_work(the_xid, the_branch),
                               'participant', branch.context::jsonb -> 'participant',
-                              'payload', regexp_replace(branch.payload, '^begun:', ''));
+                              'payload', regexp_replace(branch.payload, '^begun:', ''))
+        || CASE WHEN operation = 'prepare' AND concordat_use_of(branch.context) IS NOT NULL
+                THEN jsonb_build_object('use', concordat_stored_use(the_xid, the_branch)) ELSE '{}' END;
 END $$;
 
 -- The last call in that transaction, after "ending" and before COMMIT. Only prepare takes the payload.

@@ -65,6 +65,8 @@ class Participant:
         payload = body.pop("payload", None)
         payload = payload if isinstance(payload, dict) else {"vote": "no"}
         values = {"operation": operation, "xid": xid, "branch": branch, "work": work, "payload": json.dumps(payload)}
+        if "step_age" in body:
+            body["undoes"] = payload["branch"]
         values["body"] = json.dumps({"operation": operation, "epoch": 1, "attempt": 1} | body)
         if operation not in ("prepare", "commit-one-phase", "commit", "abort"):
             return self.call("serve", **values, capability=body.get("capability"))
@@ -103,7 +105,9 @@ class Participant:
             claimed = call_on(cursor, f"claim{kind}", self.revisions, **values)
             if claimed is None:
                 return
-            payload = json.loads(claimed["payload"]) if claimed else payload
+            if "refusal" in claimed:
+                raise Refused(claimed["refusal"])
+            payload = json.loads(claimed["payload"]) if "payload" in claimed else payload
             self.function(cursor, values["operation"], payload)
             if values["operation"] == "prepare" and not kind:
                 ending = "prepare"

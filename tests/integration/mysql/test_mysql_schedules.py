@@ -3,6 +3,7 @@
 import inspect
 
 import pytest
+import test_mysql_identity as identity
 import test_mysql_procedures as procedures
 from branch_schedules import SEEDS, Mismatch, Schedule, some
 from corrected_sql import CorrectedSql
@@ -24,7 +25,7 @@ GUARDS = {
         ("reservations", "AND state = 'new' AND (one_phase", "AND (one_phase"),
         ("reservations", "is_open = FALSE, payload = NULL,", ""),
         ("branch", "IF its_epoch > wanted AND NOT one_phase THEN", "IF FALSE THEN"),
-        ("branch", "IF wanted > its_epoch OR NOT has_context THEN", "IF FALSE THEN"),
+        ("branch", "IF wanted > its_epoch OR its_context IS NULL THEN", "IF FALSE THEN"),
         ("branch", "(its_work = '' OR the_work IN ('', its_work))", "TRUE"),
         ("branch", "is_same AND is_one_phase = one_phase", "is_same"),
         ("branch", "IF(known = 'reserved' AND is_one_phase,", "IF(FALSE,"),
@@ -44,6 +45,29 @@ GUARDS = {
 }
 # What lies outside the model, with the test that notices it.
 OF_OTHER_TESTS = {
+    identity.test_the_stories_of_uses: [
+        ("branch", "IF RIGHT(first_use, 16) <> RIGHT(its_use, 16)", "IF FALSE"),
+        ("identity", "IF LEFT(first_use, 33) <> LEFT(its_use, 33)", "IF FALSE"),
+        ("identity", "IF LEFT(first_use, 33) <> LEFT(its_use, 33)", "IF TRUE"),
+        ("identity", "'$.first_use', first_use)", "'$.first_use', its_use)"),
+        ("identity", "AND JSON_VALUE(body, '$.use') IS NOT NULL", ""),
+        ("identity", "AND known IN ('prepared', 'reserved', 'committed')", ""),
+        ("identity", "AND LEFT(its_use, 33) <> LEFT(first_use, 33)", "AND FALSE"),
+        ("identity", "AND its_use <> first_use", "AND FALSE"),
+        ("identity", "AND its_use <> first_use", ""),
+        ("reservations", "<> LEFT(its_use, 33)", "= ''"),
+        ("reservations", "<> LEFT(its_use, 33)", "<> its_use"),
+        ("prepare", "< 604800", "< 0"),
+        ("prepare", "< 604800", ">= 0"),
+        ("prepare", "AND state IN ('committed', 'read_only')", "AND FALSE"),
+        ("prepare", "AND outcome <> 'aborted'", ""),
+    ],
+    identity.test_replicas_that_start_together_get_one_id: [
+        ("identity", "SET digest = turn,", "SET digest = fresh,"),
+        ("identity", "IF ids IS NULL THEN", "IF TRUE THEN"),
+        ("identity", "AND CONCAT(@@read_only) IN ('0', 'OFF')", ""),
+        ("identity", "IF(earlier <> '',", "IF(FALSE,"),
+    ],
     procedures.test_the_number_of_an_error_gives_its_kind_and_no_text_is_a_mark: [
         ("branch", "CONCAT('refused: ', why)", "why")
     ],

@@ -5,7 +5,7 @@ import queue
 
 import psycopg
 from branch_schedules import FIRST_UNDO, over_http
-from sql_service import Calls
+from sql_service import Calls, Refused
 from stack import wait_until
 
 FAULTS = """
@@ -34,6 +34,7 @@ class Subject:
         """Other branches have ended meanwhile, unless the clock has leapt."""
         self.sql(f"UPDATE concordat_outcome SET decided_at = now() - interval '{days} days' WHERE xid = '{xid}'")
         self.sql(f"UPDATE concordat_branch SET created_at = now() - interval '{days} days' WHERE xid = '{xid}'")
+        self.sql(f"UPDATE concordat_use SET stored_at = now() - interval '{days} days' WHERE xid = '{xid}'")
         if not is_leap:
             self.sql("INSERT INTO concordat_outcome VALUES ('other', 0, 'aborted', '', now() - interval '10 days')")
         self.calls.call("forget")
@@ -76,32 +77,44 @@ class Functions(Subject):
 
     def _answer(self, calls, operation, key, body):
         payload = body.pop("payload", None)
+        call = json.dumps(body | ({"undoes": 0} if key[1] >= FIRST_UNDO else {}))
+        if operation == "abort" and (rejection := calls.call("check_abort", *key, call)):
+            return rejection
         if operation in ("commit", "abort"):
-            return self._work(calls, operation, key) if self.reserves else calls.finish(operation, *key)
+            return self._work(calls, operation, key, call) if self.reserves else calls.finish(operation, *key, call)
         if payload is None:
             return calls.call("serve", operation, *key, json.dumps(body), body["capability"])
         if operation != "prepare" and not self.reserves:
-            return self._work(calls, operation, key, payload)
+            return self._work(calls, operation, key, call, payload)
         vote = calls.call("enter" + "_reservation" * self.reserves, *key, json.dumps(body), json.dumps(payload))
-        vote = vote or self._work(calls, "prepare", key, payload)
+        vote = vote or self._work(calls, "prepare", key, call, payload)
         if operation == "prepare" or json.loads(vote)["status"] != 200:
             return vote
         if json.loads(vote)["vote"] == "yes":
-            self._work(calls, "commit", key)
-        return calls.call("answer", operation, *key)
+            self._work(calls, "commit", key, call)
+        return calls.call("answer_call", operation, *key, None, "", call)
 
-    def _work(self, calls, operation, key, payload=None):
+    def _work(self, calls, operation, key, call, payload=None):
         why = "the transaction was aborted" if operation == "abort" else None
         calls.connection.execute("BEGIN")
         try:
-            (self._reserve if self.reserves else self._prepare)(calls, operation, key, payload)
+            if self.reserves:
+                self._reserve(calls, operation, key, payload)
+            else:
+                self._prepare(calls, operation, key, call, payload)
+        except Refused as refusal:
+            why = str(refusal)
+            calls.connection.execute("ROLLBACK AND CHAIN")
         except psycopg.errors.AssertFailure as failure:
             why = str(failure) if payload else None
         calls.connection.execute("COMMIT")  # after a failure this rolls back
-        return calls.call("answer", operation, *key, why)
+        return calls.call("answer_call", operation, *key, why, "", call)
 
-    def _prepare(self, calls, operation, key, payload):
-        if ending := calls.call("claim", *key, operation != "prepare"):
+    def _prepare(self, calls, operation, key, call, payload):
+        claim = json.loads(calls.call("claim_call", *key, call) or "{}")
+        if "refusal" in claim:
+            raise Refused(claim["refusal"])
+        if ending := claim.get("ending"):
             self._run(calls, [*payload.get("payload", payload)["steps"], ending])
             if operation != "prepare":
                 calls.call("leave", *key, 0 if key[1] == FIRST_UNDO else None)

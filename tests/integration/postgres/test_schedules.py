@@ -7,6 +7,7 @@ import pytest
 import test_fence as fence
 import test_functions as functions
 import test_guarded_work as guarded_work
+import test_identity_functions as identity
 import test_joining_functions as joining_functions
 import test_proposer as proposer
 import test_reservation_functions as reservation_functions
@@ -64,6 +65,43 @@ OF_RESERVATIONS = [
 ]
 # What lies outside the model, with the test that notices it.
 OF_OTHER_TESTS = {
+    identity.test_the_stories_of_uses: [
+        ("prepare", "IF right(stored, 16) <> right(its_use, 16) THEN", "IF false THEN"),
+        ("prepare", "AND concordat_is_one_phase(call) AND known.state <> 'unknown'", "AND false"),
+        ("prepare", "WHEN branch.context IS NULL THEN concordat_keep_use", "WHEN true THEN concordat_keep_use"),
+        ("identity", "concordat_outcome ended WHERE", "concordat_outcome ended WHERE false AND"),
+        ("identity", "the_use) <> the_use THEN", "the_use) = '' THEN"),
+        ("identity", "THEN earlier ELSE told", "THEN told ELSE told"),
+        ("identity", "THEN earlier ELSE told", "THEN earlier ELSE earlier"),
+        ("identity", "IF concordat_use_of(call) IS NULL OR", "IF"),
+        ("identity", "IF state NOT IN ('prepared', 'committed')", "IF false"),
+        ("identity", "< 604800", "< 0"),
+        ("identity", "< 604800", ">= 0"),
+        ("identity", "AND step.outcome <> 'aborted'", ""),
+        ("identity", "left(first_use, 33) <> left(its_use, 33)", "false"),
+        ("identity", "left(first_use, 33) <> left(its_use, 33)", "first_use <> its_use"),
+        ("identity", "AND first_use <> its_use", "AND false"),
+        ("identity", "AND first_use <> its_use", ""),
+    ],
+    identity.test_a_use_lasts_as_long_as_its_outcome: [
+        ("identity", "(o.xid, o.branch) = (u.xid, u.branch)", "false"),
+        ("identity", "(b.xid, b.branch) = (u.xid, u.branch)", "false"),
+        ("identity", "SET context = NULL, payload = NULL", "SET context = NULL"),
+        ("prepare", "SELECT branch.context, NULL, NULL INTO told, work, here;", ""),
+    ],
+    identity.test_a_use_whose_work_was_never_done: [
+        ("identity", "DO UPDATE SET first_use = excluded.first_use", "DO NOTHING"),
+        ("identity", "ELSIF its_use IS NOT NULL THEN", "ELSIF false THEN"),
+    ],
+    identity.test_no_branch_is_prepared_after_the_check_of_an_abort: [
+        ("identity", "AND NOT is_idle", "AND false"),
+        ("identity", "ELSIF state = 'unknown' THEN", "ELSIF false THEN"),
+    ],
+    identity.test_replicas_that_start_together_get_one_id: [
+        ("identity", "PERFORM pg_advisory_xact_lock(", "PERFORM ("),
+        ("identity", "WHERE NOT EXISTS (SELECT FROM concordat_identity)", ""),
+        ("identity", "nullif(earlier, '')", "NULL"),
+    ],
     proposer.test_an_acceptor_counts_once_and_odd_answers_not_at_all: [
         ("ballots", "count(DISTINCT acceptor)", "count(acceptor)"),
         ("ballots", "ELSIF (granted >= (", "ELSIF (9 >= ("),

@@ -1,0 +1,98 @@
+"""The SQL functions keep the database's ids, and the first use of each branch."""
+
+import json
+import re
+
+import pytest
+import use_stories as stories
+from modelled_subjects import Functions
+from sql_service import Calls
+from stack import SOURCE, wait_until
+from use_stories import COMMITTED, FIRST, NO_USE, OTHER_REQUEST, PREPARED, REPEATED, RESTORED, STEP
+
+
+def story_of(subject):
+    return stories.Story(subject.send, subject.sql, lambda statement: {"steps": [statement]})
+
+
+def call_with(use):
+    return json.dumps({"operation": "prepare", "epoch": 1, "use": use})
+
+
+def test_the_stories_of_uses(database):
+    subject = Functions(database, reserves=False)
+    for subject.reserves, more in ((False, stories.OF_STEPS), (True, [])):
+        for play in stories.OF_ALL_BRANCHES + more:
+            play(story_of(subject))
+        stories.a_branch_keeps_its_stamp(story_of(subject), subject.in_doubt)
+
+
+def test_a_use_lasts_as_long_as_its_outcome(database):
+    subject = Functions(database, reserves=False)
+    story = story_of(subject)
+    story.expect("prepare", FIRST, PREPARED)
+    subject.age(story.xid, 31, is_leap=False)
+    story.expect("commit", None, {})
+    subject.age(story.xid, 29, is_leap=False)
+    assert subject.calls.call("forget_uses", "1 day") == 0
+    assert subject.calls.call("enter_all", json.dumps([[story.xid, 0, call_with(OTHER_REQUEST), "1", None]])) == "[]"
+    story.expect("prepare", OTHER_REQUEST, COMMITTED | {"status": 409}, payload={"steps": []})
+    story.expect("prepare", RESTORED, COMMITTED | {"vote": "yes"})
+    subject.age(story.xid, 31, is_leap=False)
+    assert subject.sql("SELECT xid FROM concordat_use") == []
+
+
+def test_a_use_whose_work_was_never_done(database, calls):
+    """Its call may still be about to claim the branch, so only a claim can replace it."""
+    assert calls.call("enter_all", json.dumps([["x", 0, call_with(FIRST), "1", None]])) == "[0]"
+    assert calls.call("enter", "x", 0, call_with(REPEATED), "1") is None
+    for operation, stored in (("prepare", FIRST), (STEP, REPEATED)):
+        with calls.connection.transaction(force_rollback=True):
+            claim = calls.call("claim_call", "x", 0, json.dumps({"operation": operation, "use": REPEATED}))
+            assert (json.loads(claim)["use"], calls.call("stored_use", "x", 0)) == (stored, stored)
+
+
+def test_no_branch_is_prepared_after_the_check_of_an_abort(database, calls):
+    check = f"SELECT concordat_check_abort('x', 0, '{call_with(RESTORED)}')::jsonb -> 'status'"
+    for is_claimed, status in ((True, 503), (False, None)):
+        with calls.connection.transaction(force_rollback=True):
+            assert bool(calls.call("claim", "x", 0)) == is_claimed
+            assert database.execute(check) == [(status,)]
+        assert database.execute(check) == [(None,)]
+
+
+def test_replicas_that_start_together_get_one_id(database, calls, pool):
+    with calls.connection.transaction():
+        calls.connection.execute("SET TRANSACTION READ ONLY")
+        assert calls.call("identify", None) == ""
+    with calls.connection.transaction():
+        first = calls.call("identify", None)
+        second = pool.submit(database.execute, "SELECT concordat_identify()")
+        wait_until(lambda: second.done() or calls.one("SELECT true FROM pg_locks WHERE NOT granted"), "the second waits")
+    assert re.fullmatch("[0-9a-f]{16}", first)
+    assert second.result() == [(first,)]
+    database.execute("DELETE FROM concordat_identity")
+    assert calls.call("identify", first) == first
+
+
+@pytest.mark.parametrize("migrates_later", [False, True])
+def test_a_role_with_the_rights_of_0_5_0_keeps_working(database, migrates_later):
+    """The migration extends them, and waits for no prepared branch."""
+    subject, role = Functions(database, reserves=False), f"shop_{migrates_later}".lower()
+    held = story_of(subject)
+    held.expect("prepare", None, {"vote": "yes"})
+    database.execute(f"CREATE ROLE {role} LOGIN")
+    database.execute(f"GRANT ALL ON item, concordat_outcome, concordat_branch, concordat_alarm TO {role}")
+    if migrates_later:
+        later = [one for one in (SOURCE / "migrations/participant").glob("*.down.sql") if one.name >= "000024"]
+        for script in (*sorted(later, reverse=True), SOURCE / "migrations/participant.sql"):
+            database.execute(script.read_text(encoding="utf-8"))
+    held.expect("commit", None, {})
+    subject.idle.get().connection.close()
+    subject.url = database.url.replace("concordat@", f"{role}@")
+    story, calls = story_of(subject), Calls(subject.url)
+    story.expect("prepare", FIRST, PREPARED if migrates_later else NO_USE)
+    story.expect("abort", FIRST, {"outcome": "aborted"})
+    with calls.connection:
+        assert (calls.home["identity"], calls.home["problem"]) == (migrates_later, None)
+        assert calls.call("forget", 0) > 0
