@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from stage import new_id
+from use_stories import FIRST
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
@@ -80,29 +81,30 @@ def round_trips(store):
     }
 
 
-def cost(store, branch):
+def cost(store, branch, members):
     """Returns round trips and commits, or None if the store has opened or closed a connection meanwhile."""
     ports, commits = set(store.dialect.client_ports()), store.dialect.commits()
     before = round_trips(store)
-    branch(store, new_id())
+    branch(store, new_id(), members)
     after = round_trips(store)
     if ports != set(store.dialect.client_ports()):
         return None
     return sum(after.get(port, 0) - before.get(port, 0) for port in ports), store.dialect.commits() - commits
 
 
-def prepare_and_commit(store, xid):
-    store.prepare(xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"])
+def prepare_and_commit(store, xid, members):
+    store.prepare(xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"], **members)
     store.end("commit", xid)
 
 
-def step(store, xid):
-    answer = store.work("commit-one-phase", xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"])
+def step(store, xid, members):
+    answer = store.work("commit-one-phase", xid, ["sql", f"INSERT INTO note VALUES ('{xid}')"], **members)
     assert answer.member("outcome") == "committed", answer.text
 
 
 @pytest.mark.parametrize(("kind", "branch"), [(0, prepare_and_commit), (1, step)], ids=["prepare", "step"])
-def test_a_branch_has_few_round_trips_and_commits(stores, kind, branch):
+@pytest.mark.parametrize("members", [{}, {"use": FIRST}], ids=["plain", "with_use"])
+def test_a_branch_has_few_round_trips_and_commits(stores, kind, branch, members):
     """The stores take turns, because a server counts the commits of all its databases."""
     wrong = {}
     for store in stores:
@@ -111,7 +113,7 @@ def test_a_branch_has_few_round_trips_and_commits(stores, kind, branch):
             continue
         expected, seen = (ROUND_TRIPS[store.name][kind], COMMITS[store.kind][kind]), []
         while expected not in seen and len(seen) < ATTEMPTS:
-            seen.append(cost(store, branch))
+            seen.append(cost(store, branch, members))
         if expected not in seen:
             wrong[store.name] = f"{min(filter(None, seen), default=None)} instead of {expected}"
     assert not wrong, "\n".join(f"{name}: {counts}" for name, counts in wrong.items())

@@ -23,7 +23,9 @@ def test_replicas_that_start_together_get_one_id(database, page, pool):
     def identify(earlier=""):
         return database.execute(f"CALL concordat_identify_{page.revisions['identify']}('{earlier}')")[0][0]
 
-    waiting = "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO concordat%'"
+    waiting = (
+        "SELECT 1 FROM information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO concordat%'"
+    )
     with database.server.connect(database.name) as connection:
         connection.begin()
         connection.cursor().execute("SELECT id FROM concordat_identity FOR UPDATE")

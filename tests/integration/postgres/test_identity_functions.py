@@ -68,7 +68,9 @@ def test_replicas_that_start_together_get_one_id(database, calls, pool):
     with calls.connection.transaction():
         first = calls.call("identify", None)
         second = pool.submit(database.execute, "SELECT concordat_identify()")
-        wait_until(lambda: second.done() or calls.one("SELECT true FROM pg_locks WHERE NOT granted"), "the second waits")
+        wait_until(
+            lambda: second.done() or calls.one("SELECT true FROM pg_locks WHERE NOT granted"), "the second waits"
+        )
     assert re.fullmatch("[0-9a-f]{16}", first)
     assert second.result() == [(first,)]
     database.execute("DELETE FROM concordat_identity")

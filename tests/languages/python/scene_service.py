@@ -23,7 +23,7 @@ import concordat_sdk as sdk
 import pydantic
 import uvicorn
 from concordat_sdk.errors import error_code
-from concordat_sdk.store import Adapter, resolved, run
+from concordat_sdk.store import resolved, run
 from scene_cuts import run_cut
 from scene_groups import call_groups, entered, run_node
 from scene_locks import call_locks
@@ -86,8 +86,7 @@ class Scenes:
         self.client, self.http = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name), http
         self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store)
         self.service.on(name)(self.function(lambda payload: payload.get("payload", payload)["do"]))
-        if Adapter(application.store, is_async).optional("is_mysql"):
-            self.service.undo(name)(self.function(lambda payload: payload["do"]))
+        self.service.undo(name)(self.function(lambda payload: payload["do"]))
         self.service.on(f"{name}-typed")(receipt_async if is_async else receipt)
         functions = {
             one: self.function(lambda payload, one=one: payload.get(one, []))

@@ -62,8 +62,9 @@ class Call:
 
     @property
     def context(self) -> str:
-        """The body without the payload, as JSON text."""
-        return json.dumps({name: value for name, value in self.body.items() if name != "payload"})
+        """The body without the payload, as JSON text. An undo that must find its step also names that."""
+        step = {"undoes": self.undone_branch} if self.is_undo and "step_age" in self.body else {}
+        return json.dumps({name: value for name, value in self.body.items() if name != "payload"} | step)
 
     @property
     def undone_branch(self) -> int | None:

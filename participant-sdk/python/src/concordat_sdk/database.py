@@ -9,9 +9,10 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
 
+from concordat_sdk._internal.identity import Identity
 from concordat_sdk.calls import Call, Reply, reply_of
 from concordat_sdk.connections import DecisionConnections
-from concordat_sdk.errors import Unavailable, error_code
+from concordat_sdk.errors import Refused, Unavailable, error_code
 from concordat_sdk.options import Settings
 from concordat_sdk.store import Adapter, Value
 
@@ -29,16 +30,25 @@ class SchemaInfo:
     prefix: str  # the database's share of the ids of prepared transactions
     confirm: bool  # answers must wait for a synchronous standby
     refusal: str | None  # why the service prepares no transaction
+    identity: bool = False  # the database keeps ids and uses
 
 
 class Attempt(ABC):
     """One transaction of the work. It begins with a claim or with `join`. Only one thread or task may call it."""
 
     is_broken = False  # the connection was lost before anything could commit
+    _use: str | None = None  # that is stored with the claimed work
 
     def __init__(self, store: Adapter, info: SchemaInfo) -> None:
         self.info = info
         self._store = store
+
+    def _read_claim(self, claimed: Any) -> Any:
+        """Keeps the use that a claim has returned, or raises its refusal."""
+        if claimed and "refusal" in claimed:
+            raise Refused(claimed["refusal"])
+        self._use = claimed.get("use") if claimed else None
+        return claimed
 
     @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Any]:
@@ -92,6 +102,16 @@ class Database(ABC):
         self.awaits_repair = False  # a migration or a grant would change `info`
         self._connections = connections
         self._settings = settings
+        self._identity = Identity(self._identify)
+
+    async def _identify(self, earlier: str) -> str | None:
+        if self.info and not self.info.identity:
+            await self._read_info()  # a migration may have run
+        return str(await self._decide("identify", earlier)) if (await self.schema_info()).identity else None
+
+    async def _check_abort(self, call: Call) -> Reply | None:
+        """Returns the reply if an abort must not go on. MySQL's procedures check that as they abort."""
+        return None
 
     async def check(self) -> str | None:
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""

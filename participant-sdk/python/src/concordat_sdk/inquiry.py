@@ -8,12 +8,14 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from concordat_sdk import metrics
+from concordat_sdk._internal.identity import database_header
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.database import Database
-from concordat_sdk.http_calls import Response, base_urls, bearer
+from concordat_sdk.http_calls import TIMEOUT, Response, base_urls, bearer
 from concordat_sdk.options import Settings
 
 OUTCOMES = ("committed", "aborted")
+_REGISTRATION_TIMEOUT = 5.0  # the node may first ask the holder of the name for 3 s
 _STAMP_PATH = re.compile(r"/v1/g/[^/]+$")
 
 
@@ -32,7 +34,8 @@ class Inquiry:
         host = urlsplit(url).netloc
         if not host or host in self._silent:  # a step on hold has a peer without an address
             return Response(0, why=f"{host} does not answer")
-        response = await self._scheduler.request(method, url, headers, body, tls=self._settings.tls)
+        timeout = _REGISTRATION_TIMEOUT if method == "PUT" else TIMEOUT
+        response = await self._scheduler.request(method, url, headers, body, timeout=timeout, tls=self._settings.tls)
         if response.status == 0:
             self._silent.add(host)
         return response
@@ -60,6 +63,8 @@ class Inquiry:
         configured = base_urls(self._settings.coordinators)
         if stored and (stamp := _STAMP_PATH.search(stored[0])):
             return list(dict.fromkeys(stored + [node + stamp[0] for node in configured]))
+        if not stored and (use := branch["context"].get("use")):
+            return [f"{node}/v1/g/{use.partition('.')[0]}" for node in configured]
         return stored or configured
 
     def _group_headers(self, branch: Mapping[str, Any]) -> dict[str, str]:
@@ -86,7 +91,8 @@ class Inquiry:
         headers, states = {"Concordat-Capability": branch["context"].get("capability", "")}, []
         for peer in branch["context"].get("participants", []):
             url = f"{peer['base_url'].rstrip('/')}/v1/branches/{branch['xid']}/{peer['branch']}"
-            states.append((await self.request("GET", url, headers)).body.get("state"))
+            response = await self.request("GET", url, headers | database_header(peer.get("database")))
+            states.append(response.body.get("state"))
             if states[-1] in OUTCOMES:
                 break
         return states
@@ -105,7 +111,8 @@ class Inquiry:
 
     async def _query_acceptor(self, branch: Mapping[str, Any], request: Mapping[str, Any]) -> dict[str, Any] | None:
         peer = request.get("base_url")
-        headers = {} if peer else self._group_headers(branch)  # participants must not see the token
+        # Participants must not see the token.
+        headers = database_header(request.get("database")) if peer else self._group_headers(branch)
         for base_url in [peer] if peer else self._coordinators(branch):
             response = await self.request("POST", base_url + request["path"], headers, request["body"])
             if response.status == 200:

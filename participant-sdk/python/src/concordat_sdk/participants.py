@@ -103,7 +103,8 @@ class Participants(Service[Tx]):
     def serve(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answers a request below /v1/branches, for any framework. The names of the headers must be in lower case."""
         self._resume_after_fork()
-        return run(self._serve_incoming(self._read(method, path, headers, body), self._batches))
+        incoming = run(self._check_database(self._read(method, path, headers, body), headers))
+        return run(self._serve_incoming(incoming, self._batches))
 
     def carry_out(self, call: Call) -> Reply:
         """Carries out a call without HTTP and without the secret, and waits for its hooks. It is for tests."""
@@ -119,6 +120,10 @@ class Participants(Service[Tx]):
 
     async def _serve_on_thread(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         incoming = self._read(method, path, headers, body)
+        if self._doubts_database(incoming, headers):
+            self._resume_after_fork()
+            checked = self._decision_threads.submit(run, self._check_database(incoming, headers))
+            incoming = await asyncio.wrap_future(checked)
         if isinstance(incoming, Call):
             return await asyncio.wrap_future(self._start_on_thread(incoming, contextvars.copy_context()))
         return await self._serve_incoming(incoming, self._batches_in_loop)
@@ -207,7 +212,10 @@ class AsyncParticipants(Service[Tx]):
 
         If the caller is cancelled, the call goes on. So its connection returns to the pool, and its hooks run.
         """
-        return await uninterrupted(self._serve_incoming(self._read(method, path, headers, body), self._batches))
+        incoming = self._read(method, path, headers, body)
+        if self._doubts_database(incoming, headers):
+            incoming = await uninterrupted(self._check_database(incoming, headers))
+        return await uninterrupted(self._serve_incoming(incoming, self._batches))
 
     async def carry_out(self, call: Call) -> Reply:
         """Carries out a call without HTTP and without the secret, and waits for its hooks. It is for tests."""

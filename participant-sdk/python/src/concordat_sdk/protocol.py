@@ -59,6 +59,8 @@ class Protocol:
             return self._count_vote(await self._vote(call))
         if not call.is_work and call.operation not in ("commit", "abort"):
             return await self._database.serve(call)
+        if call.operation == "abort" and (rejected := await self._database._check_abort(call)):
+            return rejected
         if not self.uses_pool(call):
             return await self.end_prepared(call)
         try:
@@ -93,7 +95,11 @@ class Protocol:
 
     async def _answer_decision(self, call: Call, known: Reply | None = None) -> Reply:
         reply = known or await self._database.answer(call)
-        if reply.status == 409:  # concordat_alarm has it as well
+        # The branch of another use contradicts no decision.
+        if reply.status == 409 and member(reply, "use") in (
+            None,
+            call.body.get("use"),
+        ):  # concordat_alarm has it as well
             self._metrics.record(metrics.ALARMS)
             log.error("%s/%s: %s was decided: %s", call.xid, call.branch, call.operation, reply.body)
         return reply
@@ -161,8 +167,9 @@ class Protocol:
         if work.stage is Stage.TAKEN or is_unproven or (await self._database.schema_info()).confirm:
             return await self._database.answer(call)
         if call.operation == "prepare":
-            return YES
-        return Reply(200, f'{COMMITTED.body[:-1]}, "result": {work.result}}}') if work.result else COMMITTED
+            return work._with_use(YES, "prepared")
+        reply = Reply(200, f'{COMMITTED.body[:-1]}, "result": {work.result}}}') if work.result else COMMITTED
+        return work._with_use(reply, "committed")
 
     async def _answer_error(self, call: Call, stage: Stage, error: Exception) -> Reply:
         if isinstance(error, TryLater):

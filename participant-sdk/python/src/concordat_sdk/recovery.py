@@ -75,8 +75,13 @@ class Recovery:
         """Does each task once, except for reservations. Logs each trouble once."""
         inquiry = self._inquiry()
         self._add_registrations()
+        identity = self._runtime.database._identity
+        if self._serves:
+            await self._attempt("tasks", "the database's id", identity.poll())
         for name, registration in self._registrations.items():
-            if not self._runtime.branches.is_stopping and registration.is_due():
+            # A registration without the ids would clear them.
+            if identity.ids is not None and not self._runtime.branches.is_stopping and registration.is_due():
+                registration._ids = identity.header
                 await self._attempt("tasks", name, registration.attempt(inquiry.request))
         await self._attempt("tasks", "branches in doubt", self._end_prepared(inquiry))
 
@@ -167,6 +172,7 @@ class Recovery:
         if outcome is None:
             outcome, source = await inquiry.outcome_of(branch) or (None, None)
         if outcome is not None:
+            context.pop("use", None)  # the outcome is that of the branch's own use
             reply = await end(Call(OPERATIONS[outcome], branch["xid"], branch["branch"], context))
             if reply.status == 200 and source:
                 self._runtime.metrics.record(metrics.RECOVERED, source)

@@ -7,6 +7,7 @@ import json
 from collections.abc import Awaitable, Callable
 from urllib.parse import urlsplit
 
+from concordat_sdk._internal.identity import database_header
 from concordat_sdk.http_calls import Response, bearer
 
 LONGEST_PAUSE = 5  # polls between two attempts
@@ -40,6 +41,7 @@ class Registration:
         self._body = json.dumps({"base_url": url})
         self._coordinators = coordinators
         self._headers = bearer(token)
+        self._ids = ""  # of the database
         self._is_registered = False
         self._is_removed = False
         self._pause = 1
@@ -57,11 +59,10 @@ class Registration:
         """Registers or renews at the first coordinator that accepts it. Raises an error if none does."""
         why = refusal = ""
         is_known = self._is_registered
+        headers = {**self._headers, **database_header(self._ids)}
         for coordinator in self._coordinators:
             url = f"{coordinator}/v1/participants/{self._name}"
-            response = await request(
-                "PUT", url + ("?renew=true" if self._is_registered else ""), self._headers, self._body
-            )
+            response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
             if 200 <= response.status < 300:
                 self._is_registered, self.problem = True, None
                 return

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics, secret, tracing
+from concordat_sdk._internal.identity import HEADER
 from concordat_sdk.batches import Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
@@ -43,7 +44,7 @@ _inherited: list[Runtime] = []  # closing their connections in a child would end
 class Service(Generic[Tx]):
     """The base of both kinds of services. `metrics()` returns the service's metrics as Prometheus text.
 
-    `reply_headers` has the headers to send with each reply of `serve`. They offer batches.
+    `reply_headers` has the headers to send with each reply of `serve`. They offer batches, and name the database.
     """
 
     def __init__(self, store: Adapter, settings: Settings) -> None:
@@ -202,6 +203,22 @@ class Service(Generic[Tx]):
             if rejected:
                 return rejected
         return read_batch(body) if has_several else read_call(method, path, headers, body)
+
+    def _doubts_database(self, incoming: Incoming, headers: Mapping[str, str]) -> bool:
+        wanted = headers.get(HEADER.lower(), "")
+        return not isinstance(incoming, Reply) and not self._runtime.database._identity.accepts(wanted)
+
+    async def _check_database(self, incoming: Incoming, headers: Mapping[str, str]) -> Incoming:
+        """Replaces a request for another database with its rejection."""
+        if not self._doubts_database(incoming, headers):
+            return incoming
+        identity = self._runtime.database._identity
+        rejected = await identity.rejection(headers[HEADER.lower()])
+        if identity.ids:
+            self.reply_headers[HEADER] = identity.header
+        else:
+            self.reply_headers.pop(HEADER, None)
+        return rejected or incoming
 
     async def _serve_incoming(self, incoming: Incoming, batches: Batches) -> Reply:
         if isinstance(incoming, Reply):

@@ -81,6 +81,8 @@ class PostgresAttempt(Attempt):
             yield self._tx
 
     async def claim(self, call: Call) -> bool:
+        if self.info.identity and ("use" in call.body or "step_age" in call.body):
+            return await self._claim_as_json("claim_call", call.xid, call.branch, call.context) is not None
         return await self._claim("claim", call.xid, call.branch, call.operation != "prepare")
 
     async def prepare(self) -> None:
@@ -92,7 +94,10 @@ class PostgresAttempt(Attempt):
         await self._store.query(f"{self._ending}; SELECT {self.info.schema}.concordat_leave({values})", (), self._tx)
 
     async def claim_reservation(self, call: Call) -> Any:
-        claimed = json.loads(await self._call("claim_reservation", call.operation, call.xid, call.branch) or "null")
+        return await self._claim_as_json("claim_reservation", call.operation, call.xid, call.branch)
+
+    async def _claim_as_json(self, name: str, *values: Value) -> Any:
+        claimed = self._read_claim(json.loads(await self._call(name, *values) or "null"))
         if claimed is not None:
             self._ending = claimed["ending"]
         return claimed
@@ -140,7 +145,8 @@ class Postgres(Database):
             return f"the database does not answer: {message(error)}"
         if ready["version"] < SCHEMA_VERSION and self.info is None:
             log.warning("Concordat's functions are old, so work can commit and no ballot starts: %s", INSTALL)
-        self.info = SchemaInfo(ready["version"], ready["schema"], ready["prefix"], ready["confirm"], refusal)
+        identity = ready.get("identity", False)
+        self.info = SchemaInfo(ready["version"], ready["schema"], ready["prefix"], ready["confirm"], refusal, identity)
         self.awaits_repair = not self.is_current
         return ready["problem"]  # type: ignore[no-any-return]
 
@@ -201,7 +207,17 @@ class Postgres(Database):
             reason, state = as_conflict(f"SQLSTATE {state}: {reason}" if state else reason or ""), ""
         if call.operation == "abort":
             reason = "the transaction was aborted"
-        return reply_of(await self._decide("answer", call.operation, call.xid, call.branch, reason, state))
+        values = (call.operation, call.xid, call.branch, reason, state)
+        if await self._has_use(call):
+            return reply_of(await self._decide("answer_call", *values, call.context))
+        return reply_of(await self._decide("answer", *values))
+
+    async def _has_use(self, call: Call) -> bool:
+        return "use" in call.body and (await self.schema_info()).identity
+
+    async def _check_abort(self, call: Call) -> Reply | None:
+        text = await self._has_use(call) and await self._decide("check_abort", call.xid, call.branch, call.context)
+        return reply_of(text) if text else None
 
     async def end_prepared(self, call: Call) -> tuple[bool, Reply | None]:
         info = await self.schema_info()

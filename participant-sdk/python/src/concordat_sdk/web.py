@@ -71,6 +71,6 @@ async def serve_asgi(
     reply = await serve(scope["method"], scope["path"], headers, body)
     text = reply.body.encode()
     sent = [(b"content-type", b"application/json"), (b"content-length", str(len(text)).encode())]
-    sent += [(name.lower().encode(), value.encode()) for name, value in reply_headers.items()]
+    sent += [(name.lower().encode(), value.encode()) for name, value in list(reply_headers.items())]
     await send({"type": "http.response.start", "status": reply.status, "headers": sent})
     await send({"type": "http.response.body", "body": text})

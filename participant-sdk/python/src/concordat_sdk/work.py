@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import enum
+import json
 from typing import Any
 
 from concordat_sdk import codec
 from concordat_sdk._internal import numbers
 from concordat_sdk.branch import BranchState
-from concordat_sdk.calls import Call
+from concordat_sdk.calls import Call, Reply
 from concordat_sdk.database import Attempt, Database
 from concordat_sdk.errors import Refused, TryLater, Unavailable, error_code, message
 from concordat_sdk.functions import Function
@@ -40,6 +41,7 @@ class Work:
         self.stage = Stage.CONNECTING
         self.error: Exception | None = None
         self.result: str | None = None  # of a step, as JSON
+        self._use: str | None = None
         self._database = database
         self._function = function
         self._prepares = call.operation == "prepare"
@@ -74,11 +76,17 @@ class Work:
             self.error = Unavailable(message(self.error))
             self.stage = Stage.WORKING if self.stage is Stage.ENDING else self.stage
 
+    def _with_use(self, reply: Reply, state: str) -> Reply:
+        """Adds the use that is stored with the work, if the call has one."""
+        if self._use is None or "use" not in self.call.body:
+            return reply
+        return Reply(reply.status, f'{reply.body[:-1]}, "use": {json.dumps(self._use)}, "state": "{state}"}}')
+
     async def _transact(self, attempt: Attempt, tx: Any) -> None:
         if not await self._claim(attempt):
             self.stage = Stage.TAKEN
             return
-        self.stage = Stage.WORKING
+        self.stage, self._use = Stage.WORKING, attempt._use
         with self.state.running():
             async with self._database.store.guard(tx, self.state.branch) as self.state.handle:
                 await self._call_function()

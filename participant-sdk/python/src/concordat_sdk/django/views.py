@@ -25,7 +25,7 @@ def view(service: Participants[Any]) -> Callable[..., HttpResponse]:
         body = request.body if request.META.get("CONTENT_LENGTH") else request.body or read_wsgi_body(request.META)
         reply = service.serve(request.method or "", request.path, headers, body)
         response = _response(reply.body, reply.status, "application/json")
-        for name, value in service.reply_headers.items():
+        for name, value in list(service.reply_headers.items()):
             response[name] = value
         return response
 

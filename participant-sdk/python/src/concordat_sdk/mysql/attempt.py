@@ -88,7 +88,8 @@ class MysqlAttempt(Attempt):
     async def _claim(self, procedure: str, call: Call, *more: Value) -> Any:
         if not (self._is_nested or await self._begin(call)):
             return None
-        return await self._call(procedure, call.operation, call.xid, call.branch, call.context, call.work, *more)
+        values = (call.operation, call.xid, call.branch, call.context, call.work, *more)
+        return self._read_claim(await self._call(procedure, *values))
 
     async def _begin(self, call: Call) -> bool:
         if self.info.refusal:

@@ -21,7 +21,7 @@ log = logging.getLogger("concordat")
 
 MAX_CALLS = 8
 KEEP_DAYS = 30
-WITHOUT_HEARD = ("reservations_in_doubt", "outcomes", "forget")
+WITHOUT_HEARD = ("reservations_in_doubt", "outcomes", "forget", "identify")
 PROBLEMS = {
     1046: "the connection has no database: name one in the URL or the settings",
     1305: "the database lacks Concordat's procedures (mysqldump needs --routines): "
@@ -96,7 +96,8 @@ class Mysql(Database):
         if ready["warning"] and not self._has_warned:
             self._has_warned = True
             log.warning("%s", ready["warning"])
-        self.info = SchemaInfo(ready["version"], "", ready["tag"], False, None if ready["xa"] else ready["refusal"])
+        refusal = None if ready["xa"] else ready["refusal"]
+        self.info = SchemaInfo(ready["version"], "", ready["tag"], False, refusal, ready.get("identity", False))
         self.awaits_repair = not ready["xa"] and ready["refusal"] == ready["problem"]
         return ready["problem"]  # type: ignore[no-any-return]
 
