@@ -4462,6 +4462,7 @@ paths:
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Work'
       - $ref: '#/components/parameters/Tracestate'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -4524,6 +4525,8 @@ paths:
                   value:
                     status: 409
                     reason: a later epoch has been seen
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -4586,6 +4589,7 @@ paths:
       - $ref: '#/components/parameters/BranchNumber'
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -4633,6 +4637,8 @@ paths:
                   value:
                     status: 409
                     reason: ballot
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -4695,6 +4701,7 @@ paths:
       - $ref: '#/components/parameters/BranchNumber'
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -4739,6 +4746,8 @@ paths:
                   value:
                     status: 409
                     reason: the prepared branch is gone
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -4801,6 +4810,7 @@ paths:
       - $ref: '#/components/parameters/BranchNumber'
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -4846,6 +4856,8 @@ paths:
                     status: 409
                     outcome: committed
                     reason: committed by hand
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -4909,6 +4921,7 @@ paths:
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
       - $ref: '#/components/parameters/Results'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -4960,6 +4973,8 @@ paths:
                   value:
                     status: 409
                     reason: the branch is prepared
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -5022,6 +5037,7 @@ paths:
       - $ref: '#/components/parameters/BranchNumber'
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5069,6 +5085,8 @@ paths:
                   value:
                     status: 409
                     reason: no such branch
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -5132,6 +5150,7 @@ paths:
       - $ref: '#/components/parameters/Traceparent'
       - $ref: '#/components/parameters/Tracestate'
       - $ref: '#/components/parameters/Results'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5183,6 +5202,8 @@ paths:
                   value:
                     status: 409
                     reason: the branch is prepared, for another transaction of this xid
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '425':
           description: 'Later: nothing was done.'
           headers:
@@ -5247,6 +5268,7 @@ paths:
       parameters:
       - $ref: '#/components/parameters/Results'
       - $ref: '#/components/parameters/Traces'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5291,6 +5313,8 @@ paths:
           $ref: '#/components/responses/NotUnderstood'
         '401':
           $ref: '#/components/responses/NotACoordinator'
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
         '503':
           description: 'Later: none was done.'
           headers:
@@ -5325,6 +5349,8 @@ paths:
       security:
       - {}
       - participantSecret: []
+      parameters:
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5364,6 +5390,8 @@ paths:
           $ref: '#/components/responses/NotUnderstood'
         '401':
           $ref: '#/components/responses/NotACoordinator'
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
   /v1/branches/{xid}/{branch}:
     servers:
     - url: '{base_url}'
@@ -5382,6 +5410,7 @@ paths:
       - $ref: '#/components/parameters/Xid'
       - $ref: '#/components/parameters/BranchNumber'
       - $ref: '#/components/parameters/Capability'
+      - $ref: '#/components/parameters/CalledDatabase'
       responses:
         '200':
           description: Its state.
@@ -5404,6 +5433,8 @@ paths:
                   value:
                     status: 403
                     reason: the capability is wrong
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
   /v1/branches/{xid}/{branch}/ballots/promise:
     servers:
     - url: '{base_url}'
@@ -5420,6 +5451,7 @@ paths:
       parameters:
       - $ref: '#/components/parameters/Xid'
       - $ref: '#/components/parameters/BranchNumber'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5476,6 +5508,8 @@ paths:
                       round: 0
                       proposer: 0
                     reason: the capability is wrong
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
   /v1/branches/{xid}/{branch}/ballots/accept:
     servers:
     - url: '{base_url}'
@@ -5492,6 +5526,7 @@ paths:
       parameters:
       - $ref: '#/components/parameters/Xid'
       - $ref: '#/components/parameters/BranchNumber'
+      - $ref: '#/components/parameters/CalledDatabase'
       requestBody:
         required: true
         content:
@@ -5538,6 +5573,8 @@ paths:
                       round: 0
                       proposer: 0
                     reason: the capability is wrong
+        '421':
+          $ref: '#/components/responses/OtherDatabase'
 components:
   securitySchemes:
     bearer:
@@ -5685,6 +5722,14 @@ components:
         type: string
         pattern: ^[0-9a-f]{16}$
       example: 0d91347dbb9845f5
+    CalledDatabase:
+      name: Concordat-Database
+      in: header
+      description: The id of the database that the request is meant for. The leader sends ffffffffffffffff, which no database
+        has, to learn the ids. A store without ids ignores the header. A participant that cannot read its ids yet answers 503.
+      schema:
+        type: string
+        pattern: ^[0-9a-f]{16}$
     Capability:
       name: Concordat-Capability
       in: header
@@ -5792,6 +5837,22 @@ components:
                 status: 400
                 code: invalid-request
                 detail: /epoch is missing
+    OtherDatabase:
+      description: The request is meant for another database. Nothing was written, and the answer says nothing about the branch.
+      headers:
+        Concordat-Database:
+          description: The ids of this participant's database, sorted and joined by commas; at most 16.
+          schema:
+            type: string
+      content:
+        application/json:
+          schema:
+            $ref: '#/components/schemas/BranchAnswer'
+          examples:
+            other:
+              value:
+                status: 421
+                reason: the call is for database 5d1c0e7a9b3f2468, and this is database 90ab17c4e2d6f853
     NotACoordinator:
       description: The secret or the certificate that the participant expects is missing or wrong. Nothing was done.
       headers:
@@ -8496,6 +8557,14 @@ components:
         base_url:
           type: string
           format: uri
+        database:
+          type: string
+          pattern: ^[0-9a-f]{16}$
+          description: The id of the database that holds the branch. Requests to this peer send it as Concordat-Database.
+    BranchUse:
+      type: string
+      pattern: ^[0-9a-f]{16}-[0-9a-f]{16}\.[0-9a-f]{16}\.[0-9a-f]{16}$
+      description: 'One use of an xid: the stamp GROUP-RUN, a random number, and the digest of the client''s request.'
     BranchOperation:
       type: string
       description: What the participant is to do with its branch.
@@ -8566,6 +8635,15 @@ components:
           type: string
           maxLength: 1024
           description: 'seal only, and only after a person has settled the step: settled. It belongs into the answers of later calls.'
+        use:
+          $ref: '#/components/schemas/BranchUse'
+          description: prepare, commit-one-phase, seal and abort only. A branch keeps its first use as long as its outcome.
+            It refuses a prepare with another digest, and while it is prepared an abort with another stamp.
+        step_age:
+          type: integer
+          minimum: 0
+          description: 'Undos only: seconds since the step was done in this database. A participant that surely keeps outcomes
+            that long refuses the undo unless the step is committed.'
     BatchedBranchRequest:
       type: object
       required:
@@ -8633,6 +8711,15 @@ components:
           type: string
           maxLength: 1024
           description: 'seal only, and only after a person has settled the step: settled. It belongs into the answers of later calls.'
+        use:
+          $ref: '#/components/schemas/BranchUse'
+          description: prepare, commit-one-phase, seal and abort only. A branch keeps its first use as long as its outcome.
+            It refuses a prepare with another digest, and while it is prepared an abort with another stamp.
+        step_age:
+          type: integer
+          minimum: 0
+          description: 'Undos only: seconds since the step was done in this database. A participant that surely keeps outcomes
+            that long refuses the undo unless the step is committed.'
     Vote:
       type: string
       description: 'After a prepare. read_only: the branch changed nothing and needs no decision.'
@@ -8682,6 +8769,15 @@ components:
           type: integer
           minimum: 0
           maximum: 86400000
+        use:
+          $ref: '#/components/schemas/BranchUse'
+          description: The stored first use of a prepared or committed branch, in every 200 and 409 to a call with a use.
+        state:
+          type: string
+          description: The state of the branch. It comes only with `use`.
+          enum:
+          - prepared
+          - committed
     BatchRequest:
       type: object
       required:

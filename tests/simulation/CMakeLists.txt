@@ -19,6 +19,7 @@ concordat_add_library(
         modelled_reservations.cpp
         modelled_session.cpp
         modelled_statements.cpp
+        modelled_uses.cpp
         network.cpp
         node.cpp
         participant.cpp

@@ -57,9 +57,14 @@ struct BranchRow {
 struct AccountRow {
     std::int64_t amount = 0;
 };
-using Row = std::variant<OutcomeRow, BranchRow, AccountRow>;
+struct UseRow {
+    std::string first_use;
+    std::int64_t stored_at = 0;
+};
+using Row = std::variant<OutcomeRow, BranchRow, AccountRow, UseRow>;
 
-/// A row, or a lock: 'o' (outcome), 'b' (branch) or 'a' (account) before the key, 'L' before a gid.
+/// A row, or a lock: 'o' (outcome), 'b' (branch), 'u' (use) or 'a' (account) before the key, 'L'
+/// before a gid.
 using RowName = std::string;
 [[nodiscard]] RowName row_name(char table, const std::string& xid, const std::string& branch);
 
@@ -217,6 +222,13 @@ private:
     [[nodiscard]] OneResult list_reserved(const Statement& statement) const;
     void note_reservation(const Transaction& transaction, const RowName& name,
                           const BranchRow& before, const BranchRow& after);
+
+    // Ids and first uses (modelled_uses.cpp).
+    [[nodiscard]] OneResult execute_use(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult store_use(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult update_branch_by_use(Transaction& transaction,
+                                                 const Statement& statement);
+    [[nodiscard]] OneResult forget_uses(Transaction& transaction, const Statement& statement);
 
     // Transactions (modelled_postgres.cpp).
     void begin(Backend& backend, TransactionIsolation isolation, bool is_implicit);

@@ -32,7 +32,7 @@ ModelledPostgres::OneResult ModelledPostgres::execute_reservation(Backend& backe
     case Shape::read_reservation:
         break;
     default:
-        return execute_outcome(backend, statement);
+        return execute_use(backend, statement);
     }
     const auto* row = std::get_if<BranchRow>(visible(*backend.transaction, name_at(0)));
     if (statement.shape == Shape::is_reserved) {

@@ -53,7 +53,7 @@ public:
 
     void lead(postgres::Commands commands) override {
         lead_ = std::move(commands);
-        has_led_ = false;
+        has_led_ = lead_.empty();
     }
 
     bool has_led() override {

@@ -150,6 +150,29 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
                      "WHERE (xid, branch) = (?, ?)"},
     {Shape::settle_reservation,
      "UPDATE concordat_branch SET reserved = false, payload = NULL WHERE (xid, branch) = (?, ?)"},
+    {Shape::identify, "SELECT to_regprocedure('concordat_identify(text)')"},
+    {Shape::identify, "SELECT CASE WHEN concordat_has_identity() THEN concordat_identify(?) END"},
+    {Shape::insert_use,
+     "INSERT INTO concordat_use (xid, branch, first_use) VALUES (?, ?, "
+     "(SELECT ? WHERE NOT EXISTS (SELECT FROM concordat_outcome WHERE (xid, branch) = (?, ?))))"},
+    {Shape::keep_use, "SELECT concordat_keep_use(?, ?, ?) FROM concordat_branch "
+                      "WHERE (xid, branch) = (?, ?) AND context IS NULL"},
+    {Shape::replace_use, "INSERT INTO concordat_use (xid, branch, first_use) VALUES (?, ?, ?) "
+                         "ON CONFLICT (xid, branch) DO UPDATE SET first_use = excluded.first_use"},
+    {Shape::read_use, "SELECT first_use FROM concordat_use WHERE (xid, branch) = (?, ?)"},
+    {Shape::update_branch_by_use,
+     "UPDATE concordat_branch b SET epoch = greatest(b.epoch, c.epoch), "
+     "context = CASE WHEN right(first_use, 16) <> right(its_use, 16) OR b.context IS NOT NULL "
+     "AND (c.epoch <= b.epoch OR b.payload <> c.payload) THEN b.context "
+     "WHEN first_use = its_use THEN c.context "
+     "ELSE concordat_next_context(coalesce(b.context, c.context), c.context, first_use) END, "
+     "payload = CASE WHEN right(first_use, 16) <> right(its_use, 16) THEN b.payload "
+     "ELSE coalesce(b.payload, c.payload) END "
+     "FROM (VALUES (?, ?, ?, ?, ?, ?)) "
+     "c (xid, branch, epoch, context, payload, its_use) "
+     "LEFT JOIN concordat_use USING (xid, branch) "
+     "WHERE (b.xid, b.branch) = (c.xid, c.branch) RETURNING b.epoch, b.payload, first_use"},
+    {Shape::forget_uses, "SELECT concordat_forget_uses(interval ?)"},
 };
 
 // Reads a literal at the start of `text` and cuts it off.

@@ -64,6 +64,13 @@ enum class Shape : std::uint8_t {
     renew_reservation,      ///< payload, context, xid, branch
     reserve,                ///< xid, branch
     settle_reservation,     ///< xid, branch
+    identify,               ///< also the question whether that function exists
+    insert_use,             ///< xid, branch, use; an error on conflict and after an outcome
+    keep_use,               ///< xid, branch, use; only with the first context
+    replace_use,            ///< xid, branch, use
+    read_use,               ///< xid, branch
+    update_branch_by_use,   ///< xid, branch, epoch, context, payload, use
+    forget_uses,            ///< hours
     book,                   ///< amount, account: the work of the service
 };
 

@@ -27,7 +27,8 @@ int main() {
         return 1;
     }
     concordat::Client client({.coordinators = {"http://127.0.0.1:8700"}});
-    while (!client.register_participant("inventory", {.base_url = "http://127.0.0.1:8082", .database_ids = *ids})) {
+    while (!client.register_participant(
+        "inventory", {.base_url = "http://127.0.0.1:8082", .database_ids = *ids})) {
     } // the coordinators may start later
     pause(); // until a signal ends the program
 }

@@ -1,5 +1,5 @@
-#include "participant-sdk/base/wire/database_ids.hpp"
 #include "participant-sdk/base/tracing/span.hpp"
+#include "participant-sdk/base/wire/database_ids.hpp"
 #include "participant-sdk/src/client/background.hpp"
 #include "participant-sdk/src/client/cut.hpp"
 #include "participant-sdk/src/client/documents.hpp"

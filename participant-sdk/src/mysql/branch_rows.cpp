@@ -1,17 +1,52 @@
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 
 #include "participant-sdk/base/wire/characters.hpp"
+#include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <fmt/format.h>
 
+#include <array>
 #include <tuple>
 #include <utility>
 
 namespace concordat::mysql {
+
+namespace {
+
+std::string first_use_in(const std::string& context) {
+    std::string use;
+    wire::JsonReader reader(context);
+    reader.lenient_object([&](std::string_view name) {
+        if (name == "first_use") {
+            use = reader.string().value_or("");
+        } else {
+            reader.raw();
+        }
+    });
+    return use;
+}
+
+std::string sql_context(const BranchContext& context) {
+    std::string text = store::encode_context(context);
+    if (!context.use.empty()) {
+        text.insert(text.size() - 1, fmt::format(R"(,"first_use":"{}")", context.use));
+    }
+    return mysql::quoted(text);
+}
+
+} // namespace
+
+FirstUse Facts::first_use() const {
+    if (state == State::committed) {
+        return {use, BranchState::committed};
+    }
+    return state == State::prepared ? FirstUse{use, BranchState::prepared} : FirstUse{};
+}
 
 Facts facts_in(Cells cells) {
     const std::string word = cells[0].value_or("");
@@ -23,7 +58,8 @@ Facts facts_in(Cells cells) {
             .reason = cells[1].value_or(""),
             .epoch = number_in(cells[2]),
             .work = cells[3].value_or(""),
-            .context = cells[4].value_or("")};
+            .context = cells[4].value_or(""),
+            .use = cells[4] ? first_use_in(*cells[4]) : ""};
 }
 
 std::string sql_where(const BranchKey& key) {
@@ -44,10 +80,42 @@ std::optional<BranchKey> key_in(Cells cells) {
 }
 
 std::string sql_set_call(const Session& session, const PrepareOrder& order, bool is_refusal) {
-    const std::string context = mysql::quoted(store::encode_context(order.context));
+    const std::string context = sql_context(order.context);
     const bool is_left_out = is_refusal && context.size() > session.largest_query() / 2;
     return fmt::format("epoch = {}, work = '{}', context = {}", order.epoch,
                        wire::digest_of_value(order.payload), is_left_out ? "NULL" : context);
+}
+
+std::string sql_set_step(const PrepareOrder& order) {
+    const std::string& use = order.context.use;
+    return "context = " +
+           (use.empty() ? "NULL" : mysql::quoted(fmt::format(R"({{"first_use":"{}"}})", use)));
+}
+
+std::string sql_next_context(const Facts& facts, const PrepareOrder& order) {
+    return is_same_work(facts, order)
+               ? sql_context(store::next_context(order.context, facts.context, facts.use))
+               : "context";
+}
+
+// The service may have done the step in the other style, whose table need not exist.
+std::expected<bool, NotDone> find_step(Session& session, Style style, const BranchKey& step) {
+    std::array places{"concordat_outcome WHERE outcome", "concordat_reservation WHERE state"};
+    if (style != Style::xa) {
+        std::swap(places[0], places[1]);
+    }
+    for (const char* const place : places) {
+        const auto found = session.ask({{fmt::format(
+            "SELECT 1 FROM {} IN ('committed', 'read_only') AND {}", place, sql_where(step))}});
+        if (!found && (place == places[0] || !lacks_table(found.error()))) {
+            return std::unexpected(not_begun(found.error(), Phases::one));
+        }
+        if (found && !found->front().rows.empty()) {
+            return true;
+        }
+    }
+    session.reset();
+    return false;
 }
 
 std::optional<BranchKey> step_undone_by(const BranchKey& key, std::string_view payload) {
@@ -57,12 +125,14 @@ std::optional<BranchKey> step_undone_by(const BranchKey& key, std::string_view p
 }
 
 bool is_same_work(const Facts& facts, const PrepareOrder& order) {
-    return facts.work.empty() || facts.work == wire::digest_of_value(order.payload);
+    return (facts.work.empty() || facts.work == wire::digest_of_value(order.payload)) &&
+           !store::digests_differ(facts.use, order.context.use);
 }
 
 std::expected<VoteCast, NotDone> vote_of(const Facts& facts, const PrepareOrder& order) {
     if (facts.epoch > order.epoch) {
-        return std::unexpected(store::refused("a later epoch has been seen", std::nullopt));
+        return std::unexpected(
+            store::refused("a later epoch has been seen", std::nullopt, facts.first_use()));
     }
     if (facts.state == State::aborted) {
         return vote_no(facts.reason);
@@ -70,24 +140,28 @@ std::expected<VoteCast, NotDone> vote_of(const Facts& facts, const PrepareOrder&
     if (!is_same_work(facts, order)) {
         return std::unexpected(store::refused(
             store::other_work,
-            facts.state == State::committed ? std::optional(Outcome::committed) : std::nullopt));
+            facts.state == State::committed ? std::optional(Outcome::committed) : std::nullopt,
+            facts.first_use()));
     }
-    return facts.state == State::read_only ? vote_read_only() : vote_yes();
+    return facts.state == State::read_only
+               ? vote_read_only()
+               : VoteCast{.vote = Vote::yes, .first_use = facts.first_use()};
 }
 
 std::expected<OnePhaseResult, NotDone> outcome_of(const Facts& facts) {
     if (facts.state == State::committed) {
-        return OnePhaseResult{Outcome::committed, {}, facts.reason};
+        return OnePhaseResult{Outcome::committed, {}, facts.reason, facts.use};
     }
     if (facts.state == State::aborted) {
         return OnePhaseResult{Outcome::aborted, facts.reason};
     }
     // The branch has voted, so its xid belongs to a transaction with several branches.
-    return std::unexpected(store::refused(store::other_work, std::nullopt));
+    return std::unexpected(store::refused(store::other_work, std::nullopt, facts.first_use()));
 }
 
 AcceptorState acceptor_of(const Facts& facts, Cells ballots) {
     AcceptorState state;
+    state.use = facts.first_use().use;
     if (facts.state == State::prepared) {
         state.state = BranchState::prepared;
     } else if (facts.state == State::committed) {
@@ -141,10 +215,11 @@ std::optional<InDoubtBranch> in_doubt_in(Cells cells) {
                          .context = store::decode_context(cells[3].value_or(""))};
 }
 
-NotDone contradiction(Session& session, const BranchKey& key, Outcome decided, State found) {
-    NotDone refusal = store::refused("the prepared branch is lost", std::nullopt);
-    if (found != State::fresh) {
-        refusal.outcome = found == State::committed ? Outcome::committed : Outcome::aborted;
+NotDone contradiction(Session& session, const BranchKey& key, Outcome decided, const Facts& found) {
+    NotDone refusal =
+        store::refused("the prepared branch is lost", std::nullopt, found.first_use());
+    if (found.state != State::fresh) {
+        refusal.outcome = found.state == State::committed ? Outcome::committed : Outcome::aborted;
         refusal.reason = fmt::format("the branch is {}", name_of(*refusal.outcome));
     }
     session.reset();
@@ -239,8 +314,6 @@ NotDone effect_unknown(const SqlError& error) {
 
 NotDone not_begun(const SqlError& error, Phases phases) {
     constexpr unsigned unknown_column = 1054;
-    constexpr unsigned table_denied = 1142;
-    constexpr unsigned unknown_table = 1146;
     const bool is_contended = error.code == code::lock_timeout || error.code == code::deadlock ||
                               error.code == code::duplicate_xid ||
                               error.code == code::duplicate_key;
@@ -248,8 +321,7 @@ NotDone not_begun(const SqlError& error, Phases phases) {
         return effect_unknown(error);
     }
     NotDone answer = nothing_done(error);
-    if (phases == Phases::two && (error.code == unknown_column || error.code == table_denied ||
-                                  error.code == unknown_table)) {
+    if (phases == Phases::two && (error.code == unknown_column || lacks_table(error))) {
         answer.kind = NotDone::Kind::refused;
     }
     return answer;

@@ -19,6 +19,8 @@
 
 namespace concordat::mysql {
 
+using store::twice;
+
 enum class State : std::uint8_t { fresh, prepared, committed, aborted, read_only };
 enum class Phases : std::uint8_t { one, two };
 
@@ -29,6 +31,11 @@ struct Facts {
     std::uint64_t epoch = 0;
     std::string work{};    ///< digest of the payload; empty: unknown
     std::string context{}; ///< as store::encode_context() writes it
+    /// The member "first_use" of the context. Its "use" proves nothing: released procedures replace
+    /// it.
+    std::string use{};
+
+    [[nodiscard]] FirstUse first_use() const;
 };
 using Cells = std::span<const std::optional<std::string>>;
 /// From five cells in the order of the members.
@@ -44,6 +51,15 @@ using Cells = std::span<const std::optional<std::string>>;
 /// of a refusal, which must be recorded in any case.
 [[nodiscard]] std::string sql_set_call(const Session& session, const PrepareOrder& order,
                                        bool is_refusal);
+/// The assignment of `context` for a step, which keeps only its use.
+[[nodiscard]] std::string sql_set_step(const PrepareOrder& order);
+/// The value of `context` after a prepare of a later epoch. A later leader may have begun the
+/// transaction anew, with another capability. A call with other work is refused, and its peers must
+/// not take this branch for one of theirs.
+[[nodiscard]] std::string sql_next_context(const Facts& facts, const PrepareOrder& order);
+/// Looks for the step of an undo in the undo's transaction, and rolls that back unless it is found.
+[[nodiscard]] std::expected<bool, NotDone> find_step(Session& session, Style style,
+                                                     const BranchKey& step);
 /// The step that the branch undoes, if it is an undo.
 [[nodiscard]] std::optional<BranchKey> step_undone_by(const BranchKey& key,
                                                       std::string_view payload);
@@ -68,7 +84,7 @@ inline constexpr const char* was_aborted = "the transaction was aborted";
 
 /// Records that the branch contradicts the decision, and returns the refusal. Rolls back first.
 [[nodiscard]] NotDone contradiction(Session& session, const BranchKey& key, Outcome decided,
-                                    State found);
+                                    const Facts& found);
 
 /// Deletes the branches that ended before the retention from all tables, for about two seconds at
 /// most. `ended_at` is SQL on the first table, to which a comparison with a time is appended.
@@ -82,18 +98,5 @@ forget(SessionPool& pool, std::span<const std::string_view> tables, std::string_
 /// For a call that failed before its work. Missing rights or tables refuse a prepare, so that its
 /// transaction aborts at once. A lock means that another call is at work, and may commit.
 [[nodiscard]] NotDone not_begun(const SqlError& error, Phases phases);
-
-/// Repeats a call once if its effect is unknown: the second attempt reads what the first one did.
-template <class Act>
-[[nodiscard]] auto twice(const Act& act) {
-    auto result = act();
-    if (!result && result.error().kind == NotDone::Kind::unknown) {
-        result = act();
-        if (!result && result.error().kind == NotDone::Kind::later) {
-            result.error().kind = NotDone::Kind::unknown;
-        }
-    }
-    return result;
-}
 
 } // namespace concordat::mysql

@@ -7,10 +7,11 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
-#include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <concordat/mysql.hpp>
 
@@ -101,7 +102,8 @@ public:
     /// Runs the work if the branch is fresh. Returns what is true of the branch afterwards.
     Found run() {
         const bool notes_begin = work_.release_when_begun && !undo_;
-        if (!notes_begin) { // nearly every branch has no row yet
+        const auto step = store::step_to_find(order_, pool_.options().outcome_retention);
+        if (!notes_begin && !step) { // nearly every branch has no row yet
             Worked worked = work({{"START TRANSACTION"},
                                   {fmt::format("INSERT INTO concordat_reservation SET {}, {}",
                                                sql_set_key(order_.key), set_success())}});
@@ -112,6 +114,12 @@ public:
             }
         }
         auto row = lock();
+        if (step && row && is_fresh(*row)) {
+            if (const auto found = find_step(session_, pool_.style(), *step); !found || !*found) {
+                return found ? record(vote_no(store::step_is_missing))
+                             : std::unexpected(found.error());
+            }
+        }
         if (notes_begin && row && is_fresh(*row) && !row->is_open) {
             // Committed before `reserve` begins, so that recovery finds what a crash leaves.
             const auto noted = session_.ask(
@@ -146,8 +154,11 @@ private:
                            is_reader ? "NULL" : mysql::quoted(order_.payload),
                            sql_set_call(session_, order_, false));
     }
+    [[nodiscard]] std::string set_closed_step() const {
+        return fmt::format("{}, {}", closed, sql_set_step(order_));
+    }
     [[nodiscard]] std::string set_success() const {
-        return commits_at_once() ? set_state("committed", closed)
+        return commits_at_once() ? set_state("committed", set_closed_step())
                                  : set_state("reserved", set_open(false));
     }
 
@@ -184,9 +195,11 @@ private:
             const bool is_put_off = worked.end == Worked::End::put_off;
             return std::unexpected(is_put_off ? worked.later : not_begun(worked.error, phases_));
         }
-        return Reservation{.facts = {commits_at_once() ? State::committed : State::prepared,
-                                     std::move(worked.vote.result)},
-                           .is_one_phase = phases_ == Phases::one};
+        return Reservation{
+            .facts = {.state = commits_at_once() ? State::committed : State::prepared,
+                      .reason = std::move(worked.vote.result),
+                      .use = order_.context.use},
+            .is_one_phase = phases_ == Phases::one};
     }
 
     /// Records a no or a read-only vote before it leaves. Another call may have taken the branch
@@ -198,7 +211,7 @@ private:
         }
         const bool is_no = vote.vote == Vote::no;
         const std::string call = sql_set_call(session_, order_, is_no);
-        Reservation after{.is_open = is_no && row->is_open};
+        Reservation after{.facts = {.use = order_.context.use}, .is_open = is_no && row->is_open};
         Queries queries;
         const auto write = [&](State state, std::string_view word, std::string_view more) {
             after.facts.state = state;
@@ -209,7 +222,7 @@ private:
             const std::string reason = "reason = " + mysql::quoted(vote.reason);
             write(State::aborted, "aborted", row->is_open ? reason : reason + ", " + call);
         } else if (phases_ == Phases::one) {
-            write(State::committed, "committed", closed);
+            write(State::committed, "committed", set_closed_step());
             queries = take_effect({queries.front()}, order_.key, order_.payload);
         } else if (order_.context.protocol == Protocol::three_phase) {
             write(State::prepared, "reserved", set_open(true)); // it is needed as an acceptor
@@ -222,16 +235,12 @@ private:
         return after;
     }
 
-    /// A later leader may have begun the transaction anew, with another capability. A call with
-    /// other work is refused, and its peers must not take this branch for one of theirs.
     Found known(Reservation row) {
         Queries queries;
         if (phases_ == Phases::two && order_.epoch > row.facts.epoch) {
-            const std::string context = is_same_work(row.facts, order_)
-                                            ? mysql::quoted(store::encode_context(order_.context))
-                                            : "context";
-            queries.push_back(update_row(
-                order_.key, fmt::format("epoch = {}, context = {}", order_.epoch, context)));
+            queries.push_back(
+                update_row(order_.key, fmt::format("epoch = {}, context = {}", order_.epoch,
+                                                   sql_next_context(row.facts, order_))));
         }
         if (auto done = commit_with(session_, std::move(queries)); !done) {
             return std::unexpected(std::move(done.error()));
@@ -260,7 +269,8 @@ public:
             return std::unexpected(row.error());
         }
         if (row->facts.state == State::prepared && row->is_one_phase) {
-            return std::unexpected(store::refused(store::other_work, std::nullopt));
+            return std::unexpected(
+                store::refused(store::other_work, std::nullopt, row->facts.first_use()));
         }
         return vote_of(row->facts, order);
     }
@@ -298,6 +308,10 @@ public:
 
     std::expected<void, NotDone> abort(const BranchKey& key) override {
         return second_phase(key, Outcome::aborted);
+    }
+
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        return second_phase(key, Outcome::aborted, use);
     }
 
     std::expected<AcceptorState, NotDone> change_acceptor(const BranchKey& key,
@@ -361,6 +375,10 @@ public:
         return forget(pool_, tables, "is_open = FALSE AND changed_at");
     }
 
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
+        return identify(pool_, earlier);
+    }
+
     std::string problem() override { return check_.problem(pool_); }
 
 private:
@@ -381,7 +399,8 @@ private:
         return row;
     }
 
-    std::expected<void, NotDone> second_phase(const BranchKey& key, Outcome decided) {
+    std::expected<void, NotDone> second_phase(const BranchKey& key, Outcome decided,
+                                              std::string_view use = {}) {
         if (auto pause = pauses_.pause_of(key, Clock::now())) {
             return std::unexpected(std::move(*pause));
         }
@@ -391,6 +410,10 @@ private:
             if (!row) {
                 return std::unexpected(row.error().is_lost ? effect_unknown(row.error())
                                                            : nothing_done(row.error()));
+            }
+            if (const auto refusal = store::refusal_of_abort(row->facts.first_use(), use)) {
+                const auto flushed = commit_with(**session, {});
+                return std::unexpected(flushed ? *refusal : flushed.error());
             }
             return decide(**session, key, *row, decided);
         });
@@ -407,7 +430,7 @@ private:
             return commit_with(session, {});
         }
         if (commits ? state != State::prepared : state == State::committed) {
-            return std::unexpected(contradiction(session, key, decided, state));
+            return std::unexpected(contradiction(session, key, decided, row.facts));
         }
         std::string assignments = set_state(name_of(decided), closed);
         if (!commits && state != State::aborted) {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat {
 namespace {
@@ -29,8 +30,10 @@ std::vector<std::string_view> mysql::statements_of(const Migration& migration) {
 
 std::string mysql_participant_schema(int after) {
     std::string sql;
-    for (const mysql::Migration& migration : mysql::migrations().first(mysql::branch_migrations)) {
-        if (migration.version > after) {
+    for (const mysql::Migration& migration : mysql::migrations()) {
+        const bool is_used = std::cmp_less_equal(migration.version, mysql::branch_migrations) ||
+                             migration.name == mysql::identity_migration;
+        if (is_used && migration.version > after) {
             sql += fmt::format("{}{}\n", heading_of(migration), migration.sql);
         }
     }

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <tuple>
 #include <vector>
@@ -188,8 +189,11 @@ std::expected<void, MysqlError> prepare_database(SessionPool& pool) {
         }
     }
     if (pool.options().make_tables) { // branches work without them
-        std::ignore =
-            create_missing(pool, migrations().subspan(branch_migrations, event_migrations));
+        const auto events = migrations().subspan(branch_migrations, event_migrations);
+        std::vector<Migration> wanted(events.begin(), events.end());
+        std::ranges::copy_if(migrations(), std::back_inserter(wanted),
+                             [](const Migration& one) { return one.name == identity_migration; });
+        std::ignore = create_missing(pool, wanted);
     }
     return {};
 }
@@ -228,13 +232,12 @@ namespace concordat {
 
 std::expected<void, MysqlError> complete_mysql_schema(const MysqlOptions& options) {
     constexpr unsigned database_denied = 1044;
-    constexpr unsigned table_denied = 1142;
     mysql::SessionPool pool(options, mysql::Style::local_transactions);
     auto made = mysql::create_missing(pool, mysql::migrations());
     if (made) {
         return {};
     }
-    if (made.error().code == database_denied || made.error().code == table_denied) {
+    if (made.error().code == database_denied || made.error().code == mysql::code::table_denied) {
         made.error().message += ": the user needs CREATE, CREATE ROUTINE, INSERT and SELECT";
     } else if (made.error().code == mysql::code::syntax) {
         made.error().message += ": the procedures need MySQL 8.0.30, MariaDB 10.6, or newer";

@@ -27,6 +27,8 @@ namespace code {
 inline constexpr unsigned too_many_connections = 1040;
 inline constexpr unsigned duplicate_key = 1062;
 inline constexpr unsigned syntax = 1064;
+inline constexpr unsigned table_denied = 1142;
+inline constexpr unsigned unknown_table = 1146;
 inline constexpr unsigned packet_too_large = 1153;
 inline constexpr unsigned lock_timeout = 1205;
 inline constexpr unsigned deadlock = 1213;
@@ -44,6 +46,10 @@ struct SqlError {
     std::size_t at = 0;   ///< the statement that failed; those before it have run
     bool is_lost = false; ///< there is no connection any more, and the effect is unknown
 };
+/// The table does not exist, or the user has no right on it.
+[[nodiscard]] inline bool lacks_table(const SqlError& error) {
+    return error.code == code::unknown_table || error.code == code::table_denied;
+}
 [[nodiscard]] MysqlError public_error(const SqlError& error);
 
 struct Query {

@@ -1,15 +1,13 @@
 // Branches as XA transactions of MySQL.
-//
-// The XA id is the branch's lock: XA START fails at once while another session has the id, and
-// while it is prepared, also after a restart. The server frees the id only after a commit is
-// durable. So what a session reads while it has the id is durable, and stays true.
 
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
-#include "participant-sdk/src/store/branch_context.hpp"
+#include "participant-sdk/src/mysql/xa_branch.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <concordat/mysql.hpp>
 
@@ -18,154 +16,11 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <thread>
 #include <tuple>
 #include <utility>
 
 namespace concordat::mysql {
 namespace {
-
-// It must be 1, the format of the ids that MySQL gives its own commits. Crash recovery keeps all
-// ids in a map whose order is inconsistent for different formats, and rolls back what it cannot
-// find.
-constexpr std::string_view format_id = "1";
-constexpr const char* read_uncommitted = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED";
-constexpr std::string_view is_of_a_prepare = "outcome = 'committed' AND work IS NOT NULL";
-constexpr std::string_view both_tables =
-    "concordat_outcome o LEFT JOIN concordat_branch b USING (xid, branch)";
-
-// The server cannot wait for an XA id. The pauses between attempts double from 1 ms.
-constexpr int xa_attempts = 8;
-void pause_before(int attempt) {
-    if (attempt > 0) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(1U << (attempt - 1)));
-    }
-}
-
-/// The branches of this database among the rows of XA RECOVER.
-std::vector<BranchKey> prepared_in(const MysqlResult& listed, const Session& session) {
-    const std::string tag = session.database_tag() + ':';
-    std::vector<BranchKey> keys;
-    for (const auto& row : listed.rows) { // format id, lengths of the two halves, both halves
-        const std::string data = row[3].value_or("");
-        const std::size_t half = std::min<std::size_t>(number_in(row[1]), data.size());
-        if (row[0] != format_id || data.compare(half, tag.size(), tag) != 0) {
-            continue;
-        }
-        const std::array<std::optional<std::string>, 2> cells{data.substr(0, half),
-                                                              data.substr(half + tag.size())};
-        if (auto key = key_in(cells)) {
-            keys.push_back(std::move(*key));
-        }
-    }
-    return keys;
-}
-
-/// The statements for one branch on one session.
-class XaBranch {
-public:
-    XaBranch(Session& session, const BranchKey& key)
-        : session_(session),
-          key_(key),
-          id_(fmt::format("'{}','{}:{}'", key.xid.value(), session.database_tag(), key.branch)) {}
-
-    [[nodiscard]] Session& session() const { return session_; }
-    [[nodiscard]] Query xa(std::string_view verb) const {
-        return {fmt::format("XA {} {},{}", verb, id_, format_id)};
-    }
-    /// `queries`, and the end of the session's XA transaction.
-    [[nodiscard]] Queries and_end(Queries queries, Phases phases) const {
-        queries.push_back(xa("END"));
-        queries.push_back(phases == Phases::two ? xa("PREPARE")
-                                                : Query{xa("COMMIT").sql + " ONE PHASE"});
-        return queries;
-    }
-    /// `more` are further assignments, or empty.
-    [[nodiscard]] Query insert(std::string_view outcome, std::string_view reason,
-                               std::string_view more = {}) const {
-        return {fmt::format("INSERT INTO concordat_outcome SET {}, outcome = '{}', reason = {}, "
-                            "decided_at = UTC_TIMESTAMP(6){}{}",
-                            sql_set_key(key_), outcome, mysql::quoted(reason),
-                            more.empty() ? "" : ", ", more)};
-    }
-
-    /// Reads the branch. Unless it is prepared, the session has its XA id afterwards.
-    /// code::duplicate_xid: another session kept the id.
-    [[nodiscard]] std::expected<Facts, SqlError> read_facts() const {
-        // Its lock makes the read fail on a server that has become a replica.
-        const Query locked{select().sql + " FOR UPDATE"};
-        for (int attempt = 0; attempt < xa_attempts; ++attempt) {
-            pause_before(attempt);
-            const auto held = session_.ask({xa("START"), locked});
-            if (held) {
-                return held->back().rows.empty() ? Facts{} : facts_in(held->back().rows[0]);
-            }
-            if (held.error().code != code::duplicate_xid) {
-                return std::unexpected(held.error());
-            }
-            if (auto facts = look_at_prepared(); !facts || facts->state == State::prepared) {
-                return facts;
-            }
-        }
-        return std::unexpected(SqlError{code::duplicate_xid, "the branch is being worked on"});
-    }
-
-private:
-    [[nodiscard]] Query select() const {
-        return {fmt::format("SELECT outcome, reason, GREATEST(o.epoch, COALESCE(b.epoch, 0)), "
-                            "work, COALESCE(b.context, o.context) FROM {} WHERE {}",
-                            both_tables, sql_where(key_))};
-    }
-
-    /// Whether SHOW PROCESSLIST has the branch's XA PREPARE. The server lists the branch before
-    /// that statement has released it. An XA COMMIT or XA ROLLBACK in between succeeds without
-    /// effect, and the rows stay locked until the server restarts.
-    [[nodiscard]] bool is_being_prepared(const MysqlResult& sessions) const {
-        constexpr std::size_t statement_column = 7;
-        return std::ranges::any_of(sessions.rows, [&](const auto& row) {
-            return row.size() > statement_column &&
-                   may_prepare(row[statement_column].value_or(""), id_);
-        });
-    }
-
-    /// State::fresh: it is not prepared.
-    ///
-    /// XA RECOVER also lists a transaction during its XA COMMIT ONE PHASE: that of a step, of a
-    /// tombstone or of a call that only reads. So the listed transaction must be the one that wrote
-    /// a prepare's row: the same row is there before and after the list, and is not committed.
-    [[nodiscard]] std::expected<Facts, SqlError> look_at_prepared() const {
-        const Query attempt{"SELECT decided_at FROM concordat_outcome WHERE " + sql_where(key_) +
-                            " AND " + std::string(is_of_a_prepare)};
-        const auto seen = session_.ask({{read_uncommitted},
-                                        attempt,
-                                        {"XA RECOVER"},
-                                        {"SHOW PROCESSLIST"},
-                                        {read_uncommitted},
-                                        select(),
-                                        {read_uncommitted},
-                                        attempt,
-                                        attempt});
-        if (!seen) {
-            return std::unexpected(error_of_xa_recover(seen.error()));
-        }
-        const auto& before = (*seen)[1].rows;
-        const std::vector<BranchKey> listed = prepared_in((*seen)[2], session_);
-        const auto& row = (*seen)[5].rows;
-        const auto& after = (*seen)[7].rows;
-        const auto& committed = (*seen)[8].rows;
-        if (before.empty() || before != after || row.empty() || !committed.empty() ||
-            std::ranges::find(listed, key_) == listed.end() || is_being_prepared((*seen)[3])) {
-            return Facts{};
-        }
-        Facts facts = facts_in(row[0]);
-        facts.state = State::prepared;
-        return facts;
-    }
-
-    Session& session_;
-    const BranchKey& key_;
-    const std::string id_; ///< without the format id
-};
 
 class XaBranches final : public MysqlResource {
 public:
@@ -204,6 +59,10 @@ public:
         return twice([&] { return decide(key, Outcome::aborted); });
     }
 
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        return twice([&] { return decide(key, Outcome::aborted, use); });
+    }
+
     // Not repeated: a rule may remember what it has seen.
     std::expected<AcceptorState, NotDone> change_acceptor(const BranchKey& key,
                                                           const AcceptorRule& rule) override {
@@ -232,6 +91,10 @@ public:
     std::expected<std::size_t, NotDone> forget_finished() override {
         constexpr std::array<std::string_view, 2> tables{"concordat_outcome", "concordat_branch"};
         return forget(pool_, tables, "decided_at");
+    }
+
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
+        return identify(pool_, earlier);
     }
 
     std::string problem() override { return check_.problem(pool_); }
@@ -275,15 +138,22 @@ private:
                            : std::unexpected(not_begun(allowed.error(), phases));
             }
         }
-        Worked worked = work_on(branch, order, phases, {branch.xa("START")});
+        // An undo looks for its step before the service's function runs.
+        const auto step = store::step_to_find(order, pool_.options().outcome_retention);
+        Worked worked = step ? Worked{} : work_on(branch, order, phases, {branch.xa("START")});
         const bool is_known =
             worked.error.code == code::duplicate_xid || worked.error.code == code::duplicate_key;
-        if (worked.end == Worked::End::not_claimed && is_known) {
+        if (step || (worked.end == Worked::End::not_claimed && is_known)) {
             const auto facts = branch.read_facts();
             if (!facts || facts->state != State::fresh) {
                 return facts ? Found(*facts) : std::unexpected(not_begun(facts.error(), phases));
             }
-            worked = work_on(branch, order, phases, {}); // another call had only read the branch
+            const auto found = step ? find_step(branch.session(), Style::xa, *step) : true;
+            if (!found || !*found) {
+                return found ? record(branch, order, phases, vote_no(store::step_is_missing))
+                             : std::unexpected(found.error());
+            }
+            worked = work_on(branch, order, phases, {}); // the session has the XA id
         }
         if (worked.end == Worked::End::rolled_back) {
             return record(branch, order, phases, worked.vote);
@@ -294,12 +164,14 @@ private:
         }
         return Facts{.state = phases == Phases::two ? State::prepared : State::committed,
                      .reason = std::move(worked.vote.result),
-                     .epoch = order.epoch};
+                     .epoch = order.epoch,
+                     .use = order.context.use};
     }
 
     static std::string sql_call(const XaBranch& branch, const PrepareOrder& order, Phases phases,
                                 bool is_refusal) {
-        return phases == Phases::two ? sql_set_call(branch.session(), order, is_refusal) : "";
+        return phases == Phases::two ? sql_set_call(branch.session(), order, is_refusal)
+                                     : sql_set_step(order);
     }
 
     /// `first`, and what ends a branch that succeeds.
@@ -346,7 +218,8 @@ private:
         }
         const bool is_no = vote.vote == Vote::no;
         const std::string call = sql_call(branch, order, phases, is_no);
-        Facts facts{.reason = is_no ? vote.reason : "", .epoch = order.epoch};
+        Facts facts{
+            .reason = is_no ? vote.reason : "", .epoch = order.epoch, .use = order.context.use};
         Queries queries;
         // Three-phase commit needs a reader as an acceptor, so there it is prepared without work.
         if (is_no || (phases == Phases::two && order.context.protocol != Protocol::three_phase)) {
@@ -363,19 +236,14 @@ private:
         return facts;
     }
 
-    /// A later leader may have begun the transaction anew, with another capability. A call with
-    /// other work is refused, and its peers must not take this branch for one of theirs.
     static Found raise_epoch(const XaBranch& branch, const PrepareOrder& order, Facts facts) {
-        const std::string context = is_same_work(facts, order)
-                                        ? mysql::quoted(store::encode_context(order.context))
-                                        : "context";
         branch.session().reset();
         const auto done = branch.session().ask(
             {{"START TRANSACTION"},
              lock_ballots(order.key),
              {fmt::format("UPDATE concordat_branch SET epoch = {0}, context = {1} "
                           "WHERE {2} AND epoch < {0}",
-                          order.epoch, context, sql_where(order.key))},
+                          order.epoch, sql_next_context(facts, order), sql_where(order.key))},
              {"COMMIT"}});
         if (!done) {
             return std::unexpected(not_begun(done.error(), Phases::two));
@@ -407,7 +275,8 @@ private:
         return ended.has_value();
     }
 
-    std::expected<void, NotDone> decide(const BranchKey& key, Outcome decided) {
+    std::expected<void, NotDone> decide(const BranchKey& key, Outcome decided,
+                                        std::string_view use = {}) {
         const bool commits = decided == Outcome::committed;
         // A commit follows a yes. An abort may overtake the XA PREPARE, so it reads the branch
         // first.
@@ -421,7 +290,7 @@ private:
             if (*ended && commits) {
                 return {};
             }
-            const auto is_settled = settle(key, decided, *ended);
+            const auto is_settled = settle(key, decided, use, *ended);
             if (!is_settled) {
                 return std::unexpected(is_settled.error());
             }
@@ -434,7 +303,8 @@ private:
 
     /// Compares the branch with the decision, and records the abort of one that has no row.
     /// False: the branch is prepared.
-    std::expected<bool, NotDone> settle(const BranchKey& key, Outcome decided, bool has_ended) {
+    std::expected<bool, NotDone> settle(const BranchKey& key, Outcome decided, std::string_view use,
+                                        bool has_ended) {
         const auto session = pool_.acquire();
         if (!session) {
             return std::unexpected(has_ended ? effect_unknown(session.error())
@@ -447,6 +317,9 @@ private:
                                        ? effect_unknown(facts.error())
                                        : nothing_done(facts.error()));
         }
+        if (auto refusal = store::refusal_of_abort(facts->first_use(), use)) {
+            return std::unexpected(std::move(*refusal));
+        }
         const bool commits = decided == Outcome::committed;
         const State state = facts->state;
         if (state == State::prepared) {
@@ -456,7 +329,7 @@ private:
             return true;
         }
         if (commits || state == State::committed) {
-            return std::unexpected(contradiction(**session, key, decided, state));
+            return std::unexpected(contradiction(**session, key, decided, *facts));
         }
         const auto done =
             (*session)->ask(branch.and_end({branch.insert("aborted", was_aborted)}, Phases::one));

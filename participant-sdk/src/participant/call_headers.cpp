@@ -15,9 +15,9 @@ thread_local const participant::CallHeaders* headers_of_this_thread = nullptr;
 } // namespace
 
 participant::CallHeaders participant::own_headers_of(const HttpRequest& request) {
-    constexpr std::array<std::string_view, 7> usual{"Host",           "Content-Length",
-                                                    "Content-Type",   "Authorization",
-                                                    "Concordat-Work", "Concordat-Results", "Concordat-Database"};
+    constexpr std::array<std::string_view, 7> usual{
+        "Host",           "Content-Length",    "Content-Type",      "Authorization",
+        "Concordat-Work", "Concordat-Results", "Concordat-Database"};
     CallHeaders own;
     std::ranges::copy_if(request.headers, std::back_inserter(own), [&usual](const auto& header) {
         return std::ranges::none_of(usual, [&header](std::string_view name) {

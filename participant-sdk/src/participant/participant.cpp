@@ -147,8 +147,7 @@ public:
             return;
         }
         // The caller may be a thread of the server, which must not wait for the database.
-        if (!may_read ||
-            !id_reader_.submit([this, route, request = std::move(request), answer] {
+        if (!may_read || !id_reader_.submit([this, route, request = std::move(request), answer] {
                 const auto still = database_.refusal_of(header_of(request, wire::database_header));
                 still ? answer(response_of(*still)) : dispatch(*route, request, answer);
             })) {

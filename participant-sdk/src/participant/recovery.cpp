@@ -55,8 +55,9 @@ std::vector<std::string> nodes_to_ask(const BranchContext& context,
     if (urls.empty() && context.use.empty()) {
         return configured;
     }
-    const std::string stamp = urls.empty() ? fmt::format("/v1/g/{}", wire::stamp_of_use(context.use))
-                                           : std::string(stamp_path_of(urls.front()));
+    const std::string stamp = urls.empty()
+                                  ? fmt::format("/v1/g/{}", wire::stamp_of_use(context.use))
+                                  : std::string(stamp_path_of(urls.front()));
     if (stamp.empty()) {
         return urls;
     }
@@ -180,8 +181,7 @@ std::vector<Recovery::Case> Recovery::cases_of(std::vector<InDoubtBranch>&& list
                  .coordinators = options_.coordinators,
                  .reached = {}};
         if (one.branch.context) {
-            one.coordinators =
-                nodes_to_ask(*one.branch.context, options_.coordinators);
+            one.coordinators = nodes_to_ask(*one.branch.context, options_.coordinators);
         }
         cases.push_back(std::move(one));
     }
@@ -367,7 +367,8 @@ void Recovery::ask_peers(std::vector<Case>& cases) {
                              .target = branch_target(key_at(one.branch.key, peer)),
                              .headers = headers_for(peer),
                              .body = {}});
-            calls.back().headers.emplace_back(wire::capability_header, one.branch.context->capability);
+            calls.back().headers.emplace_back(wire::capability_header,
+                                              one.branch.context->capability);
             asking.push_back(&one);
         }
     }

@@ -21,6 +21,7 @@ concordat_add_library(
         connection.cpp
         connection_pool.cpp
         fence.cpp
+        identity_store.cpp
         joined_branches.cpp
         libpq_connection.cpp
         libpq_guard.cpp

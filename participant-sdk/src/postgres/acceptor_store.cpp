@@ -39,6 +39,7 @@ AcceptorState acceptor_of(const Rows& row, const BranchFacts& known) {
                                    : BranchState::unknown;
     state.reason = known.reason;
     state.result = known.result;
+    state.use = known.first_use().use;
     if (const auto context = store::decode_context(row.text(0, 0))) {
         state.capability = context->capability;
     }
@@ -56,6 +57,12 @@ AcceptorState acceptor_of(const Rows& row, const BranchFacts& known) {
 
 } // namespace
 
+Command read_outcome(const BranchKey& key) {
+    return {"SELECT outcome, reason FROM concordat_outcome "
+            "WHERE (xid, branch) = ($1::text, $2::integer)",
+            name_of_branch(key)};
+}
+
 // Prepared first, outcome second and on a later snapshot: a branch that is committed between the
 // two is seen twice rather than not at all.
 Commands BranchStore::look(const BranchKey& key) const {
@@ -69,15 +76,19 @@ Commands BranchStore::look(const BranchKey& key) const {
                     name_of_branch(key)};
         prepared.values.emplace_back(begun_mark);
     }
-    return {std::move(prepared),
-            {"SELECT outcome, reason FROM concordat_outcome "
-             "WHERE (xid, branch) = ($1::text, $2::integer)",
-             name_of_branch(key)}};
+    Commands commands{std::move(prepared), read_outcome(key)};
+    if (identity_ == Identity::present) {
+        commands.push_back(read_use(key));
+    }
+    return commands;
 }
 
-BranchFacts BranchStore::seen(const Rows& prepared, const Rows& outcome) {
-    BranchFacts facts = facts_of(outcome);
-    facts.prepared = !facts.outcome && prepared.is_true(0, 0);
+BranchFacts BranchStore::seen(std::span<const Rows> answers) {
+    BranchFacts facts = facts_of(answers[1]);
+    facts.prepared = !facts.outcome && answers[0].is_true(0, 0);
+    if (answers.size() > 2 && answers[2].size() == 1) {
+        facts.use = answers[2].text(0, 0);
+    }
     return facts;
 }
 
@@ -89,11 +100,14 @@ std::expected<BranchFacts, SqlError> BranchStore::facts(Connection& connection,
     if (!answer) {
         return std::unexpected(answer.error());
     }
-    return seen((*answer)[0], (*answer)[1]);
+    return seen(std::span(*answer).first(answer->size() - 1));
 }
 
 std::expected<AcceptorState, NotDone>
 BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule) {
+    if (const auto keeps = keeps_uses(); !keeps) {
+        return std::unexpected(keeps.error());
+    }
     auto lease = connect();
     if (!lease) {
         return std::unexpected(nothing_done(lease.error()));
@@ -122,7 +136,7 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
     if (row.size() != 1) { // between the two statements forget_finished() took it away
         return std::unexpected(later("the branch has just been forgotten"));
     }
-    const BranchFacts known = seen((*read)[3], (*read)[4]);
+    const BranchFacts known = seen(std::span(*read).subspan(3));
     const bool is_free = (*read)[2].is_true(0, 0);
     if (!is_free && !known.outcome && !known.prepared) {
         return std::unexpected(later("the branch is being worked on"));
@@ -140,6 +154,10 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
             return std::unexpected(nothing_done(ended.error()));
         }
         return state;
+    }
+    // Peers would take a tombstone for the outcome of a transaction that may commit.
+    if (known.is_read_only && wanted.state != state.state) {
+        return std::unexpected(refused("the branch has voted read-only", std::nullopt));
     }
     auto stored = store_acceptor(connection, key, state, wanted);
     if (!stored) {

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -154,7 +155,12 @@ Commands BranchStore::enter_new(const PrepareOrder& order) const {
                 "VALUES ($1::text, $2::integer, $3::bigint, $4::text, $5::text) "
                 "RETURNING set_config('synchronous_commit', 'off', true)"};
     row.values = row_of(order, wire::digest_of_value(order.payload));
-    Commands commands{begin(), std::move(row), {"COMMIT AND CHAIN"}, claim_new(order.key)};
+    Commands commands{begin(), std::move(row)};
+    if (!order.context.use.empty()) {
+        commands.push_back(insert_use(order));
+    }
+    commands.push_back({"COMMIT AND CHAIN"});
+    commands.push_back(claim_new(order.key));
     add_savepoint(commands);
     return commands;
 }
@@ -175,12 +181,19 @@ Commands BranchStore::remember_new(std::span<const PrepareOrder> orders) {
     for (auto& column : columns) {
         *column += '}';
     }
-    return {{"BEGIN"},
-            commit_unflushed(),
-            {"INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT * FROM "
-             "unnest($1::text[], $2::integer[], $3::bigint[], $4::text[], $5::text[])",
-             std::move(columns)},
-            {"COMMIT"}};
+    Commands commands{
+        {"BEGIN"},
+        commit_unflushed(),
+        {"INSERT INTO concordat_branch (xid, branch, epoch, context, payload) SELECT * FROM "
+         "unnest($1::text[], $2::integer[], $3::bigint[], $4::text[], $5::text[])",
+         std::move(columns)}};
+    for (const PrepareOrder& order : orders) {
+        if (!order.context.use.empty()) {
+            commands.push_back(insert_use(order));
+        }
+    }
+    commands.push_back({"COMMIT"});
+    return commands;
 }
 
 Commands BranchStore::enter_new(const BranchKey& key) const {
@@ -215,8 +228,11 @@ Command BranchStore::claim_new(const BranchKey& key) const {
         {std::string(key.xid.value()), std::to_string(key.branch), gid(key)}};
 }
 
-Command BranchStore::upsert(const PrepareOrder& order, const std::string& work,
-                            wire::Operation operation) {
+Commands BranchStore::upsert(const PrepareOrder& order, const std::string& work,
+                             wire::Operation operation) {
+    if (!order.context.use.empty()) {
+        return upsert_with_use(order, row_of(order, work, operation));
+    }
     Command command{"INSERT INTO concordat_branch AS b (xid, branch, epoch, context, payload) "
                     "VALUES ($1::text, $2::integer, $3::bigint, $4::text, $5::text) ON CONFLICT "
                     "(xid, branch) DO UPDATE "
@@ -226,11 +242,14 @@ Command BranchStore::upsert(const PrepareOrder& order, const std::string& work,
                     "ELSE coalesce(b.context, excluded.context) END, "
                     "payload = coalesce(b.payload, excluded.payload) RETURNING epoch, payload"};
     command.values = row_of(order, work, operation);
-    return command;
+    return {std::move(command)};
 }
 
 Commands BranchStore::remember(const PrepareOrder& order, const std::string& work) {
-    return {{"BEGIN"}, commit_unflushed(), upsert(order, work), {"COMMIT"}};
+    Commands commands{{"BEGIN"}, commit_unflushed()};
+    std::ranges::move(upsert(order, work), std::back_inserter(commands));
+    commands.push_back({"COMMIT"});
+    return commands;
 }
 
 Command BranchStore::begin() const {
@@ -446,6 +465,10 @@ std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
             "AND EXISTS (SELECT FROM concordat_outcome WHERE decided_at BETWEEN "
             "now() - interval '{0} hours' / 2 AND now() - interval '{0} hours' / 4) LIMIT {1}))",
             outcome_retention_.count(), forget_batch);
+        if (identity_ == Identity::present) {
+            statements += fmt::format("; SELECT concordat_forget_uses(interval '{} hours')",
+                                      outcome_retention_.count());
+        }
     }
     const auto answer = (*lease)->run(statements);
     if (!answer) {
@@ -453,7 +476,7 @@ std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
     }
     std::size_t removed = 0;
     for (const Rows& rows : *answer) {
-        removed += rows.affected();
+        removed += rows.size() == 1 ? rows.number(0, 0) : rows.affected();
     }
     return removed;
 }

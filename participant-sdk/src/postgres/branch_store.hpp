@@ -15,6 +15,7 @@
 #include <concordat/postgres.hpp>
 #include <concordat/resource.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -38,6 +39,11 @@ using store::soon;
 /// yes. No JSON begins so: replicas of earlier versions take it for other work and refuse.
 inline constexpr std::string_view begun_mark = "begun:";
 
+/// An abort that meets a branch at work waits in slices, because the branch may become prepared
+/// meanwhile, and then it must be rolled back instead of waited for.
+inline constexpr std::chrono::milliseconds tombstone_wait{50};
+inline constexpr int tombstone_attempts = 20;
+
 /// What the database says about a branch at one moment.
 struct BranchFacts {
     std::optional<Outcome> outcome;
@@ -45,6 +51,9 @@ struct BranchFacts {
     std::string result;        ///< committed; stands where the reason of an abort does
     bool is_read_only = false; ///< voted so and left: it has no outcome, and never will
     bool prepared = false;     ///< or reserved, in the reservation style
+    std::string use{};         ///< in concordat_use; it counts only as first_use() has it
+
+    [[nodiscard]] FirstUse first_use() const;
 };
 
 enum class Style : std::uint8_t { prepared_transaction, reservation };
@@ -70,14 +79,15 @@ public:
     /// The rows of enter_new() for several branches, in one commit: when one of them is known, none
     /// is written. What follows for each is enter_new(key).
     [[nodiscard]] static Commands remember_new(std::span<const PrepareOrder> orders);
-    /// Remembers context, epoch and `work` in a committed row; the answer to the third command has
-    /// one row: the highest epoch, and the work of the first PREPARE. The context is the one of
-    /// that epoch: a BEGIN that was lost had another capability. But who comes with other work is
-    /// refused, and its peers must not take this branch for one of theirs. The commit is not
-    /// flushed by itself: every answer that relies on it flushes the WAL behind it.
+    /// Remembers context, epoch and `work` in a committed row; the last answer before the COMMIT
+    /// has one row: the highest epoch, the work of the first PREPARE and, for an order with a use,
+    /// the first use. The context is the one of that epoch: a BEGIN that was lost had another
+    /// capability. But who comes with other work is refused, and its peers must not take this
+    /// branch for one of theirs. The commit is not flushed by itself: every answer that relies on
+    /// it flushes the WAL behind it.
     [[nodiscard]] static Commands remember(const PrepareOrder& order, const std::string& work);
-    /// The same as one statement of a transaction that is open already.
-    [[nodiscard]] static Command
+    /// The same in a transaction that is open already. The last command answers with that row.
+    [[nodiscard]] static Commands
     upsert(const PrepareOrder& order, const std::string& work,
            vocabulary::Operation operation = vocabulary::Operation::prepare);
     [[nodiscard]] Command begin() const;
@@ -103,9 +113,9 @@ public:
     /// The other database of this server that has prepared a transaction with the branch's name.
     [[nodiscard]] std::optional<std::string> other_database_of(Connection& connection,
                                                                const BranchKey& key) const;
-    /// Two commands; seen() says what their answers mean.
+    /// Two commands, and a third for the first use; seen() says what their answers mean.
     [[nodiscard]] Commands look(const BranchKey& key) const;
-    [[nodiscard]] static BranchFacts seen(const Rows& prepared, const Rows& outcome);
+    [[nodiscard]] static BranchFacts seen(std::span<const Rows> answers);
     /// To be answered to others: what it says is durable. Outside a transaction.
     [[nodiscard]] std::expected<BranchFacts, SqlError> facts(Connection& connection,
                                                              const BranchKey& key) const;
@@ -129,7 +139,35 @@ public:
                       std::string_view detail) const;
     [[nodiscard]] std::string problem();
 
+    /// See Resource.
+    [[nodiscard]] std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier);
+    /// Whether the database has the tables of ids and uses, as database_ids() has last seen it.
+    /// Call it without a connection: the first call needs one.
+    [[nodiscard]] std::expected<bool, NotDone> keeps_uses();
+    /// Calls `act` with the order, which loses its use if the database cannot keep it.
+    template <class Act>
+    auto with_storable(const PrepareOrder& order, const Act& act) -> decltype(act(order)) {
+        const auto keeps = order.context.use.empty() ? true : keeps_uses();
+        if (!keeps) {
+            return std::unexpected(keeps.error());
+        }
+        if (*keeps) {
+            return act(order);
+        }
+        PrepareOrder plain = order;
+        plain.context.use.clear();
+        return act(plain);
+    }
+    /// Precedes an abort with a use, and refuses one for another use. It aborts an unknown branch,
+    /// so that no other use can prepare it before the caller's ROLLBACK PREPARED.
+    [[nodiscard]] std::expected<BranchFacts, NotDone> check_abort(const BranchKey& key,
+                                                                  const std::string& use);
+    /// For an undo that must find its step: a read whose answer lacks_step() understands.
+    [[nodiscard]] std::optional<Command> look_for_step(const PrepareOrder& order) const;
+
 private:
+    enum class Identity : std::uint8_t { unknown, missing, present };
+
     /// One statement that changes nothing. It is sent again when the connection was a stale one.
     [[nodiscard]] SqlResult ask(const std::string& query);
     [[nodiscard]] std::expected<AcceptorState, SqlError>
@@ -144,6 +182,7 @@ private:
     const std::size_t max_connections_;
     const Isolation isolation_;
     const std::chrono::hours outcome_retention_;
+    std::atomic<Identity> identity_ = Identity::unknown;
     ConnectionPool pool_;
 };
 
@@ -164,6 +203,9 @@ public:
     }
     std::expected<std::size_t, NotDone> forget_finished() final { return store_.forget_finished(); }
     std::string problem() final { return store_.problem(); }
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) final {
+        return store_.database_ids(earlier);
+    }
     void wait_for_hooks() final { hooks_.wait(); }
 
 protected:
@@ -195,6 +237,18 @@ inline constexpr const char* sql_undo_work = "ROLLBACK TO SAVEPOINT concordat_wo
 /// undoes is aborted from now on, whoever asks. Nothing for all other branches.
 [[nodiscard]] std::string sql_result(const BranchKey& key, std::string_view result);
 [[nodiscard]] std::string sql_undone_by(const BranchKey& key, std::string_view payload);
+/// SQL in the transaction of a step's work, which stores its use if it has one.
+[[nodiscard]] std::string sql_use_of_step(const PrepareOrder& order);
+/// Stores the use of a new branch. It violates a constraint if the branch has a use or an outcome:
+/// both outlive the row in concordat_branch.
+[[nodiscard]] Command insert_use(const PrepareOrder& order);
+/// BranchStore::upsert() for an order with a use. `row` has the values for concordat_branch.
+[[nodiscard]] Commands upsert_with_use(const PrepareOrder& order, Values row);
+/// The first use in the answer of BranchStore::upsert().
+[[nodiscard]] std::string use_in(const Rows& upserted);
+[[nodiscard]] Command read_use(const BranchKey& key);
+[[nodiscard]] Command read_outcome(const BranchKey& key);
+[[nodiscard]] bool lacks_step(const Rows& outcome);
 [[nodiscard]] Outcome outcome_of(std::string_view text);
 /// What a row (outcome, reason) of concordat_outcome says, or that there is none.
 [[nodiscard]] BranchFacts facts_of(const Rows& outcome);

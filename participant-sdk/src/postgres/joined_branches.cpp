@@ -3,14 +3,19 @@
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq_connection.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <exception>
 #include <utility>
 
 namespace concordat::postgres {
 
-// The branch may be prepared, so an error of the database must never become a refusal.
 std::expected<VoteCast, NotDone> JoinableBranches::vote_joined(const PrepareOrder& order) {
+    return store_.with_storable(order, [this](const PrepareOrder& one) { return store_vote(one); });
+}
+
+// The branch may be prepared, so an error of the database must never become a refusal.
+std::expected<VoteCast, NotDone> JoinableBranches::store_vote(const PrepareOrder& order) {
     auto lease = store_.connect();
     if (!lease) {
         return std::unexpected(not_done(lease.error(), NotDone::Kind::unknown));
@@ -19,26 +24,28 @@ std::expected<VoteCast, NotDone> JoinableBranches::vote_joined(const PrepareOrde
     if (!looked) {
         return std::unexpected(not_done(looked.error(), NotDone::Kind::unknown));
     }
-    const BranchFacts facts = BranchStore::seen((*looked)[0], (*looked)[1]);
+    BranchFacts facts = BranchStore::seen(*looked);
     if (!facts.prepared && !facts.outcome) {
         return std::unexpected(later("the branch is being worked on"));
     }
     // This commit also waits until a synchronous standby has what the look has seen.
     const std::string work = wire::digest_of_value("null");
-    const auto stored = (*lease)->execute({BranchStore::upsert(order, work)});
+    const auto stored = (*lease)->execute(BranchStore::upsert(order, work));
     if (!stored) {
         return std::unexpected(not_done(stored.error(), NotDone::Kind::unknown));
     }
-    if (stored->front().number(0, 0) > order.epoch) {
-        return std::unexpected(refused("a later epoch has been seen", std::nullopt));
+    facts.use = use_in(stored->back());
+    if (stored->back().number(0, 0) > order.epoch) {
+        return std::unexpected(
+            refused("a later epoch has been seen", std::nullopt, facts.first_use()));
     }
     if (facts.outcome == Outcome::aborted) {
         return vote_no(facts.reason);
     }
-    if (stored->front().text(0, 1) != work) {
-        return std::unexpected(refused(other_work, facts.outcome));
+    if (stored->back().text(0, 1) != work || store::digests_differ(facts.use, order.context.use)) {
+        return std::unexpected(refused(other_work, facts.outcome, facts.first_use()));
     }
-    return vote_yes();
+    return VoteCast{.vote = Vote::yes, .first_use = facts.first_use()};
 }
 
 JoinedWork::JoinedWork(std::shared_ptr<JoinableBranches> resource, std::string participant,

@@ -30,6 +30,8 @@ protected:
 
 private:
     friend class JoinedWork;
+    std::expected<VoteCast, NotDone> store_vote(const PrepareOrder& order);
+
     const PostgresOptions options_;
 };
 

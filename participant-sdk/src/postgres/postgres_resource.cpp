@@ -1,10 +1,12 @@
 #include "participant-sdk/base/failpoint/failpoint.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/src/postgres/branch_entry.hpp"
 #include "participant-sdk/src/postgres/joined_branches.hpp"
 #include "participant-sdk/src/postgres/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/lock_waits.hpp"
 #include "participant-sdk/src/postgres/prepared_branches.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <concordat/postgres.hpp>
 
@@ -25,40 +27,17 @@ namespace {
 using postgres::BranchFacts;
 using postgres::Connection;
 using postgres::later;
+using postgres::not_new;
 using postgres::nothing_done;
 using postgres::refused;
 using postgres::SqlError;
+using postgres::stale;
+using postgres::tombstone_attempts;
+using postgres::tombstone_wait;
 namespace sqlstate = postgres::sqlstate;
 
-// An abort that meets a branch at work waits in slices, because the branch may become prepared
-// meanwhile, and then it must be rolled back instead of waited for.
-constexpr std::chrono::milliseconds tombstone_wait{50};
-constexpr int tombstone_attempts = 20;
 constexpr int lookup_attempts = 5;
 constexpr const char* work_had_failed = "a statement of the branch's work had failed";
-
-// What is known when the branch could not even be claimed: nothing was done now, but a repetition
-// is worth while at once if the connection was a stale one, or another delivery has just finished.
-NotDone not_entered(const SqlError& error) {
-    const bool repeat = error.connection_lost || error.sqlstate == sqlstate::serialization_failure;
-    return postgres::not_done(error, repeat ? NotDone::Kind::unknown : NotDone::Kind::later);
-}
-
-// The work was not begun: the branch is not new, or the connection broke.
-NotDone not_new() {
-    return {.kind = NotDone::Kind::unknown,
-            .reason = "the connection to the database broke",
-            .outcome = {},
-            .retry_after = postgres::soon};
-}
-
-// Nothing was done, but the second attempt has what it needs.
-NotDone stale() {
-    return {.kind = NotDone::Kind::unknown,
-            .reason = "prepared statements were out of date",
-            .outcome = {},
-            .retry_after = postgres::soon};
-}
 
 std::string reason_of(const SqlError& error) {
     return error.refusal.empty() ? postgres::reason_of(error.sqlstate, error.message)
@@ -69,23 +48,6 @@ std::string reason_of(const SqlError& error) {
 bool ends_a_wait(std::string_view reason) {
     return reason.contains(sqlstate::lock_not_available) ||
            reason.contains(sqlstate::query_canceled);
-}
-
-// In the answers to commands that end with those of BranchStore::enter().
-bool has_claimed(const std::vector<postgres::Rows>& entered) {
-    const auto claim = std::find_if(entered.rbegin(), entered.rend(), [](const auto& answer) {
-        return answer.tag().starts_with("INSERT");
-    });
-    return claim != entered.rend() && claim->affected() != 0;
-}
-
-// A first attempt may have had an effect: that a second one did nothing does not take it back.
-template <class T>
-std::expected<T, NotDone> after_unknown(std::expected<T, NotDone> second) {
-    if (!second && second.error().kind == NotDone::Kind::later) {
-        second.error().kind = NotDone::Kind::unknown;
-    }
-    return second;
 }
 
 class PreparedBranches final : public postgres::JoinableBranches {
@@ -100,18 +62,18 @@ public:
     [[nodiscard]] bool holds_locks() const override { return true; }
 
     bool announce(std::span<const PrepareOrder> orders) override {
+        const auto has_use = [](const PrepareOrder& order) { return !order.context.use.empty(); };
+        if (std::ranges::any_of(orders, has_use) && !store_.keeps_uses().value_or(false)) {
+            return false;
+        }
         auto lease = store_.connect();
         return lease && (*lease)->execute(postgres::BranchStore::remember_new(orders)).has_value();
     }
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
-        // The connection may be a stale one of the pool, or break in the middle (the branch is then
-        // prepared, or it is not): the second attempt begins by looking.
-        auto result = prepare_once(order);
-        if (!result && result.error().kind == NotDone::Kind::unknown) {
-            result = after_unknown(prepare_once(order));
-        }
-        return result;
+        return store_.with_storable(order, [this](const PrepareOrder& one) {
+            return store::twice([&] { return prepare_once(one); });
+        });
     }
 
     std::expected<void, NotDone> commit(const BranchKey& key) override {
@@ -186,18 +148,26 @@ public:
             if (facts->outcome == Outcome::committed) {
                 store_.record_alarm(**lease, key, "heuristic_outcome",
                                     "abort was decided, the branch is committed");
-                return std::unexpected(refused("the branch is committed", Outcome::committed));
+                return std::unexpected(
+                    refused("the branch is committed", Outcome::committed, facts->first_use()));
             }
         }
         return std::unexpected(later("the branch is still being worked on"));
     }
 
-    std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        auto result = one_phase_once(order);
-        if (!result && result.error().kind == NotDone::Kind::unknown) {
-            result = after_unknown(one_phase_once(order));
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        const auto facts = store_.check_abort(key, use);
+        if (facts && facts->outcome == Outcome::aborted) {
+            hooks_.ended(key, Outcome::aborted);
+            return {};
         }
-        return result;
+        return facts ? abort(key) : std::unexpected(facts.error());
+    }
+
+    std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
+        return store_.with_storable(order, [this](const PrepareOrder& one) {
+            return store::twice([&] { return one_phase_once(one); });
+        });
     }
 
 private:
@@ -238,7 +208,7 @@ private:
     std::expected<VoteCast, NotDone> prepare_on(Connection& connection, const PrepareOrder& order) {
         const auto watch = waits_.watch(connection, order.key);
         connection.lead(order.is_announced ? store_.enter_new(order.key) : store_.enter_new(order));
-        auto cast = vote_of_work(connection, order);
+        auto cast = vote_of_work(connection, order, order.context.use);
         if (connection.has_led()) {
             return cast;
         }
@@ -250,6 +220,7 @@ private:
                                                    const PrepareOrder& order) {
         const std::string work = wire::digest_of_value(order.payload);
         postgres::Commands commands = store_.remember(order, work);
+        const std::size_t upsert = commands.size() - 2;
         std::ranges::move(connection.guarded(store_.enter(order.key)),
                           std::back_inserter(commands));
         const auto entered = connection.execute(commands);
@@ -259,27 +230,37 @@ private:
         if (!entered) {
             return std::unexpected(not_entered(entered.error()));
         }
-        if ((*entered)[2].number(0, 0) > order.epoch) {
+        const postgres::Rows& row = (*entered)[upsert];
+        const std::string first_use = postgres::use_in(row);
+        if (row.number(0, 0) > order.epoch) {
             connection.reset();
-            return std::unexpected(refused("a later epoch has been seen", std::nullopt));
+            const auto facts =
+                first_use.empty() ? BranchFacts{} : store_.facts(connection, order.key);
+            return std::unexpected(
+                facts ? refused("a later epoch has been seen", std::nullopt, facts->first_use())
+                      : nothing_done(facts.error()));
         }
-        const bool is_same_work = (*entered)[2].text(0, 1) == work;
+        const bool is_same_work =
+            row.text(0, 1) == work && !store::digests_differ(first_use, order.context.use);
         if (!has_claimed(*entered)) {
             return vote_of_known_branch(connection, order.key, is_same_work);
         }
         if (!is_same_work) {
             return end_with_no(connection, order.key, postgres::other_work);
         }
-        return vote_of_work(connection, order);
+        return vote_of_work(connection, order, first_use);
     }
 
-    std::expected<VoteCast, NotDone> vote_of_work(Connection& connection,
-                                                  const PrepareOrder& order) {
+    std::expected<VoteCast, NotDone> vote_of_work(Connection& connection, const PrepareOrder& order,
+                                                  const std::string& first_use) {
         postgres::Worked worked = work_(connection, order);
         if (auto failure = why_it_does_not_count(connection, worked)) {
             return std::unexpected(std::move(*failure));
         }
         auto cast = cast_vote(connection, order, worked.vote);
+        if (cast && cast->vote == Vote::yes && cast->first_use.use.empty()) {
+            cast->first_use = {first_use, BranchState::prepared};
+        }
         if (cast && !worked.hooks.empty() && worked.vote.vote != Vote::read_only) {
             hooks_.keep(order.key, std::move(worked.hooks));
             if (cast->vote == Vote::no) {
@@ -333,10 +314,11 @@ private:
         const bool has_voted =
             facts->prepared || facts->is_read_only || facts->outcome == Outcome::committed;
         if (has_voted && !is_same_work) {
-            return std::unexpected(refused(postgres::other_work, facts->outcome));
+            return std::unexpected(
+                refused(postgres::other_work, facts->outcome, facts->first_use()));
         }
         if (facts->prepared || facts->outcome == Outcome::committed) {
-            return vote_yes();
+            return VoteCast{.vote = Vote::yes, .first_use = facts->first_use()};
         }
         if (facts->is_read_only) {
             return vote_read_only();
@@ -460,6 +442,10 @@ private:
 
     std::expected<OnePhaseResult, NotDone> one_phase_on(Connection& connection,
                                                         const PrepareOrder& order) {
+        if (order.step_age) { // an undo looks for its step before the service's function runs
+            connection.lead({});
+            return one_phase_known(connection, order);
+        }
         connection.lead(store_.enter_new(order.key));
         auto result = result_of_work(connection, order);
         if (connection.has_led()) {
@@ -470,12 +456,20 @@ private:
 
     std::expected<OnePhaseResult, NotDone> one_phase_known(Connection& connection,
                                                            const PrepareOrder& order) {
-        const auto entered = connection.execute(connection.guarded(store_.enter(order.key)));
+        postgres::Commands commands = connection.guarded(store_.enter(order.key));
+        const auto step = store_.look_for_step(order);
+        if (step) {
+            commands.push_back(*step);
+        }
+        const auto entered = connection.execute(commands);
         if (!entered) {
             return std::unexpected(not_entered(entered.error()));
         }
         if (!has_claimed(*entered)) {
             return one_phase_of_known_branch(connection, order.key);
+        }
+        if (step && postgres::lacks_step(entered->back())) {
+            return end_one_phase(connection, order, vote_no(store::step_is_missing));
         }
         return result_of_work(connection, order);
     }
@@ -505,11 +499,12 @@ private:
                 (vote.vote == Vote::read_only ? sql_of(store_.undo_work(connection, order.key))
                                               : "") +
                 postgres::sql_after_work() + postgres::sql_result(order.key, vote.result) +
-                postgres::sql_undone_by(order.key, order.payload) + "COMMIT");
+                postgres::sql_undone_by(order.key, order.payload) +
+                postgres::sql_use_of_step(order) + "COMMIT");
             CONCORDAT_FAILPOINT("branch.one_phase_commit.after");
             if (committed) {
                 after_commit_(connection);
-                return OnePhaseResult{Outcome::committed, {}, vote.result};
+                return OnePhaseResult{Outcome::committed, {}, vote.result, order.context.use};
             }
             if (!connection.has_led()) {
                 return std::unexpected(not_new());
@@ -547,7 +542,7 @@ private:
         // "Busy" would be repeated for ever, because nobody ends that branch while this one is
         // undecided.
         if (facts->prepared || facts->is_read_only) {
-            return std::unexpected(refused(postgres::other_work, std::nullopt));
+            return std::unexpected(refused(postgres::other_work, std::nullopt, facts->first_use()));
         }
         if (!facts->outcome) {
             // Whoever works on it may commit it: "later" would say that nothing is done.
@@ -555,7 +550,8 @@ private:
             busy.kind = NotDone::Kind::unknown;
             return std::unexpected(std::move(busy));
         }
-        return OnePhaseResult{*facts->outcome, facts->reason, facts->result};
+        return OnePhaseResult{*facts->outcome, facts->reason, facts->result,
+                              facts->first_use().use};
     }
 
     const postgres::BranchWork work_;

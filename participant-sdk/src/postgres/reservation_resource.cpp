@@ -5,11 +5,13 @@
 #include "participant-sdk/src/postgres/reserved_branches.hpp"
 #include "participant-sdk/src/store/branch_context.hpp"
 #include "participant-sdk/src/store/retry_pauses.hpp"
+#include "participant-sdk/src/store/uses.hpp"
 
 #include <concordat/postgres.hpp>
 
 #include <fmt/format.h>
 
+#include <span>
 #include <utility>
 
 namespace concordat {
@@ -32,7 +34,30 @@ struct LockedBranch {
     bool needs_release = false; ///< unless it is confirmed: reserved, or it may be
     std::string payload;
     std::uint64_t epoch = 0;
-    std::string context; ///< as it was before this call
+    std::string context;     ///< as it was before this call
+    std::string use{};       ///< the first one; read only for a call that has a use
+    bool lacks_step = false; ///< it is an undo that must find its step, and does not
+
+    [[nodiscard]] FirstUse first_use() const {
+        if (outcome == Outcome::committed) {
+            return {use, BranchState::committed};
+        }
+        return reserved && !outcome ? FirstUse{use, BranchState::prepared} : FirstUse{};
+    }
+};
+
+// What a call sends under the branch's lock, before the branch is read.
+struct Entry {
+    postgres::Commands commands{};
+    bool reads_step = false; ///< with the first command
+    bool reads_use = false;  ///< as the last column of the last command
+
+    void read(std::span<const postgres::Rows> answers, LockedBranch& branch) const {
+        branch.lacks_step = reads_step && postgres::lacks_step(answers.front());
+        if (reads_use && answers.back().size() == 1) {
+            branch.use = answers.back().text(0, answers.back().columns() - 1);
+        }
+    }
 };
 
 // A prepare and a commit in one phase belong to different transactions. Version 0.5.0 has stored
@@ -54,8 +79,10 @@ public:
           after_commit_(std::move(after_commit)) {}
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
-        Attempt attempt{.order = order, .failure = postgres::not_voted};
-        return vote(attempt);
+        return store_.with_storable(order, [this](const PrepareOrder& one) {
+            Attempt attempt{.order = one, .failure = postgres::not_voted};
+            return vote(attempt);
+        });
     }
 
     std::expected<void, NotDone> commit(const BranchKey& key) override {
@@ -72,32 +99,25 @@ public:
                             });
     }
 
-    // One local transaction would do if the service had one piece of work for it; it has two.
-    std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        Attempt attempt{.order = order,
-                        .failure = nothing_done,
-                        .operation = wire::Operation::commit_one_phase};
-        const auto vote = this->vote(attempt);
-        if (!vote) {
-            NotDone failure = vote.error();
-            if (failure.kind == NotDone::Kind::later && !attempt.is_put_off) {
-                failure.kind =
-                    NotDone::Kind::unknown; // another delivery may be at work, and commit
+    std::expected<void, NotDone> abort_use(const BranchKey& key, const std::string& use) override {
+        if (const auto keeps = store_.keeps_uses(); !keeps || !*keeps) {
+            return keeps ? abort(key) : std::unexpected(keeps.error());
+        }
+        const auto act = [&](Connection& connection,
+                             LockedBranch& branch) -> std::expected<void, NotDone> {
+            if (auto refusal = store::refusal_of_abort(branch.first_use(), use)) {
+                const auto durable = known(connection, key, std::move(*refusal));
+                return std::unexpected(durable ? *durable : durable.error());
             }
-            return std::unexpected(std::move(failure));
-        }
-        if (vote->vote == Vote::no) {
-            return OnePhaseResult{Outcome::aborted, vote->reason};
-        }
-        if (vote->vote == Vote::read_only) {
-            return OnePhaseResult{Outcome::committed, {}};
-        }
-        if (const auto committed = commit(order.key); !committed) {
-            NotDone failure = committed.error();
-            failure.kind = NotDone::Kind::unknown; // it is reserved now
-            return std::unexpected(std::move(failure));
-        }
-        return OnePhaseResult{Outcome::committed, {}};
+            return release(connection, key, branch);
+        };
+        return second_phase(key, Outcome::aborted, act,
+                            {.commands = {postgres::read_use(key)}, .reads_use = true});
+    }
+
+    std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
+        return store_.with_storable(
+            order, [this](const PrepareOrder& one) { return reserve_and_confirm(one); });
     }
 
     // A commit in one phase is decided once it is reserved, so a seal must learn that it is done.
@@ -131,11 +151,43 @@ private:
         postgres::Hooks hooks{};
     };
 
+    // One local transaction would do if the service had one piece of work for it; it has two.
+    std::expected<OnePhaseResult, NotDone> reserve_and_confirm(const PrepareOrder& order) {
+        Attempt attempt{.order = order,
+                        .failure = nothing_done,
+                        .operation = wire::Operation::commit_one_phase};
+        const auto vote = this->vote(attempt);
+        if (!vote) {
+            NotDone failure = vote.error();
+            if (failure.kind == NotDone::Kind::later && !attempt.is_put_off) {
+                failure.kind =
+                    NotDone::Kind::unknown; // another delivery may be at work, and commit
+            }
+            return std::unexpected(std::move(failure));
+        }
+        if (vote->vote == Vote::no) {
+            return OnePhaseResult{Outcome::aborted, vote->reason};
+        }
+        if (vote->vote == Vote::read_only) {
+            return OnePhaseResult{Outcome::committed, {}, {}, vote->first_use.use};
+        }
+        if (const auto committed = commit(order.key); !committed) {
+            NotDone failure = committed.error();
+            failure.kind = NotDone::Kind::unknown; // it is reserved now
+            return std::unexpected(std::move(failure));
+        }
+        return OnePhaseResult{Outcome::committed, {}, {}, vote->first_use.use};
+    }
+
     std::expected<VoteCast, NotDone> vote(Attempt& attempt) {
         const PrepareOrder& order = attempt.order;
         const Failure failure = attempt.failure;
-        const std::string first =
-            postgres::sql_of({store_.upsert(order, order.payload, attempt.operation)});
+        Entry first{.commands = store_.upsert(order, order.payload, attempt.operation),
+                    .reads_use = !order.context.use.empty()};
+        if (auto step = store_.look_for_step(order)) {
+            first.commands.insert(first.commands.begin(), std::move(*step));
+            first.reads_step = true;
+        }
         if (work_.release_when_begun) {
             if (auto noted = note_begin(attempt, first); !noted) {
                 return std::unexpected(std::move(noted.error()));
@@ -161,35 +213,35 @@ private:
         return vote;
     }
 
-    // Runs `act` in a transaction that holds the branch's lock. `first` is one statement sent
-    // before the branch is read. `act` ends the transaction; what it leaves open is rolled back.
+    // Runs `act` in a transaction that holds the branch's lock. `act` ends the transaction; what
+    // it leaves open is rolled back.
     template <class T, class Act>
-    std::expected<T, NotDone> with_branch(const BranchKey& key, const std::string& first,
-                                          const Act& act, Failure failure = nothing_done) {
+    std::expected<T, NotDone> with_branch(const BranchKey& key, const Entry& first, const Act& act,
+                                          Failure failure = nothing_done) {
         auto lease = store_.connect();
         if (!lease) {
             return std::unexpected(nothing_done(lease.error()));
         }
         const std::string begin = postgres::sql_of((*lease)->begin_guarded(store_.begin()));
         const postgres::Commands guard = (*lease)->set_guard();
-        const auto read = (*lease)->run(
-            fmt::format("{} SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); "
-                        "SELECT context FROM concordat_branch WHERE (xid, branch) = {}; {} "
-                        "SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch "
-                        "WHERE (xid, branch) = {}; "
-                        "SELECT outcome, reason FROM concordat_outcome WHERE (xid, branch) = {}; "
-                        "{}; {}",
-                        begin, store_.gid(key), sql_key(key), first, sql_key(key), sql_key(key),
-                        postgres::sql_begin_work, postgres::sql_of(guard)));
+        const auto read = (*lease)->run(fmt::format(
+            "{} SELECT pg_advisory_xact_lock(hashtextextended('{}', 0)); "
+            "SELECT context FROM concordat_branch WHERE (xid, branch) = {}; {} "
+            "SELECT reserved, coalesce(payload, ''), epoch FROM concordat_branch "
+            "WHERE (xid, branch) = {}; "
+            "SELECT outcome, reason FROM concordat_outcome WHERE (xid, branch) = {}; "
+            "{}; {}",
+            begin, store_.gid(key), sql_key(key), postgres::sql_of(first.commands), sql_key(key),
+            sql_key(key), postgres::sql_begin_work, postgres::sql_of(guard)));
         if (!read) {
             return std::unexpected(failure(read.error()));
         }
         const postgres::Rows& row = (*read)[read->size() - guard.size() - 3];
         const postgres::Rows& outcome = (*read)[read->size() - guard.size() - 2];
         LockedBranch branch;
-        if (const postgres::Rows& before =
-                (*read)[read->size() - guard.size() - (first.empty() ? 4 : 5)];
-            before.size() == 1) {
+        const std::size_t entry = read->size() - guard.size() - 3 - first.commands.size();
+        first.read(std::span(*read).subspan(entry, first.commands.size()), branch);
+        if (const postgres::Rows& before = (*read)[entry - 1]; before.size() == 1) {
             branch.context = before.text(0, 0);
         }
         if (row.size() == 1) {
@@ -210,12 +262,12 @@ private:
     }
 
     template <class Act>
-    std::expected<void, NotDone> second_phase(const BranchKey& key, Outcome outcome,
-                                              const Act& act) {
+    std::expected<void, NotDone> second_phase(const BranchKey& key, Outcome outcome, const Act& act,
+                                              const Entry& first = {}) {
         if (auto pause = pauses_.pause_of(key, work_.now())) {
             return std::unexpected(std::move(*pause));
         }
-        auto done = with_branch<void>(key, {}, act);
+        auto done = with_branch<void>(key, first, act);
         if (done) {
             pauses_.ended(key);
             hooks_.ended(key, outcome);
@@ -225,14 +277,15 @@ private:
 
     // Committed before `reserve` begins: whoever survives it knows that there may be something to
     // release.
-    std::expected<void, NotDone> note_begin(const Attempt& attempt, const std::string& upsert) {
+    std::expected<void, NotDone> note_begin(const Attempt& attempt, const Entry& first) {
         const PrepareOrder& order = attempt.order;
         return with_branch<void>(
-            order.key, upsert,
+            order.key, first,
             [&](Connection& connection,
                 const LockedBranch& branch) -> std::expected<void, NotDone> {
                 if (branch.outcome || branch.is_read_only || branch.needs_release ||
-                    branch.epoch > order.epoch) {
+                    branch.epoch > order.epoch || branch.lacks_step ||
+                    store::digests_differ(branch.use, order.context.use)) {
                     return {}; // reserve() has the answer
                 }
                 return finish(connection,
@@ -294,11 +347,13 @@ private:
                                      order.key.xid.value(), order.key.branch);
         }
         if (branch.needs_release) { // without its mark, and for the call that is answered
+            const BranchContext context =
+                store::next_context(order.context, branch.context, branch.use);
             statements += fmt::format(
                 "UPDATE concordat_branch SET payload = {}, context = {}, "
                 "reserved = false WHERE (xid, branch) = {}; ",
                 postgres::quoted_literal(order.payload),
-                postgres::quoted_literal(store::encode_context(order.context, attempt.operation)),
+                postgres::quoted_literal(store::encode_context(context, attempt.operation)),
                 sql_key(order.key));
         }
         if (vote == Vote::yes) {
@@ -313,20 +368,27 @@ private:
                                              const LockedBranch& branch) {
         const PrepareOrder& order = attempt.order;
         if (branch.epoch > order.epoch) {
-            return std::unexpected(refused("a later epoch has been seen", std::nullopt));
+            return std::unexpected(
+                refused("a later epoch has been seen", std::nullopt, branch.first_use()));
         }
         if (branch.outcome == Outcome::aborted) {
             return known(connection, order.key, vote_no(branch.reason));
         }
+        const bool has_voted = branch.reserved || branch.is_read_only || branch.outcome;
+        // A step that was done repeats its outcome, and the leader compares the digests.
+        const bool repeats_step = has_voted && attempt.operation != wire::Operation::prepare;
         // The payload of a branch that has an outcome is gone.
         const bool is_same_work =
-            branch.outcome || (store::is_same_payload(branch.payload, order.payload) &&
-                               has_same_phases(branch.context, attempt.operation));
-        if (!is_same_work && (branch.reserved || branch.is_read_only)) {
-            return std::unexpected(refused(postgres::other_work, std::nullopt));
+            (repeats_step || !store::digests_differ(branch.use, order.context.use)) &&
+            (branch.outcome || (store::is_same_payload(branch.payload, order.payload) &&
+                                has_same_phases(branch.context, attempt.operation)));
+        if (!is_same_work && has_voted) {
+            return std::unexpected(
+                refused(postgres::other_work, branch.outcome, branch.first_use()));
         }
         if (branch.reserved || branch.outcome == Outcome::committed) {
-            return known(connection, order.key, vote_yes());
+            return known(connection, order.key,
+                         VoteCast{.vote = Vote::yes, .first_use = branch.first_use()});
         }
         if (branch.is_read_only) {
             return known(connection, order.key, vote_read_only());
@@ -335,6 +397,9 @@ private:
             return refuse(connection, attempt, branch,
                           is_same_work ? postgres::work_has_ended_transaction
                                        : postgres::other_work);
+        }
+        if (branch.lacks_step) {
+            return refuse(connection, attempt, branch, store::step_is_missing);
         }
         postgres::Worked worked = run_reserve(connection, order);
         if (worked.later) {
@@ -363,6 +428,7 @@ private:
         }
         const auto done = finish(connection, sql_vote(attempt, branch, vote.vote), first);
         if (done) {
+            vote.first_use = {branch.use, BranchState::prepared};
             return vote;
         }
         if (done.error().kind == NotDone::Kind::unknown && !connection.is_usable()) {
@@ -438,7 +504,8 @@ private:
             connection.reset();
             store_.record_alarm(connection, key, "heuristic_outcome",
                                 "abort was decided, the branch is committed");
-            return std::unexpected(refused("the branch is committed", Outcome::committed));
+            return std::unexpected(
+                refused("the branch is committed", Outcome::committed, branch.first_use()));
         }
         const std::string tombstone =
             branch.outcome ? std::string()

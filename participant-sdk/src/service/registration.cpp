@@ -12,7 +12,8 @@
 namespace concordat::service {
 namespace {
 
-constexpr std::chrono::seconds later_timeout = wire::longest_registration_hold + std::chrono::seconds(2);
+constexpr std::chrono::seconds later_timeout =
+    wire::longest_registration_hold + std::chrono::seconds(2);
 
 /// The other statuses of failure say that the group is down or busy.
 bool is_refusal(int status) {

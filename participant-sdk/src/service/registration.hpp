@@ -55,7 +55,7 @@ private:
     const wire::TokenSource token_;
     const std::unique_ptr<participant::Outbound> outbound_;
     const ReadIds read_ids_;
-    std::string ids_; ///< as the header has them
+    std::string ids_;                         ///< as the header has them
     std::chrono::milliseconds timeout_{1000}; ///< short at first, because readiness waits for it
     bool is_registered_ = false;
     std::string logged_;

@@ -184,9 +184,10 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
 void Service::Impl::start_registrations() {
     const std::lock_guard lock(mutex_);
     for (const ClientOptions& group : options_by_group()) {
-        service::Registration& registration = *registrations_.emplace_back(
-            std::make_unique<service::Registration>(options.name, options.advertise, group,
-                                                    participant::make_http_outbound(group.tls), [this] { return participant_->database_ids(); }));
+        service::Registration& registration =
+            *registrations_.emplace_back(std::make_unique<service::Registration>(
+                options.name, options.advertise, group, participant::make_http_outbound(group.tls),
+                [this] { return participant_->database_ids(); }));
         threads_.emplace_back([this, &registration](const std::stop_token& stop) {
             milliseconds next = first_pause;
             while (registration.attempt(stop) && !wait(next)) {

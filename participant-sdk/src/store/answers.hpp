@@ -23,8 +23,22 @@ inline constexpr std::chrono::milliseconds soon{50};
 [[nodiscard]] inline NotDone later(std::string reason) {
     return {NotDone::Kind::later, std::move(reason), std::nullopt, soon};
 }
-[[nodiscard]] inline NotDone refused(std::string reason, std::optional<Outcome> outcome) {
-    return {NotDone::Kind::refused, std::move(reason), outcome, {}};
+[[nodiscard]] inline NotDone refused(std::string reason, std::optional<Outcome> outcome,
+                                     FirstUse first_use = {}) {
+    return {NotDone::Kind::refused, std::move(reason), outcome, {}, std::move(first_use)};
+}
+
+/// Repeats a call once if its effect is unknown: the second attempt reads what the first one did.
+template <class Act>
+[[nodiscard]] auto twice(const Act& act) {
+    auto result = act();
+    if (!result && result.error().kind == NotDone::Kind::unknown) {
+        result = act();
+        if (!result && result.error().kind == NotDone::Kind::later) {
+            result.error().kind = NotDone::Kind::unknown;
+        }
+    }
+    return result;
 }
 
 } // namespace concordat::store

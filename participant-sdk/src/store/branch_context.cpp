@@ -16,6 +16,7 @@ std::string encode_context(const BranchContext& context, vocabulary::Operation o
     request.coordinator_is_acceptor = context.coordinator_is_acceptor;
     request.capability = context.capability;
     request.coordinators = context.coordinators;
+    request.use = context.use;
     return wire::encode(request);
 }
 
@@ -37,6 +38,7 @@ std::optional<BranchContext> decode_context(std::string_view text) {
     context.coordinator_is_acceptor = request->coordinator_is_acceptor;
     context.capability = std::move(request->capability);
     context.coordinators = std::move(request->coordinators);
+    context.use = std::move(request->use);
     return context;
 }
 

@@ -138,7 +138,7 @@ ANSWERING = [
     Mutant(
         "epoch_not_checked", "C10", "a PREPARE of an earlier leader is obeyed",
         "world", ("C10",),
-        (expression(RESOURCE, "(*entered)[2].number(0, 0) > order.epoch", "false"),)),
+        (expression(RESOURCE, "row.number(0, 0) > order.epoch", "false"),)),
 ]
 
 DATABASE: list[Mutant] = [*ACCEPTORS, *RECOVERING, *ANSWERING]

@@ -81,6 +81,12 @@ public:
         return found;
     }
 
+    std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
+        const std::lock_guard lock(mutex);
+        reads_of_ids.push_back(earlier);
+        return ids;
+    }
+
     BranchState state_of(const BranchKey& key) {
         const std::lock_guard lock(mutex);
         return branches[key].acceptor.state;
@@ -89,6 +95,8 @@ public:
     std::mutex mutex;
     std::map<BranchKey, Branch> branches;
     std::optional<NotDone> fail_next;
+    std::expected<DatabaseIds, NotDone> ids;
+    std::vector<std::string> reads_of_ids;                ///< the argument of each
     std::function<void(const BranchKey&)> before_prepare; ///< set before the first call; may block
     std::chrono::milliseconds age{30'000};
 

@@ -162,6 +162,29 @@ TEST_F(RecoveryTest, asks_the_next_coordinator_when_one_does_not_answer) {
     EXPECT_EQ(stores[0]->state_of(key_of("x", 0)), BranchState::aborted);
 }
 
+// Purpose: a node without a URL names its stamp only in the use.
+TEST_F(RecoveryTest, asks_under_the_stamp_of_the_use_without_coordinators) {
+    const std::string stamp = "0000000000000001-0000000000000002";
+    (void)stores[0]->prepare(
+        {key_of("x", 0), 1, "{}", {.use = stamp + ".0000000000000003.0000000000000004"}});
+    network.coordinators["http://c1/v1/g/" + stamp] = {200, R"({"outcome":"committed"})"};
+    EXPECT_EQ(look({.coordinators = {coordinator}}), 1U);
+}
+
+// Purpose: another database at a peer's address knows nothing, and must not make a branch abort.
+TEST_F(RecoveryTest, takes_a_peer_on_another_database_for_silent) {
+    stores[1]->ids = stores[2]->ids = std::vector<std::string>{"00000000000000aa"};
+    network.coordinators[coordinator] = {404, "{}"};
+    network.after_peers[coordinator] = {200, R"({"outcome":"aborted"})"};
+    for (const Protocol protocol : {Protocol::two_phase, Protocol::three_phase}) {
+        BranchContext bound = context(protocol);
+        bound.peers[1].database = bound.peers[2].database = "00000000000000bb";
+        (void)stores[0]->prepare({{*Xid::parse(name_of(protocol)), 0}, 1, "{}", bound});
+    }
+    EXPECT_EQ(look(), 0U);
+    EXPECT_TRUE(stores[1]->branches.empty());
+}
+
 // Purpose: a dead node costs one time-out under all stamps, and the alarm quotes another group.
 TEST_F(RecoveryTest, asks_the_configured_nodes_under_each_stamp) {
     for (const char* name : {"x", "y"}) {

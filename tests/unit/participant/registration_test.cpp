@@ -44,7 +44,8 @@ protected:
     Registration registration{"orders",
                               "http://orders",
                               {.coordinators = {"http://a", "http://b"}},
-                              std::make_unique<Nodes>(*this), [this] { return ids; }};
+                              std::make_unique<Nodes>(*this),
+                              [this] { return ids; }};
 };
 
 TEST_F(ServiceRegistration, only_a_refusal_of_the_first_registration_takes_readiness_away) {

@@ -307,6 +307,20 @@ TEST(Ballot, round_trips) {
     EXPECT_FALSE(decode_ballot_answer(encode(answer)));
 }
 
+// Purpose: released participants may use these names for something else.
+TEST(BranchAnswer, has_use_and_state_only_if_both_are_well_formed) {
+    const std::string use = "0123456789abcdef-0123456789abcdef.0123456789abcdef.0123456789abcdef";
+    const auto read = [](const std::string& its_use, const std::string& state) {
+        return decode_answer(200,
+                             R"({"status":200,"use":)" + its_use + R"(,"state":)" + state + "}")
+            .value();
+    };
+    EXPECT_EQ(read('"' + use + '"', R"("prepared")").use, use);
+    EXPECT_EQ(read('"' + use + '"', R"({"a":1})").use, "");
+    EXPECT_EQ(read("\"g" + use.substr(1) + '"', R"("committed")").state, std::nullopt);
+    EXPECT_EQ(read("7", R"("committed")").state, std::nullopt);
+}
+
 TEST(BranchStatus, round_trips) {
     for (const BranchState state : vocabulary::all<BranchState>) {
         EXPECT_EQ(decode_status(encode(BranchStatus{state}))->state, state);

@@ -1,0 +1,69 @@
+#include "participant-sdk/src/mysql/identity.hpp"
+
+#include "participant-sdk/src/mysql/branch_rows.hpp"
+#include "participant-sdk/src/mysql/sql_text.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdint>
+#include <random>
+
+namespace concordat::mysql {
+namespace {
+
+constexpr const char* read_ids = "SELECT id FROM concordat_identity ORDER BY id";
+
+std::string random_id() {
+    std::random_device source;
+    return fmt::format("{:016x}",
+                       std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX - 1)(source));
+}
+
+// At REPEATABLE READ the insertion locks the empty table, so only one replica fills it.
+// concordat_identify() waits at a row of concordat_part instead, which not every database has.
+Answers fill(SessionPool& pool, const std::string& id) {
+    Queries queries{{"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"},
+                    {"START TRANSACTION"},
+                    {"INSERT INTO concordat_part SET digest = UNHEX(SHA2('identity', 256)), "
+                     "joined_at = UTC_TIMESTAMP(6) ON DUPLICATE KEY UPDATE digest = digest"},
+                    {"DELETE FROM concordat_part WHERE digest = UNHEX(SHA2('identity', 256))"},
+                    {fmt::format("INSERT INTO concordat_identity (id) SELECT {} "
+                                 "FROM concordat_identity HAVING COUNT(*) = 0",
+                                 mysql::quoted(id))},
+                    {"COMMIT"},
+                    {read_ids}};
+    auto answers = pool.ask(queries);
+    if (!answers && lacks_table(answers.error())) {
+        std::erase_if(queries,
+                      [](const Query& query) { return query.sql.contains("concordat_part"); });
+        answers = pool.ask(queries);
+    }
+    return answers;
+}
+
+} // namespace
+
+std::expected<DatabaseIds, NotDone> identify(SessionPool& pool, const std::string& earlier) {
+    return twice([&]() -> std::expected<DatabaseIds, NotDone> {
+        auto answers = pool.ask({{read_ids}});
+        if (answers && answers->back().rows.empty()) {
+            answers = fill(pool, earlier.empty() ? random_id() : earlier);
+        }
+        std::vector<std::string> ids;
+        if (!answers && lacks_table(answers.error())) {
+            return ids;
+        }
+        if (!answers) {
+            return std::unexpected(not_begun(answers.error(), Phases::one));
+        }
+        for (const auto& row : answers->back().rows) {
+            ids.push_back(row[0].value_or(""));
+        }
+        if (ids.empty()) {
+            return std::unexpected(store::later("the id of the database has just been deleted"));
+        }
+        return ids;
+    });
+}
+
+} // namespace concordat::mysql
