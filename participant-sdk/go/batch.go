@@ -39,6 +39,9 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
 		return nil, err
 	}
+	if err := p.identity.Check(response, request); err != nil {
+		return nil, err
+	}
 	body, err := participant.ReadBody(response, request)
 	if err != nil {
 		return nil, err

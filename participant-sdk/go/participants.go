@@ -28,6 +28,7 @@ type Participants[Tx any] struct {
 	lender         *adapters.Lender
 	hasSecondPool  bool
 	registrations  []*participant.Registration
+	identity       *participant.Identity
 	places         *participant.Places
 
 	background     context.Context // ends with Stop
@@ -75,6 +76,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 			Decide: p.decisions.Query, Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
 		}
 	}
+	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TLS: options.TLS, Propagator: options.Propagator, Name: options.Name,
@@ -152,7 +154,7 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 				p.warnOfPooler(ctx)
 			}()
 		}
-		branches.Register(ctx, p.registrations)
+		branches.Register(ctx, p.identity, p.registrations)
 		branches.RecoverPrepared(ctx)
 	})
 	if len(p.protocol.ReservationNames()) > 0 { // these wait for the application's pool, so they have their own loop

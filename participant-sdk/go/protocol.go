@@ -32,6 +32,11 @@ func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer 
 	if _, err := participant.SchemaInfoOf(ctx, p.db); err != nil {
 		return "", p.beforeWork(c, err)
 	}
+	if c.Operation == shared.Abort {
+		if answer, err := p.db.CheckAbort(ctx, c); answer != "" || err != nil {
+			return answer, err
+		}
+	}
 	name, functions := p.participantOf(c)
 	switch {
 	case !c.IsWork() && c.Operation != shared.Commit && c.Operation != shared.Abort:
@@ -67,7 +72,8 @@ func (p *protocol[Tx]) observe(ctx context.Context, c *participant.Call, answer 
 	if answer.Outcome != "" {
 		p.tracker.Settle(c.BranchKey, answer.Outcome)
 	}
-	if answer.Status == http.StatusConflict {
+	// The branch of another use contradicts no decision.
+	if answer.Status == http.StatusConflict && (answer.Use == "" || answer.Use == c.Member("use")) {
 		p.metrics.Count(participant.AlarmsMetric)
 		p.options.Log.ErrorContext(ctx, "concordat: the branch contradicts the decision",
 			"xid", c.XID, "branch", c.Branch, "decision", c.Operation, "reason", answer.Reason)
@@ -142,7 +148,7 @@ func (p *protocol[Tx]) prepare(ctx context.Context, c *participant.Call) (string
 	if p.db.Known().Confirm { // this call waits for the synchronous standby
 		return p.db.Answer(ctx, shared.Prepare, c)
 	}
-	return `{"status": 200, "vote": "yes"}`, nil
+	return c.WithUse(`{"status": 200, "vote": "yes"}`, "prepared"), nil
 }
 
 // vote answers the prepare of a joined branch. The call can arrive just before some replica has prepared the branch.
@@ -166,7 +172,11 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 	var result *string
 	hooks, err := p.execute(ctx, describe(c, name), plan[Tx]{
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
-			return p.db.Claim(ctx, tx, c)
+			end, err := p.db.Claim(ctx, tx, c)
+			if c.Claim.Refusal != "" {
+				return nil, Refuse(c.Claim.Refusal)
+			}
+			return end, err
 		},
 		run: func(ctx context.Context, tx Tx) error {
 			value, err := functions.run(ctx, tx, name, c)
@@ -182,7 +192,7 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 	if err != nil {
 		return p.answerFailure(ctx, shared.CommitOnePhase, c, err)
 	}
-	answer := participant.CommittedAnswer(result)
+	answer := c.WithUse(participant.CommittedAnswer(result), shared.Committed)
 	// This call waits for the synchronous standby. It also notices if the application's store hides a failed commit.
 	if _, isBuiltin := p.store.(*adapters.Store[Tx]); !isBuiltin || p.db.Known().Confirm {
 		answer, err = p.db.Answer(ctx, shared.CommitOnePhase, c)

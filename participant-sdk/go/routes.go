@@ -86,6 +86,9 @@ func (p *Participants[Tx]) readCall(response http.ResponseWriter, request *http.
 			return c, err
 		}
 	}
+	if err := p.identity.Check(response, request); err != nil {
+		return nil, err
+	}
 	body, err := participant.ReadBody(response, request)
 	if err != nil {
 		return nil, err

@@ -99,6 +99,8 @@ export interface Reply {
   status: number;
   /** JSON text. */
   body: string;
+  /** Send these with the response. */
+  headers?: Record<string, string>;
 }
 
 export interface Metric {

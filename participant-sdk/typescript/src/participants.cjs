@@ -235,7 +235,7 @@ class Participants {
       this.#protocol.log.error(`concordat: ${describe(error)}`);
       return reply(500, describe(error));
     }
-    return this.#batches.serve(body);
+    return (await this.#protocol.identity.rejection(headers)) ?? this.#batches.serve(body);
   }
 
   /**
@@ -254,6 +254,8 @@ class Participants {
       // Other participants do not know the secret. They show the capability, which the database compares.
       if (isOrder && !isBatched && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
         return notAuthorized();
+      const rejection = !isBatched && (await this.#protocol.identity.rejection(headers));
+      if (rejection) return rejection;
       const content = readBody(body, isOrder ? target.operation : undefined, this.#options.json);
       if (content) return await this.#admit({ ...target, ...content, headers });
       return reply(
@@ -297,16 +299,24 @@ class Participants {
   async #answer(call) {
     const { metrics } = this.#protocol;
     const attributes = { "concordat.xid": call.xid, "concordat.branch": call.branch };
-    const dispatch = () => outsideBranch(() => this.#reservations.answer(call) ?? this.#protocol.answer(call));
+    const dispatch = () => outsideBranch(() => this.#dispatch(call));
     const text = await inSpan(`${call.operation} branch`, attributes, call.headers, dispatch).catch((error) =>
       this.#putOff(call, error),
     );
-    const { status = 200, vote } = JSON.parse(text);
+    const { status = 200, vote, use } = JSON.parse(text);
     const why = NOT_DONE.get(status);
     if (vote) metrics.count("votes", vote);
     if (why) metrics.count("notDone", why);
-    if (status === 409 && (call.operation === "commit" || call.operation === "abort")) metrics.count("alarms");
+    const isOwn = use === undefined || use === call.body.use; // the branch of another use contradicts no decision
+    if (status === 409 && isOwn && (call.operation === "commit" || call.operation === "abort")) metrics.count("alarms");
     return { status, body: text };
+  }
+
+  /** @param {Call} call */
+  async #dispatch(call) {
+    const protocol = this.#protocol;
+    const rejection = call.operation === "abort" ? await protocol.database.checkAbort(protocol.entry(call)) : null;
+    return rejection ?? this.#reservations.answer(call) ?? protocol.answer(call);
   }
 
   /** Answers 503 if the error proves that the call had no effect. @param {Call} call @param {unknown} error */
@@ -337,13 +347,13 @@ class Participants {
   /** @param {IncomingMessage & { body?: unknown }} request @param {ServerResponse} response */
   handler = async (request, response) => {
     const content = request.body === undefined ? await readStream(request) : request.body;
-    const { status, body } = await this.#serveContent(
+    const { status, body, headers } = await this.#serveContent(
       request.method ?? "",
       request.url ?? "",
       request.headers,
       content,
     );
-    response.writeHead(status, { ...this.#replyHeaders, "Content-Length": Buffer.byteLength(body) });
+    response.writeHead(status, { ...this.#replyHeaders, ...headers, "Content-Length": Buffer.byteLength(body) });
     response.end(body);
   };
 
@@ -351,8 +361,8 @@ class Participants {
   fetch = async (request) => {
     const [path, headers] = [new URL(request.url).pathname, Object.fromEntries(request.headers)];
     const content = await readStream(request.body ?? []);
-    const { status, body } = await this.#serveContent(request.method, path, headers, content);
-    return new Response(body, { status, headers: this.#replyHeaders });
+    const { status, body, headers: more } = await this.#serveContent(request.method, path, headers, content);
+    return new Response(body, { status, headers: { ...this.#replyHeaders, ...more } });
   };
 
   /** @param {string} method @param {string} path @param {IncomingHttpHeaders} headers @param {unknown} content */

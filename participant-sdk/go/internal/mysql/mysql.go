@@ -85,8 +85,9 @@ func (db *Database) Claim(
 	}
 	claim, err := db.call(ctx, tx.Query, "claim",
 		c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest())
+	c.Claim, err = decoded[participant.Claim](claim, err)
 	switch {
-	case claim == "":
+	case claim == "" || err != nil:
 		return nil, err
 	case c.Operation == shared.Prepare:
 		return tx.MySQL.Prepare, nil
@@ -188,6 +189,13 @@ func (db *Database) Refuse(
 
 func (db *Database) Vote(ctx context.Context, c *participant.Call) (string, error) {
 	return db.Answer(ctx, shared.Prepare, c)
+}
+
+// CheckAbort leaves the check to the procedures that abort.
+func (db *Database) CheckAbort(context.Context, *participant.Call) (string, error) { return "", nil }
+
+func (db *Database) Identify(ctx context.Context, earlier string) (string, error) {
+	return db.Decisions.call(ctx, "identify", earlier)
 }
 
 func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {

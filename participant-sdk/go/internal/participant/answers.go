@@ -13,8 +13,8 @@ const (
 
 // AnswerSummary has the members of an answer on which the library acts.
 type AnswerSummary struct {
-	Status                int
-	Vote, Outcome, Reason string
+	Status                     int
+	Vote, Outcome, Reason, Use string
 }
 
 func Summarize(answer string) AnswerSummary {

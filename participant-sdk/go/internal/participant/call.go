@@ -18,8 +18,8 @@ type Call struct {
 	Body      map[string]json.RawMessage
 	Header    http.Header
 
-	group  *entryGroup // guarded by the mutex of entries
-	Ending string      // on PostgreSQL, the SQL that leave sends first
+	group *entryGroup // guarded by the mutex of entries
+	Claim Claim       // has the use that is stored with the work, or the refusal of an undo
 }
 
 func (c *Call) IsWork() bool {
@@ -44,10 +44,22 @@ func (c *Call) Payload() json.RawMessage {
 	return json.RawMessage("null")
 }
 
+// WithoutPayload returns the body for the database. An undo that must find its step also names that.
 func (c *Call) WithoutPayload() string {
 	body := maps.Clone(c.Body)
 	delete(body, "payload")
+	if order := c.Undo(); order != nil && body["step_age"] != nil {
+		body["undoes"] = json.RawMessage(shared.MustJSON(order.Branch))
+	}
 	return shared.MustJSON(body)
+}
+
+// WithUse adds the use of the claim to the answer for fresh work.
+func (c *Call) WithUse(answer, state string) string {
+	if c.Claim.Use == "" {
+		return answer
+	}
+	return answer[:len(answer)-1] + `, "use": ` + shared.MustJSON(c.Claim.Use) + `, "state": "` + state + `"}`
 }
 
 func (c *Call) WorkDigest() *string { return shared.NilIfEmpty(c.Header.Get("Concordat-Work")) }

@@ -37,6 +37,8 @@ type installation interface {
 	Known() *SchemaInfo
 	// IsCurrent is false until the database is known to have the functions of this version.
 	IsCurrent() bool
+	// Identify returns the ids, joined by commas. An empty table gets the first of the earlier ones, or a new one.
+	Identify(ctx context.Context, earlier string) (string, error)
 }
 
 // branchCalls surround the work of a branch. A nil WorkEnding means that the work must not run or be prepared.
@@ -63,6 +65,8 @@ type answerCalls interface {
 	Refuse(ctx context.Context, operation string, c *Call, cause Cause) (string, error)
 	// Vote answers the prepare of a joined branch.
 	Vote(ctx context.Context, c *Call) (string, error)
+	// CheckAbort returns the answer if an abort must not go on, and otherwise "".
+	CheckAbort(ctx context.Context, c *Call) (string, error)
 	// Finish commits or aborts a branch in any state.
 	Finish(ctx context.Context, c *Call) (string, error)
 	Serve(ctx context.Context, c *Call) (string, error)
@@ -92,6 +96,9 @@ type applicationCalls interface {
 // WorkEnding follows the application's function. It checks that the transaction is intact, and may prepare it.
 type WorkEnding func(ctx context.Context) error
 
+// Claim is the result of a claim in the database.
+type Claim struct{ Ending, Use, Refusal string }
+
 // Cause says why the work of a branch has failed.
 type Cause struct {
 	Reason, State string
@@ -109,6 +116,7 @@ type SchemaInfo struct {
 	Version          int
 	Problem, Warning string
 	Refusal          string // why the service prepares no transactions, or ""
+	Identity         bool   // the database keeps ids and uses
 
 	Schema, Prefix string // PostgreSQL
 	Confirm        bool   // PostgreSQL has a synchronous standby

@@ -12,9 +12,9 @@ type BallotStep struct {
 }
 
 type BallotRequest struct {
-	Acceptor   int
-	BaseURL    string `json:"base_url"` // empty for the group of coordinators
-	Path, Body string
+	Acceptor             int
+	BaseURL              string `json:"base_url"` // empty for the group of coordinators
+	Path, Body, Database string
 }
 
 // Vote is the answer of an acceptor.
@@ -29,11 +29,12 @@ type Doubt struct {
 	AgeMS   int64 `json:"age_ms"`
 	Outcome string
 	Context *struct { // nil for a joined branch that has not voted
-		Participant, Capability, Protocol string
-		Coordinators                      []string
-		Participants                      []struct {
-			Branch  int
-			BaseURL string `json:"base_url"`
+		Participant, Capability, Protocol, Use string
+		Coordinators                           []string
+		Participants                           []struct {
+			Branch   int
+			Database string
+			BaseURL  string `json:"base_url"`
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (r *Registration) IsDue() bool {
 	return true
 }
 
-func (r *Registration) Attempt(ctx context.Context, request requestFunc) error {
+func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids string) error {
 	body, err := json.Marshal(map[string]string{"base_url": r.url})
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc) error {
 	}
 	for _, coordinator := range shared.URLsOf(r.coordinators) {
 		address := coordinator + "/v1/participants/" + r.name
-		response := request(ctx, "PUT", address+query, shared.Bearer(r.token), body)
+		response := request(ctx, "PUT", address+query, NameDatabase(shared.Bearer(r.token), ids), body)
 		if response.Accepted() {
 			r.isRegistered = true
 			r.Problem.Store("")

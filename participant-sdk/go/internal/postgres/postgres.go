@@ -95,6 +95,15 @@ func (db *Database) IsCurrent() bool {
 	return info != nil && info.Version >= currentVersion
 }
 
+func (db *Database) Identify(ctx context.Context, earlier string) (string, error) {
+	return db.text(ctx, db.Decide, "identify", earlier)
+}
+
+// heeds is true if the call has the member, and the database has the functions for it.
+func (db *Database) heeds(c *participant.Call, member string) bool {
+	return c.Body[member] != nil && db.Known().Identity
+}
+
 // qualified names a function or a table. Once their schema is known, search_path does not matter.
 func (db *Database) qualified(name string) string {
 	if info := db.Info.Load(); info != nil {
@@ -179,11 +188,16 @@ func endingOf(tx adapters.TxAccess, statement string) participant.WorkEnding {
 func (db *Database) Claim(
 	ctx context.Context, tx adapters.TxAccess, c *participant.Call,
 ) (participant.WorkEnding, error) {
-	ending, err := db.text(ctx, tx.Query, "claim", c.XID, c.Branch, c.Operation == shared.CommitOnePhase)
-	if ending == "" || c.Operation != shared.CommitOnePhase {
-		return endingOf(tx, ending), err
+	var err error
+	c.Claim = participant.Claim{}
+	if db.heeds(c, "use") || db.heeds(c, "step_age") {
+		err = db.decode(ctx, tx.Query, &c.Claim, "claim_call", c.XID, c.Branch, c.WithoutPayload())
+	} else {
+		c.Claim.Ending, err = db.text(ctx, tx.Query, "claim", c.XID, c.Branch, c.Operation == shared.CommitOnePhase)
 	}
-	c.Ending = ending
+	if c.Claim.Ending == "" || c.Operation != shared.CommitOnePhase {
+		return endingOf(tx, c.Claim.Ending), err
+	}
 	return func(context.Context) error { return nil }, err
 }
 
@@ -201,7 +215,7 @@ func (db *Database) Leave(
 		text = fmt.Sprintf(converted, *result)
 	}
 	leave := fmt.Sprintf("SELECT %s('%s', %d, %s, %s)", db.qualified("leave"), c.XID, c.Branch, step, text)
-	return tx(ctx, nil, c.Ending+"; "+leave)
+	return tx(ctx, nil, c.Claim.Ending+"; "+leave)
 }
 
 func (db *Database) Join(
@@ -234,13 +248,29 @@ func (db *Database) Answer(ctx context.Context, operation string, c *participant
 	if operation == shared.Abort {
 		return db.Refuse(ctx, operation, c, participant.Cause{Reason: participant.AbortReason})
 	}
-	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch)
+	return db.answerWith(ctx, operation, c, nil, "")
 }
 
 func (db *Database) Refuse(
 	ctx context.Context, operation string, c *participant.Call, cause participant.Cause,
 ) (string, error) {
-	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch, cause.Reason, cause.State)
+	return db.answerWith(ctx, operation, c, &cause.Reason, cause.State)
+}
+
+func (db *Database) answerWith(
+	ctx context.Context, operation string, c *participant.Call, reason *string, state string,
+) (string, error) {
+	if db.heeds(c, "use") {
+		return db.text(ctx, db.Decide, "answer_call", operation, c.XID, c.Branch, reason, state, c.WithoutPayload())
+	}
+	return db.text(ctx, db.Decide, "answer", operation, c.XID, c.Branch, reason, state)
+}
+
+func (db *Database) CheckAbort(ctx context.Context, c *participant.Call) (string, error) {
+	if !db.heeds(c, "use") {
+		return "", nil
+	}
+	return db.text(ctx, db.Decide, "check_abort", c.XID, c.Branch, c.WithoutPayload())
 }
 
 func (db *Database) Serve(ctx context.Context, c *participant.Call) (string, error) {

@@ -33,7 +33,7 @@ func (r *Recovery) runBallot(ctx context.Context, branch participant.Doubt) (str
 func (r *Recovery) queryAcceptor(
 	ctx context.Context, branch participant.Doubt, request participant.BallotRequest,
 ) json.RawMessage {
-	baseURLs, header := []string{request.BaseURL}, http.Header{}
+	baseURLs, header := []string{request.BaseURL}, participant.NameDatabase(http.Header{}, request.Database)
 	if request.BaseURL == "" {
 		baseURLs, header = r.coordinatorsOf(branch), r.groupHeader(branch)
 	}

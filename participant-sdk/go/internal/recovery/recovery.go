@@ -23,13 +23,14 @@ import (
 )
 
 const (
-	Interval       = time.Second
-	requestTimeout = 3 * time.Second
-	reportAfter    = time.Minute
-	forgetInterval = time.Hour
-	untrackAfter   = 10 * time.Second // for a branch without hooks that another replica may have ended
-	DoubtsPerRound = 100
-	mostLogged     = 100_000
+	Interval            = time.Second
+	requestTimeout      = 3 * time.Second
+	registrationTimeout = 5 * time.Second // the node may first ask the holder of the name for 3 s
+	reportAfter         = time.Minute
+	forgetInterval      = time.Hour
+	untrackAfter        = 10 * time.Second // for a branch without hooks that another replica may have ended
+	DoubtsPerRound      = 100
+	mostLogged          = 100_000
 )
 
 var errTooLong = errors.New("in_doubt_too_long: no coordinator or participant knows the outcome after a minute")
@@ -82,10 +83,17 @@ func New(service service, db participant.Database, metrics *participant.Metrics,
 	}
 }
 
-func (r *Recovery) Register(ctx context.Context, registrations []*participant.Registration) {
+// Register waits until the database's ids are known, because a registration without them would clear them.
+func (r *Recovery) Register(
+	ctx context.Context, identity *participant.Identity, registrations []*participant.Registration,
+) {
+	if err := identity.Poll(ctx); err != nil {
+		r.logOnce(ctx, "the database's id", err)
+	}
+	ids, isKnown := identity.Header()
 	for _, one := range registrations {
-		if one.IsDue() {
-			r.logOnce(ctx, one.Subject(), one.Attempt(ctx, r.request))
+		if isKnown && one.IsDue() {
+			r.logOnce(ctx, one.Subject(), one.Attempt(ctx, r.request, ids))
 		}
 	}
 }
@@ -213,7 +221,8 @@ func (r *Recovery) queryPeers(ctx context.Context, branch participant.Doubt) (ou
 	for _, peer := range branch.Context.Participants {
 		address := fmt.Sprintf("%s/v1/branches/%s/%d", strings.TrimRight(peer.BaseURL, "/"), branch.XID, peer.Branch)
 		var body struct{ State string }
-		r.request(ctx, http.MethodGet, address, header, nil).Decode(&body)
+		named := participant.NameDatabase(header.Clone(), peer.Database)
+		r.request(ctx, http.MethodGet, address, named, nil).Decode(&body)
 		if shared.OperationFor[body.State] != "" {
 			return body.State, false
 		}
@@ -266,10 +275,15 @@ func (r *Recovery) coordinatorsOf(branch participant.Doubt) []string {
 		return configured
 	}
 	urls := shared.URLsOf(strings.Join(branch.Context.Coordinators, ","))
-	if len(urls) == 0 {
+	var stamp string
+	switch {
+	case len(urls) > 0:
+		stamp = stampPath.FindString(urls[0])
+	case branch.Context.Use != "":
+		stamp, _, _ = strings.Cut("/v1/g/"+branch.Context.Use, ".")
+	default:
 		return configured
 	}
-	stamp := stampPath.FindString(urls[0])
 	for _, node := range configured {
 		if stamp != "" && !slices.Contains(urls, node+stamp) {
 			urls = append(urls, node+stamp)
@@ -289,7 +303,11 @@ func (r *Recovery) request(
 	if r.silentHosts[parts.Host] {
 		return shared.HTTPResponse{Description: parts.Host + " does not answer"}
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	timeout := requestTimeout
+	if method == http.MethodPut {
+		timeout = registrationTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	response := r.client.Request(ctx, method, address, header, body)
 	r.silentHosts[parts.Host] = response.Status == 0

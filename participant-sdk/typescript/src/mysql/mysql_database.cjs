@@ -16,7 +16,8 @@ const { revisionsOf } = require("./revisions.cjs");
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
 /** @import { Revisions } from "./revisions.cjs" */
 
-/** @typedef {{ tag: string, xa: boolean } & Record<"refusal" | "problem" | "warning", string | null>} Readiness */
+/** @typedef {Record<"refusal" | "problem" | "warning", string | null>} Remarks */
+/** @typedef {{ tag: string, xa: boolean, identity?: boolean } & Remarks} Readiness */
 
 const MOST_CALLS = 8;
 const WITH_HEARD = ["ready", "answer", "serve", "in_doubt", "propose", "tally"];
@@ -150,6 +151,15 @@ class MysqlDatabase {
     return true;
   }
 
+  async hasIdentity() {
+    return (await this.info()).identity || (await this.#refresh()).identity;
+  }
+
+  /** Leaves the check to the procedures that abort. */
+  async checkAbort() {
+    return null;
+  }
+
   async refusal() {
     return (await this.info()).refusal;
   }
@@ -203,9 +213,9 @@ class MysqlDatabase {
     return this.call("answer", [operation, xid, branch, body, work, refusal?.reason ?? null, refusal?.errno ?? null]);
   }
 
-  /** @param {"commit" | "abort"} decision @param {string} xid @param {number} branch */
-  finishPrepared(decision, xid, branch) {
-    return this.#decide("answer", [decision, xid, branch, "{}", null, null, null]);
+  /** @param {"commit" | "abort"} decision @param {Entry} entry */
+  finishPrepared(decision, { xid, branch, body }) {
+    return this.#decide("answer", [decision, xid, branch, body, null, null, null]);
   }
 
   /** Also notices corrections, and that a missing right for XA has been granted. @param {number} milliseconds */

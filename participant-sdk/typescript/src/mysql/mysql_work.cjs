@@ -2,7 +2,7 @@
 const { serverError } = require("../shared/failures.cjs");
 const { XID } = require("../shared/outcomes.cjs");
 
-/** @import { Entry } from "../participant/database.cjs" */
+/** @import { Claim, Entry } from "../participant/database.cjs" */
 /** @import { Value } from "../index.cjs" */
 /** @import { Readiness } from "./mysql_database.cjs" */
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
@@ -20,6 +20,8 @@ const succeedsUnless = (errno, task) =>
   );
 
 class MysqlWork {
+  /** The result of claim(). @type {Claim | null} */
+  claimed = null;
   #part = "";
   #transaction;
   #readiness;
@@ -50,7 +52,8 @@ class MysqlWork {
   async claim({ operation, xid, branch, body, work }) {
     if (operation === "prepare" && !this.#readiness.xa) return false; // XA was lost while the call waited
     if (!(await this.#begin(xid, branch))) return false;
-    return (await this.#call("claim", [operation, xid, branch, body, work])) !== null;
+    this.claimed = await this.#call("claim", [operation, xid, branch, body, work]);
+    return this.claimed !== null;
   }
 
   /** @param {Entry} entry @returns {Promise<{ payload?: string } | null>} */

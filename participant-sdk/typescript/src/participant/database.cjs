@@ -17,7 +17,10 @@ const { PgDatabase } = require("../postgres/pg_database.cjs");
  * @property {string} body without the payload
  * @property {string} payload
  * @property {string | null} work the header Concordat-Work
+ * @property {boolean} hasUse
+ * @property {boolean} needsStep it is an undo that must find its step
  */
+/** @typedef {{ use?: string | null, refusal?: string }} Claim the use that is stored with the work, or a refusal */
 
 /** @param {Store<any>} store @param {Settings} settings */
 function databaseOf(store, settings) {

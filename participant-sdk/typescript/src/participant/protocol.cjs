@@ -10,11 +10,12 @@ const { branchOf, isUndo } = require("./branch.cjs");
 const { databaseOf } = require("./database.cjs");
 const { Entries } = require("./entries.cjs");
 const { Functions } = require("./functions.cjs");
+const { Identity } = require("./identity.cjs");
 const { PreparedBranches, nameOf } = require("./prepared_branches.cjs");
 const { checkIntegers, isVote, isWork } = require("./routes.cjs");
 
 /** @import { Plan } from "./attempt.cjs" */
-/** @import { Entry } from "./database.cjs" */
+/** @import { Entry, WorkCalls } from "./database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
 /** @import { ParticipantOptions, Store } from "../index.cjs" */
 /** @import { BranchId } from "./prepared_branches.cjs" */
@@ -29,6 +30,19 @@ const YES = '{"status": 200, "vote": "yes"}';
 /** @param {string | null} [result] JSON text */
 const committed = (result) => `{"status": 200, "outcome": "committed"${result ? `, "result": ${result}` : ""}}`;
 
+/** Adds the use that is stored with fresh work. @param {string} answer @param {Attempt} attempt */
+function withUse(answer, { calls, stage }) {
+  const use = calls?.claimed?.use;
+  return use ? `${answer.slice(0, -1)}, "use": ${JSON.stringify(use)}, "state": "${stage}"}` : answer;
+}
+
+/** Throws Refused if an undo lacks its step. @param {WorkCalls} calls @param {Entry} entry */
+async function claimStep(calls, entry) {
+  const isClaimed = await calls.claim(entry);
+  if (calls.claimed?.refusal) throw new Refused(calls.claimed.refusal);
+  return isClaimed;
+}
+
 class Protocol {
   functions = new Functions();
   entries = new Entries(async (calls) => this.database.enterAll(calls.map((call) => this.entry(call))));
@@ -41,6 +55,7 @@ class Protocol {
     this.json = json;
     this.metrics = metricsOf(store);
     this.database = databaseOf(store, { ...options, maxPrepares, log });
+    this.identity = new Identity(this.database, log);
     this.prepared = new PreparedBranches(log);
   }
 
@@ -63,11 +78,14 @@ class Protocol {
   /** @param {Request} call @returns {Entry} */
   entry({ operation, xid, branch, body, payload, headers }) {
     const { json } = this;
+    const undoes = body?.step_age === undefined ? undefined : body.payload?.branch;
     return {
       operation,
       xid,
       branch,
-      body: JSON.stringify({ ...body, payload: undefined }),
+      body: JSON.stringify({ ...body, payload: undefined, undoes }),
+      hasUse: body?.use !== undefined,
+      needsStep: undoes !== undefined,
       work: headers?.["concordat-work"]?.toString() || null,
       get payload() {
         return (json === DEFAULT_JSON ? stringifyExactly(payload) : json.stringify(payload)) ?? "null";
@@ -110,7 +128,7 @@ class Protocol {
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
     this.prepared.add(call, attempt.hooks);
-    return (await this.database.needsConfirmation()) ? this.recorded(call) : YES;
+    return (await this.database.needsConfirmation()) ? this.recorded(call) : withUse(YES, attempt);
   }
 
   /** @param {Call} call */
@@ -120,7 +138,7 @@ class Protocol {
     /** @type {string | null} */
     let result = null;
     const attempt = await this.attempt(call, {
-      claim: (calls) => calls.claim(entry),
+      claim: (calls) => claimStep(calls, entry),
       work: async (tx) => {
         const value = (await this.#work(call, tx)) ?? null;
         result = value === null || undone !== null ? null : (this.json.stringify(value) ?? null);
@@ -130,7 +148,7 @@ class Protocol {
     if (attempt.failure) return this.refuse(call, attempt);
     if (attempt.stage === "unclaimed") return this.recorded(call);
     const isCertain = attempt.isControlled && !(await this.database.needsConfirmation());
-    const answer = isCertain ? committed(result) : await this.recorded(call);
+    const answer = isCertain ? withUse(committed(result), attempt) : await this.recorded(call);
     if (isCertain || JSON.parse(answer).outcome === "committed") {
       this.metrics.count("outcomes", "committed");
       this.prepared.runHooks(call, attempt.hooks, "committed");
@@ -212,14 +230,15 @@ class Protocol {
   /**
    * Commits or aborts a branch, whatever its state.
    * @param {"commit" | "abort"} operation
-   * @param {BranchId} id
+   * @param {BranchId & Partial<Call>} id
    * @returns {Promise<string>}
    */
-  async finish(operation, { xid, branch }) {
-    const { isEnded, answer: given } = await this.database.finishPrepared(operation, xid, branch);
+  async finish(operation, { xid, branch, body }) {
+    const call = { operation, xid, branch, body: { use: body?.use } };
+    const { isEnded, answer: given } = await this.database.finishPrepared(operation, this.entry(call));
     if (isEnded) this.metrics.count("outcomes", operation === "commit" ? "committed" : "aborted");
     const isCertain = isEnded && operation === "commit" && !(await this.database.needsConfirmation());
-    const answer = given ?? (isCertain ? committed() : await this.recorded({ operation, xid, branch }));
+    const answer = given ?? (isCertain ? committed() : await this.recorded(call));
     this.prepared.settle({ xid, branch }, JSON.parse(answer).outcome);
     return answer;
   }

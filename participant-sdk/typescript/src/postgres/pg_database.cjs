@@ -21,7 +21,8 @@ const {
 
 /**
  * What concordat_ready() says.
- * @typedef {{ version: number, schema: string, prefix: string, confirm: boolean, problem: string | null }} SchemaInfo
+ * @typedef {{ version: number, schema: string, prefix: string, confirm: boolean, problem: string | null,
+ *   identity?: boolean }} SchemaInfo
  */
 
 // No such prepared transaction, it is another database's, or another replica is ending it.
@@ -112,6 +113,11 @@ class PgDatabase {
   /** Tells whether the database has the functions of version 2. An upgrade needs no restart. */
   async isCurrent() {
     return (await this.info()).version >= 2 || (await this.refresh()).version >= 2;
+  }
+
+  /** Tells whether the database keeps ids and uses. An upgrade needs no restart. */
+  async hasIdentity() {
+    return (await this.info()).identity || (await this.refresh()).identity;
   }
 
   /** Returns what keeps the service from taking part, with the remedy. @param {boolean} needsCurrent */
@@ -232,9 +238,16 @@ class PgDatabase {
   }
 
   /** @param {Entry} entry @param {Refusal} [refusal] @returns {Promise<string>} */
-  answer({ operation, xid, branch }, refusal) {
+  async answer({ operation, xid, branch, body, hasUse }, refusal) {
     const why = refusal?.reason ?? (operation === "abort" ? "the transaction was aborted" : null);
-    return this.call("answer", [operation, xid, branch, why, refusal?.sqlstate ?? ""]);
+    const values = [operation, xid, branch, why, refusal?.sqlstate ?? ""];
+    if (hasUse && (await this.info()).identity) return this.call("answer_call", [...values, body]);
+    return this.call("answer", values);
+  }
+
+  /** Returns the answer if an abort must not go on. @param {Entry} entry @returns {Promise<string | null>} */
+  async checkAbort({ xid, branch, body, hasUse }) {
+    return hasUse && (await this.info()).identity ? this.call("check_abort", [xid, branch, body]) : null;
   }
 
   /** Lists the prepared branches of at least this age. @param {number} milliseconds @returns {Promise<string>} */
@@ -255,11 +268,10 @@ class PgDatabase {
   /**
    * Commits or rolls back a prepared transaction. `isEnded` is false if this call did not find it.
    * @param {"commit" | "abort"} decision
-   * @param {string} xid
-   * @param {number} branch
+   * @param {Entry} entry
    * @returns {Promise<{ isEnded: boolean, answer?: string }>}
    */
-  async finishPrepared(decision, xid, branch) {
+  async finishPrepared(decision, { xid, branch }) {
     try {
       await this.#decide(finishPrepared(decision, (await this.info()).prefix, xid, branch), []);
       return { isEnded: true };

@@ -3,12 +3,14 @@ const { isUnavailable } = require("../shared/failures.cjs");
 const { PgControl } = require("./pg_driver.cjs");
 const { literalCall } = require("./statements.cjs");
 
-/** @import { Entry } from "../participant/database.cjs" */
+/** @import { Claim, Entry } from "../participant/database.cjs" */
 /** @import { Explanation, TransactionControl, Value } from "../index.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
 /** @import { PgDatabase } from "./pg_database.cjs" */
 
 class PgWork {
+  /** The result of claim(). @type {Claim | null} */
+  claimed = null;
   #ending = "";
   #database;
   #control;
@@ -39,8 +41,15 @@ class PgWork {
   }
 
   /** Returns false if the work must not run. @param {Entry} entry */
-  claim({ operation, xid, branch }) {
-    return this.#claim("claim", [xid, branch, operation !== "prepare"]);
+  async claim({ operation, xid, branch, body, hasUse, needsStep }) {
+    const passesBody = (hasUse || needsStep) && (await this.#database.info()).identity;
+    if (!passesBody) return this.#claim("claim", [xid, branch, operation !== "prepare"]);
+    // The text may become a literal, which logs of statements show.
+    const call = JSON.stringify({ ...JSON.parse(body), operation }, ["operation", "use", "step_age", "undoes"]);
+    if (!(await this.#claim("claim_call", [xid, branch, call]))) return false;
+    const claim = JSON.parse(this.#ending);
+    [this.claimed, this.#ending] = [claim, claim.ending];
+    return true;
   }
 
   /** @param {Entry} entry @returns {Promise<{ payload?: string } | null>} null if the function must not run */

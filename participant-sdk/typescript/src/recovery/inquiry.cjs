@@ -1,4 +1,5 @@
 // Finds the outcomes of branches in doubt: from coordinators, from the other participants, or by a ballot.
+const { databaseHeader } = require("../participant/identity.cjs");
 const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.cjs");
 
 /** @import { HttpResponse } from "../shared/http_calls.cjs" */
@@ -16,6 +17,7 @@ const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.
 /** @typedef {Pick<ParticipantOptions, "token" | "tls"> & { coordinators: string[], grace: number }} Settings */
 /** @typedef {{ outcome: string, by: "coordinator" | "peers" | "ballot" }} Decision */
 
+const REGISTRATION = { timeout: 5000 }; // the node may first ask the holder of the name for 3 s
 const STAMP_PATH = /\/v1\/g\/[^/]+$/;
 
 /** @param {unknown} outcome @returns {outcome is string} */
@@ -44,7 +46,8 @@ class Inquiry {
   request = async (method, url, headers, body) => {
     const { host } = new URL(url);
     if (this.#silent.has(host)) return noResponse(`${host} does not answer`);
-    const response = await request(method, url, { headers, body, tls: this.#settings.tls });
+    const options = { headers, body, tls: this.#settings.tls, ...(method === "PUT" && REGISTRATION) };
+    const response = await request(method, url, options);
     if (response.status === 0) this.#silent.add(host);
     return response;
   };
@@ -69,7 +72,8 @@ class Inquiry {
    */
   #coordinatorsOf({ context }) {
     const configured = this.#settings.coordinators;
-    if (!context?.coordinators?.length) return configured;
+    if (!context?.coordinators?.length)
+      return context?.use ? configured.map((node) => `${node}/v1/g/${context.use.split(".")[0]}`) : configured;
     const stored = baseUrls(context.coordinators);
     const stamp = stored[0]?.match(STAMP_PATH)?.[0];
     return stamp ? [...new Set([...stored, ...configured.map((node) => node + stamp)])] : stored;
@@ -101,10 +105,10 @@ class Inquiry {
   /** @param {Doubt} doubt @returns {Promise<(string | undefined)[]>} */
   #queryPeers({ xid, context }) {
     const headers = { "Concordat-Capability": context?.capability ?? "" };
-    const stateOf = async (/** @type {{ base_url: string, branch: number }} */ peer) => {
+    const stateOf = async (/** @type {{ base_url: string, branch: number, database?: string }} */ peer) => {
       if (!peer.base_url) return undefined; // a step on hold has a peer without an address
       const url = `${peer.base_url.replace(/\/+$/, "")}/v1/branches/${xid}/${peer.branch}`;
-      return (await this.request("GET", url, headers)).body.state;
+      return (await this.request("GET", url, { ...headers, ...databaseHeader(peer.database) })).body.state;
     };
     return Promise.all((context?.participants ?? []).map(stateOf));
   }
@@ -124,9 +128,12 @@ class Inquiry {
     return round.outcome;
   }
 
-  /** @param {Doubt} doubt @param {{ acceptor: number, base_url?: string, path: string, body: string }} message */
-  async #deliver(doubt, { acceptor, base_url: peer, path, body }) {
-    const headers = peer ? {} : this.#groupHeaders(doubt); // other participants never see the token
+  /**
+   * @param {Doubt} doubt
+   * @param {{ acceptor: number, base_url?: string, database?: string, path: string, body: string }} message
+   */
+  async #deliver(doubt, { acceptor, base_url: peer, database, path, body }) {
+    const headers = peer ? databaseHeader(database) : this.#groupHeaders(doubt); // other participants never see the token
     for (const base of peer ? [peer] : this.#coordinatorsOf(doubt)) {
       const response = await this.request("POST", base + path, headers, body);
       if (response.status === 200) return { acceptor, answer: response.body };

@@ -92,8 +92,13 @@ class Recovery {
   async #register() {
     const { request } = new Inquiry(this.#protocol, this.#settings);
     this.#addRegistrations();
+    const { identity, functions } = this.#protocol;
+    const serves = functions.names().length + functions.joined.size > 0;
+    if (serves) await this.#try("the database's id", () => identity.poll());
+    const ids = identity.header;
+    if (ids === undefined) return; // a registration without the ids would clear them
     for (const [name, registration] of this.#registrations)
-      if (registration.isDue()) await this.#try(`participant ${name}`, () => registration.attempt(request));
+      if (registration.isDue()) await this.#try(`participant ${name}`, () => registration.attempt(request, ids));
   }
 
   /** Logs each error once. The next poll repeats the task. @param {string} subject @param {() => Promise<void>} task */
@@ -125,7 +130,7 @@ class Recovery {
     const doubts = JSON.parse(await database.call("reservations_in_doubt", values));
     const reservations = new Reservations(this.#protocol);
     await this.#endAll("reserved", doubts, (operation, { xid, branch, context }) =>
-      reservations.answer({ operation, xid, branch, body: context ?? {}, payload: null, headers: {} }),
+      reservations.answer({ operation, xid, branch, body: { ...context, use: undefined }, payload: null, headers: {} }),
     );
   }
 

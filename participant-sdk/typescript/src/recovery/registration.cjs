@@ -1,4 +1,5 @@
 // Registers a participant, and checks from then on that the group still knows it.
+const { databaseHeader } = require("../participant/identity.cjs");
 const { bearer } = require("../shared/http_calls.cjs");
 
 /** @import { Inquiry } from "./inquiry.cjs" */
@@ -55,9 +56,9 @@ class Registration {
     return true;
   }
 
-  /** @param {Inquiry["request"]} request */
-  async attempt(request) {
-    const headers = bearer(this.#options.token);
+  /** @param {Inquiry["request"]} request @param {string} ids of the database */
+  async attempt(request, ids) {
+    const headers = { ...bearer(this.#options.token), ...databaseHeader(ids) };
     const body = JSON.stringify({ base_url: this.#options.url });
     let why = "";
     let refusal = "";

@@ -16,6 +16,7 @@ import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Entries;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
+import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.Places;
 import concordat.internal.participant.Protocol;
@@ -38,6 +39,7 @@ import java.lang.System.Logger.Level;
 import java.nio.file.Path;
 import java.sql.Connection;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -151,11 +153,13 @@ public final class Participants implements AutoCloseable {
                         groups == null ? List.of() : groups.all(),
                         options.url,
                         options.grace);
-        recovery = new Recovery(settings, protocol, database, functions, hooks, metrics);
+        Identity identity = new Identity(database);
+        recovery = new Recovery(settings, protocol, database, identity, functions, hooks, metrics);
         readiness = new Readiness(secrets, database, store, functions);
         routes =
                 new Routes(
                         secrets,
+                        identity,
                         this::answer,
                         options.takesBatches ? new Batches(this::putOff) : null);
     }
@@ -356,9 +360,16 @@ public final class Participants implements AutoCloseable {
         return routes.serve(method, path, header, body);
     }
 
-    /** Returns the headers to send with each answer of {@link #serve}. They offer batches. */
+    /**
+     * Returns the headers to send with each answer of {@link #serve}. Call it after that method.
+     * They offer batches, and name the database.
+     */
     public Map<String, String> replyHeaders() {
-        return routes.batches() == null ? Map.of() : Map.of("Concordat-Batch", "requests");
+        Map<String, String> headers = new HashMap<>(routes.identity().replyHeaders());
+        if (routes.batches() != null) {
+            headers.put("Concordat-Batch", "requests");
+        }
+        return Map.copyOf(headers);
     }
 
     private Reply answer(Call call) {

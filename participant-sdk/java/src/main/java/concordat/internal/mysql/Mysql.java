@@ -68,6 +68,7 @@ public final class Mysql implements Dialect {
     private final MysqlProcedures procedures;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile Installation installation;
+    private volatile boolean hasIdentity;
 
     public Mysql(
             Database application,
@@ -100,6 +101,7 @@ public final class Mysql implements Dialect {
         if (found.hasXa && !decisions.keepApart()) {
             found = new Installation(found.tag, false, NEEDS_SECOND_POOL, NEEDS_SECOND_POOL);
         }
+        hasIdentity = ready.path("identity").asBoolean();
         installation = found;
         return Optional.ofNullable(found.problem);
     }
@@ -148,6 +150,16 @@ public final class Mysql implements Dialect {
     public boolean awaitsRepair() {
         Installation known = installation;
         return known.problem != null && known.problem.equals(known.refusal);
+    }
+
+    @Override
+    public boolean hasIdentity() {
+        return hasIdentity;
+    }
+
+    @Override
+    public String identify(String earlier) throws Exception {
+        return decisions.use(connection -> procedures.call(connection, "identify", earlier));
     }
 
     @Override

@@ -78,17 +78,20 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     @Override
-    public boolean claim(Connection connection, Call call) throws SQLException {
-        return begin(connection, call)
-                && procedures.call(
-                                connection,
-                                "claim",
-                                call.operation(),
-                                call.xid(),
-                                call.branch(),
-                                call.body().toString(),
-                                call.work())
-                        != null;
+    public JsonNode claim(Connection connection, Call call) throws SQLException {
+        if (!begin(connection, call)) {
+            return null;
+        }
+        String claim =
+                procedures.call(
+                        connection,
+                        "claim",
+                        call.operation(),
+                        call.xid(),
+                        call.branch(),
+                        call.body().toString(),
+                        call.work());
+        return claim == null ? null : Json.parse(claim);
     }
 
     /** Returns false if another session has the XA id. */

@@ -39,6 +39,14 @@ public interface Dialect {
     /** Returns false if the installation is too old for ballots and reservations. */
     boolean isCurrent();
 
+    /** Returns true if the database keeps ids and uses. */
+    boolean hasIdentity();
+
+    /**
+     * Returns the ids, joined by commas. An empty table gets the first earlier one, or a new one.
+     */
+    String identify(String earlier) throws Exception;
+
     /** Returns true while a repair of the database would enable more features. */
     boolean awaitsRepair();
 
@@ -78,6 +86,11 @@ public interface Dialect {
 
     /** Refuses the branch for good, unless it has an outcome, and answers the operation. */
     String refuse(String operation, Call call, Failure failure) throws Exception;
+
+    /** Returns the answer if an abort must not go on. MySQL checks that as it aborts. */
+    default Optional<String> checkAbort(Call call) throws Exception {
+        return Optional.empty();
+    }
 
     /** Answers a commit or an abort. `onEnded` runs if this call has ended a prepared branch. */
     String finish(Call call, Runnable onEnded) throws Exception;

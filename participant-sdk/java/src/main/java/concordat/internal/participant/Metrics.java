@@ -121,7 +121,11 @@ public final class Metrics {
 
     public void countAlarm(Call call, Reply reply) {
         if (call.isDecision() && reply.status() == 409) {
-            alarms.increment();
+            // The branch of another use contradicts no decision.
+            String use = Replies.member(reply, "use");
+            if (use.isEmpty() || use.equals(call.body().path("use").asText())) {
+                alarms.increment();
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 package concordat.internal.participant;
 
+import com.fasterxml.jackson.databind.JsonNode;
+
 import concordat.Refused;
 import concordat.Reply;
 import concordat.Transactions.Outcome;
@@ -51,6 +53,13 @@ public final class Protocol {
         } else if (!call.isWork() && !call.isDecision()) {
             return Replies.of(worker.database().serve(call));
         }
+        Optional<String> rejection =
+                call.operation().equals("abort")
+                        ? worker.database().checkAbort(call)
+                        : Optional.empty();
+        if (rejection.isPresent()) {
+            return Replies.of(rejection.get());
+        }
         Optional<Functions.Reserving> reservation = functions.reservation(call);
         if (reservation.isPresent()) {
             return reservations.answer(call, reservation.get());
@@ -95,7 +104,8 @@ public final class Protocol {
         if (known != null) {
             return Replies.of(known);
         }
-        Attempt attempt = worker.run(call, transaction, true, new Work(call, transaction));
+        Work work = new Work(call, transaction);
+        Attempt attempt = worker.run(call, transaction, true, work);
         if (attempt.failure().isPresent()) {
             Reply reply = worker.answerFailure(attempt);
             return attempt.stage() == Attempt.Stage.CONNECTING
@@ -107,7 +117,7 @@ public final class Protocol {
         worker.hooks().keep(attempt, true);
         return worker.database().needsConfirmation()
                 ? Replies.of(worker.database().answer("prepare", call))
-                : new Reply(200, YES);
+                : work.withUse(new Reply(200, YES), "prepared");
     }
 
     private Reply commitInOnePhase(Call call) throws Exception {
@@ -120,7 +130,7 @@ public final class Protocol {
                 && worker.store().reportsFailedCommits()
                 && !worker.database().needsConfirmation()) {
             worker.hooks().complete(attempt, Outcome.COMMITTED);
-            reply = Replies.committed(work.result);
+            reply = work.withUse(Replies.committed(work.result), "committed");
         } else {
             reply = worker.confirm(attempt);
         }
@@ -146,6 +156,7 @@ public final class Protocol {
         private final Call call;
         private final WorkTransaction transaction;
         private String result; // JSON
+        private JsonNode claimed;
 
         Work(Call call, WorkTransaction transaction) {
             this.call = call;
@@ -154,7 +165,21 @@ public final class Protocol {
 
         @Override
         public boolean claim(Connection connection) throws SQLException {
-            return transaction.claim(connection, call);
+            claimed = transaction.claim(connection, call);
+            if (claimed != null && claimed.has("refusal")) {
+                throw new Refused(claimed.get("refusal").asText());
+            }
+            return claimed != null;
+        }
+
+        /** Adds the use that is stored with the work. */
+        Reply withUse(Reply reply, String state) {
+            if (!claimed.hasNonNull("use")) {
+                return reply;
+            }
+            String members = reply.body().substring(0, reply.body().length() - 1);
+            String more = ", \"use\": " + claimed.get("use") + ", \"state\": \"" + state + "\"}";
+            return new Reply(reply.status(), members + more);
         }
 
         @Override

@@ -12,6 +12,7 @@ import concordat.internal.shared.Replies;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
@@ -20,7 +21,8 @@ import java.util.regex.Matcher;
  * Checks the path, the secret and the body of an HTTP request, and passes it on as a call.
  * `batches` is null if the service takes none. Thread-safe.
  */
-public record Routes(Secrets secrets, Function<Call, Reply> service, Batches batches) {
+public record Routes(
+        Secrets secrets, Identity identity, Function<Call, Reply> service, Batches batches) {
     private static final int MOST_BYTES = 1 << 20;
     private static final Reply NO_PATH = Replies.refusal(404, "no such path");
     private static final Reply WRONG_METHOD = Replies.refusal(405, "another method is needed");
@@ -60,6 +62,10 @@ public record Routes(Secrets secrets, Function<Call, Reply> service, Batches bat
             byte[] text = body.readNBytes(MOST_BYTES + 1);
             if (text.length > MOST_BYTES) {
                 return Replies.refusal(413, "the body has more than " + MOST_BYTES + " bytes");
+            }
+            Optional<Reply> rejection = identity.rejection(header.apply(Identity.HEADER));
+            if (rejection.isPresent()) {
+                return rejection.get();
             }
             return isBatch
                     ? batches.serve(parse(text), this::serveBatched)

@@ -42,8 +42,11 @@ public interface WorkTransaction {
         return false;
     }
 
-    /** Returns false if another call has the branch. */
-    boolean claim(Connection connection, Call call) throws SQLException;
+    /**
+     * Returns null if another call has the branch. The object may have the `use` that is stored
+     * with the work, or the `refusal` of an undo.
+     */
+    JsonNode claim(Connection connection, Call call) throws SQLException;
 
     void prepare(Connection connection) throws SQLException;
 

@@ -57,7 +57,8 @@ public final class Postgres implements Dialect {
             """;
 
     /** The result of concordat_ready(). */
-    private record SchemaInfo(int version, String schema, String prefix, boolean confirm) {}
+    private record SchemaInfo(
+            int version, String schema, String prefix, boolean confirm, boolean identity) {}
 
     private final Database application;
     private final DecisionConnections decisions;
@@ -90,7 +91,8 @@ public final class Postgres implements Dialect {
                         ready.path("version").asInt(),
                         ready.path("schema").asText(),
                         ready.path("prefix").asText(),
-                        ready.path("confirm").asBoolean());
+                        ready.path("confirm").asBoolean(),
+                        ready.path("identity").asBoolean());
         if (!isCurrent() && !hasWarned.getAndSet(true)) {
             Log.LOG.log(
                     Level.WARNING,
@@ -138,6 +140,16 @@ public final class Postgres implements Dialect {
     @Override
     public boolean isCurrent() {
         return info != null && info.version >= NEWEST_VERSION;
+    }
+
+    @Override
+    public boolean hasIdentity() {
+        return info.identity;
+    }
+
+    @Override
+    public String identify(String earlier) throws Exception {
+        return decide("identify", earlier);
     }
 
     @Override
@@ -247,12 +259,8 @@ public final class Postgres implements Dialect {
 
     @Override
     public String answer(String operation, Call call) throws Exception {
-        return decide(
-                "answer",
-                operation,
-                call.xid(),
-                call.branch(),
-                operation.equals("abort") ? "the transaction was aborted" : null);
+        String reason = operation.equals("abort") ? "the transaction was aborted" : null;
+        return answer(operation, call, reason, "");
     }
 
     @Override
@@ -263,7 +271,29 @@ public final class Postgres implements Dialect {
             reason = "retryable: " + (state.isEmpty() ? "" : "SQLSTATE " + state + ": ") + reason;
             state = "";
         }
+        return answer(operation, call, reason, state);
+    }
+
+    private String answer(String operation, Call call, String reason, String state)
+            throws Exception {
+        if (hasUse(call)) {
+            String body = call.body().toString();
+            return decide("answer_call", operation, call.xid(), call.branch(), reason, state, body);
+        }
         return decide("answer", operation, call.xid(), call.branch(), reason, state);
+    }
+
+    private boolean hasUse(Call call) {
+        return hasIdentity() && call.body().has("use");
+    }
+
+    @Override
+    public Optional<String> checkAbort(Call call) throws Exception {
+        if (!hasUse(call)) {
+            return Optional.empty();
+        }
+        return Optional.ofNullable(
+                decide("check_abort", call.xid(), call.branch(), call.body().toString()));
     }
 
     @Override

@@ -36,8 +36,15 @@ final class PostgresTransaction implements WorkTransaction {
     }
 
     @Override
-    public boolean claim(Connection connection, Call call) throws SQLException {
-        return claimBy(connection, "claim", call.xid(), call.branch(), !call.isPrepare());
+    public JsonNode claim(Connection connection, Call call) throws SQLException {
+        if (database.hasIdentity() && (call.body().has("use") || call.body().has("undoes"))) {
+            String body = call.body().toString();
+            return readClaim(
+                    database.call(connection, "claim_call", call.xid(), call.branch(), body));
+        }
+        return claimBy(connection, "claim", call.xid(), call.branch(), !call.isPrepare())
+                ? Json.object()
+                : null;
     }
 
     private boolean claimBy(Connection connection, String function, Object... values)
@@ -73,6 +80,10 @@ final class PostgresTransaction implements WorkTransaction {
                         call.operation(),
                         call.xid(),
                         call.branch());
+        return readClaim(text);
+    }
+
+    private JsonNode readClaim(Object text) {
         if (text == null) {
             return null;
         }

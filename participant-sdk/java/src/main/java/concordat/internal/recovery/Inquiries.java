@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
+import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Json;
@@ -106,14 +107,18 @@ final class Inquiries {
                 : Optional.empty();
     }
 
+    private static Map<String, String> databaseOf(JsonNode peer) {
+        return Identity.headerOf(peer.path("database").asText(""));
+    }
+
     private String stateAt(JsonNode peer, Call call) {
         String base = peer.path("base_url").asText().replaceFirst("/+$", "");
         if (base.isEmpty()) { // a step on hold has a peer without an address
             return "";
         }
         String url = base + "/v1/branches/" + call.xid() + "/" + peer.path("branch").asInt();
-        Map<String, String> headers =
-                Map.of("Concordat-Capability", call.body().path("capability").asText());
+        Map<String, String> headers = new HashMap<>(databaseOf(peer));
+        headers.put("Concordat-Capability", call.body().path("capability").asText());
         return request(base, () -> requests.participant("GET", url, headers, null))
                 .body()
                 .path("state")
@@ -128,7 +133,9 @@ final class Inquiries {
         List<String> named = new ArrayList<>();
         call.body().path("coordinators").forEach(one -> named.add(one.asText()));
         if (named.isEmpty()) {
-            return settings.coordinators();
+            String use = call.body().path("use").asText("");
+            String path = use.isEmpty() ? "" : "/v1/g/" + use.split("[.]", 2)[0];
+            return settings.coordinators().stream().map(node -> node + path).toList();
         }
         Matcher stamp = STAMP_PATH.matcher(named.get(0));
         if (stamp.find()) {
@@ -217,7 +224,8 @@ final class Inquiries {
                             base,
                             () ->
                                     isForPeer
-                                            ? requests.participant("POST", url, Map.of(), body)
+                                            ? requests.participant(
+                                                    "POST", url, databaseOf(message), body)
                                             : requests.coordinator("POST", url, age, body));
             if (response.status() == 200) {
                 return Optional.of(response.body());

@@ -8,6 +8,7 @@ import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
+import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.Protocol;
 import concordat.internal.shared.Call;
@@ -66,6 +67,7 @@ public final class Recovery {
     private final Settings settings;
     private final Protocol protocol;
     private final Dialects dialects;
+    private final Identity identity;
     private final Functions functions;
     private final Hooks hooks;
     private final Metrics metrics;
@@ -88,6 +90,7 @@ public final class Recovery {
             Settings settings,
             Protocol protocol,
             Dialects dialects,
+            Identity identity,
             Functions functions,
             Hooks hooks,
             Metrics metrics) {
@@ -96,6 +99,7 @@ public final class Recovery {
         this.settings = settings;
         this.protocol = protocol;
         this.dialects = dialects;
+        this.identity = identity;
         this.functions = functions;
         this.hooks = hooks;
         this.metrics = metrics;
@@ -162,11 +166,15 @@ public final class Recovery {
         Inquiries inquiries = new Inquiries(settings, dialects, functions, metrics);
         if (isRegistering) {
             register();
+            attempt("the database's id", identity::poll);
         }
+        // A registration without the ids would clear them.
+        boolean mayRegister = identity.isKnown();
+        Map<String, String> ids = Identity.headerOf(identity.text());
         registrations.forEach(
                 (name, registration) -> {
-                    if (registration.isDue()) {
-                        attempt(name, () -> registration.attempt(inquiries::request));
+                    if (mayRegister && registration.isDue()) {
+                        attempt(name, () -> registration.attempt(inquiries::request, ids));
                     }
                 });
         if (dialects.installed().map(Dialect::awaitsRepair).orElse(true)) {
@@ -230,6 +238,7 @@ public final class Recovery {
             return;
         }
         Call call = Call.inDoubt(branch).as(decision.get().operation());
+        call.body().remove("use"); // the outcome is that of the branch's own use
         if (!isReservation) {
             count(call, protocol.finish(call), decision.get());
         } else if (endingReservations.size() < MOST_RESERVATIONS

@@ -73,7 +73,9 @@ final class Registration {
     }
 
     /** `send` sends a request to a coordinator, unless that one is known to be silent. */
-    void attempt(BiFunction<String, Supplier<Requests.Response>, Requests.Response> send) {
+    void attempt(
+            BiFunction<String, Supplier<Requests.Response>, Requests.Response> send,
+            Map<String, String> headers) {
         String why = "";
         String refusal = null;
         boolean isKnown = isRegistered;
@@ -81,7 +83,7 @@ final class Registration {
             String url =
                     coordinator + "/v1/participants/" + name + (isRegistered ? "?renew=true" : "");
             Requests.Response response =
-                    send.apply(coordinator, () -> requests.coordinator("PUT", url, Map.of(), body));
+                    send.apply(coordinator, () -> requests.register(url, headers, body));
             int status = response.status();
             if (status / 100 == 2) {
                 isRegistered = true;

@@ -42,7 +42,7 @@ public record Call(
                             + String.join("|", ORDERS)
                             + "|ballots/promise|ballots/accept))?");
 
-    /** Moves the payload out of the body. */
+    /** Moves the payload out of the body. An undo that must find its step names that there. */
     public static Call of(
             String operation,
             String xid,
@@ -51,6 +51,9 @@ public record Call(
             UnaryOperator<String> headers) {
         JsonNode payload = Json.member(body, "payload");
         body.remove("payload");
+        if (body.has("step_age") && payload.has("compensates")) {
+            body.set("undoes", payload.get("branch"));
+        }
         return new Call(operation, xid, branch, body, payload, headers);
     }
 

@@ -40,6 +40,10 @@ public final class Requests {
             Executors.newCachedThreadPool(Threads.named("concordat-http"));
 
     private static final Duration SHORT = Duration.ofSeconds(3);
+
+    /** The node may first ask the holder of the name for 3 s. */
+    private static final Duration FOR_REGISTRATION = Duration.ofSeconds(5);
+
     private static final Duration FOR_THE_BODY = Duration.ofSeconds(1);
 
     /** `body` is a JSON text, or null. */
@@ -124,6 +128,10 @@ public final class Requests {
     public Response coordinator(
             String method, String url, Map<String, String> headers, String body) {
         return await(coordinatorAsync(new Request(method, url, headers, body, SHORT)));
+    }
+
+    public Response register(String url, Map<String, String> headers, String body) {
+        return await(coordinatorAsync(new Request("PUT", url, headers, body, FOR_REGISTRATION)));
     }
 
     /** Asks another participant, which must not see the token, and waits a few seconds. */

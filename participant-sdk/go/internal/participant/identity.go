@@ -1,0 +1,121 @@
+package participant
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	DatabaseHeader  = "Concordat-Database"
+	mostIDsInHeader = 16
+	idsLifetime     = 4 * time.Second
+	probeID         = "ffffffffffffffff" // no database has it, so the leader asks for the ids with it
+)
+
+var validID = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
+// Identity keeps the ids of the service's database, and rejects requests that are meant for another database.
+type Identity struct {
+	DB  Database
+	Log *slog.Logger
+
+	mutex  sync.Mutex
+	ids    []string // nil until the database has answered
+	readAt time.Time
+}
+
+// NameDatabase adds the ids to a header, if there are any.
+func NameDatabase(header http.Header, ids string) http.Header {
+	if ids != "" {
+		header.Set(DatabaseHeader, ids)
+	}
+	return header
+}
+
+func (i *Identity) cached() []string {
+	i.mutex.Lock()
+	defer i.mutex.Unlock()
+	return i.ids
+}
+
+// Header returns the value of the header. It is empty without ids.
+func (i *Identity) Header() (value string, isKnown bool) {
+	ids := i.cached()
+	return strings.Join(ids[:min(len(ids), mostIDsInHeader)], ","), ids != nil
+}
+
+// Poll reads the ids if they are unknown or old. After an error they stay as they are.
+func (i *Identity) Poll(ctx context.Context) error {
+	if i.cached() == nil {
+		return i.refresh(ctx, 0)
+	}
+	return i.refresh(ctx, idsLifetime)
+}
+
+// Check returns an HTTPError unless the request names this database, or none.
+func (i *Identity) Check(response http.ResponseWriter, request *http.Request) error {
+	wanted := request.Header.Get(DatabaseHeader)
+	if wanted == "" || slices.Contains(i.cached(), wanted) {
+		return nil
+	}
+	theirs, own := "database "+wanted, "this database has no id"
+	if !validID.MatchString(wanted) {
+		theirs = "an invalid database id"
+	} else if wanted != probeID {
+		_ = i.refresh(context.WithoutCancel(request.Context()), time.Second) // recovery logs the errors
+	}
+	ids, isKnown := i.Header()
+	switch {
+	case !isKnown:
+		return Later(UnavailableDelay, "the database is not available")
+	case slices.Contains(i.cached(), wanted):
+		return nil
+	case ids != "":
+		own = "this is database " + ids
+	}
+	NameDatabase(response.Header(), ids)
+	return HTTPError{Status: http.StatusMisdirectedRequest, Reason: "the call is for " + theirs + ", and " + own}
+}
+
+func (i *Identity) takeTurn(maxAge time.Duration) bool {
+	i.mutex.Lock()
+	defer i.mutex.Unlock()
+	if time.Since(i.readAt) < maxAge {
+		return false
+	}
+	i.readAt = time.Now()
+	return true
+}
+
+func (i *Identity) refresh(ctx context.Context, maxAge time.Duration) error {
+	if !i.takeTurn(maxAge) {
+		return nil
+	}
+	if info := i.DB.Known(); info == nil || !info.Identity { // a migration may have run
+		if _ = i.DB.CheckDatabase(ctx); i.DB.Known() == nil {
+			return nil // the start and readiness report the problem
+		}
+	}
+	earlier, wasKnown := i.Header()
+	ids := []string{}
+	if i.DB.Known().Identity {
+		text, err := i.DB.Identify(ctx, earlier)
+		if text == "" {
+			return err
+		}
+		ids = strings.Split(text, ",")
+	} else if earlier != "" || !wasKnown {
+		i.Log.Warn("concordat: the database has no id, so coordinators cannot tell it from another: " +
+			InstallAdvice + ", and grant the rights on the new tables")
+	}
+	i.mutex.Lock()
+	defer i.mutex.Unlock()
+	i.ids = ids
+	return nil
+}
