@@ -9,7 +9,6 @@
 #include "coordinator/core/assertion_report.hpp"
 #include "coordinator/log/log_inspect.hpp"
 #include "coordinator/log/saved_state.hpp"
-#include "coordinator/log/storage/identity.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
 #include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/base/daemon/service_manager.hpp"
@@ -305,12 +304,6 @@ int save_or_restore(const concordat::app::Configuration& configuration, const Fl
     return 0;
 }
 
-bool has_log(const std::filesystem::path& data_directory) {
-    std::error_code unreadable; // the start reports that
-    return std::filesystem::exists(data_directory / concordat::log::identity_file, unreadable) ||
-           unreadable;
-}
-
 int start(Flags& flags) {
     namespace app = concordat::app;
     std::vector<std::string> warnings;
@@ -337,11 +330,8 @@ int start(Flags& flags) {
     }
     if (configuration->members.empty() && !configuration->log.peer_listen_address.empty()) {
         warnings.emplace_back("node.members: is missing, though log.peer_listen is set. A node "
-                              "with an empty data directory refuses that, because it would found a "
-                              "group alone. List the members, or remove log.peer_listen");
-        if (!flags.check_config && !has_log(configuration->data_directory)) {
-            return usage_error({warnings.back()});
-        }
+                              "with an empty data directory then founds a group alone. List the "
+                              "members, or remove log.peer_listen");
     }
     if (flags.check_config) {
         for (const std::string& warning : warnings) {

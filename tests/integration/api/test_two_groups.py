@@ -103,13 +103,6 @@ def test_a_machine_that_was_set_up_without_members_stops_only_itself(tmp_path, s
 
         peer_listen = ["--peer-listen", third.members[2].split(",")[1]]
         third.command = Node(3, int(third.url.rsplit(":", 1)[1]), 0, [], tmp_path, QUICK).command
-        refused = run(*third.command, *peer_listen)
-        assert refused.returncode == 2 and "node.members: is missing" in refused.stderr, refused
-        assert not third.data.exists()
-
-        third.start()  # with a log it is only warned
-        third.wait_until_ready()
-        third.kill()
         third.command += peer_listen
         third.start()
         wait_for_rivals(three, third, "nodes 1, 2")
