@@ -6146,7 +6146,8 @@ components:
                 effect: none
                 retryable: false
     ResolutionRefused:
-      description: The log or a participant has the other outcome (already-decided), or the group is deciding (nothing-to-settle).
+      description: The log or a participant has the other outcome (already-decided). Or the group is deciding, or no
+        participant shows the commit (nothing-to-settle).
       content:
         application/problem+json:
           schema:
@@ -6815,6 +6816,9 @@ components:
           maxItems: 64
           items:
             $ref: '#/components/schemas/NamedBranch'
+        force:
+          type: boolean
+          description: Decide whatever the participants show. The log is never overruled. The audit trail records it.
         reason:
           type: string
           minLength: 1

@@ -52,6 +52,7 @@ struct ResolveRequest {
     std::set<BranchPlace> branches{}; ///< besides those that have asked this leader
     std::string who{};
     std::string why{};
+    bool force = false; ///< decide although the participants' answers speak against it
 };
 /// Released clients know no further reasons.
 [[nodiscard]] constexpr DecisionReason reason_of_resolution(Outcome outcome) noexcept {

@@ -127,9 +127,11 @@ bool Transactions::answer_known_xid(RequestToken token, const BeginRequest& requ
     const VolatileTransaction* live = live_.find(xid);
     const TransactionRecord* record = state_.find(xid);
     if (live != nullptr || record != nullptr) {
-        // A tombstone has no digest: whatever was meant by this xid is aborted.
+        // A tombstone has no digest: whatever was meant by this xid is aborted. A resolved commit
+        // has none either, but nobody knows which request it has committed.
         const Digest& digest = record != nullptr ? record->begin.digest : live->begin.digest;
-        const bool tombstone = record != nullptr && digest.empty();
+        const bool tombstone =
+            record != nullptr && digest.empty() && record->state != TransactionState::committed;
         attach_begin(token, request, xid, tombstone || digest == request.digest,
                      RejectCode::xid_reused);
         return true;

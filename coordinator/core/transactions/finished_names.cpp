@@ -35,7 +35,7 @@ std::uint64_t hash_of(FinishedNames::Kind kind, std::string_view name) noexcept 
     return std::max<std::uint64_t>(hash, 1);
 }
 
-/// 0 belongs to any request.
+/// 0: the request is not known. Then an abort belongs to any request, and a commit to none.
 std::uint64_t bits_of(const std::string& digest) noexcept {
     std::uint64_t bits = 0;
     for (std::size_t i = 0; i < std::min<std::size_t>(digest.size(), 4); ++i) {
@@ -131,9 +131,11 @@ std::optional<FinishedNames::Found> FinishedNames::find(Kind kind, std::string_v
             continue;
         }
         const std::uint64_t known = entry.ending >> digest_bit;
-        const bool same =
-            known == 0 || known == bits_of(digest.value) || known == bits_of(digest.text);
-        return Found{unpack(entry), same};
+        const Ending ending = unpack(entry);
+        const bool same = known == 0
+                              ? ending.outcome == Outcome::aborted || digest.empty()
+                              : known == bits_of(digest.value) || known == bits_of(digest.text);
+        return Found{ending, same};
     }
     return std::nullopt;
 }

@@ -1,6 +1,7 @@
 #include "coordinator/core/transactions/resolutions.hpp"
 
 #include "coordinator/core/transactions/refusals.hpp"
+#include "coordinator/core/transactions/saga/plan.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -13,6 +14,29 @@ constexpr std::size_t most_resolutions = 16;
 /// Branches that are read-only, prepared or silent show no outcome.
 constexpr std::size_t numbers_without_outcome = 8;
 constexpr Duration longest_question = std::chrono::seconds{3};
+
+/// A saga may have branches with both outcomes. Then only an undo speaks against one of them.
+std::optional<Rejected> contradiction_of(Outcome wanted,
+                                         const std::map<Outcome, BranchPlace>& witnesses) {
+    const Outcome other = wanted == Outcome::aborted ? Outcome::committed : Outcome::aborted;
+    const auto found = witnesses.find(other);
+    if (found == witnesses.end()) {
+        return std::nullopt;
+    }
+    const BranchPlace& place = found->second;
+    const std::string where = " at participant '" + place.participant.value() + "'";
+    if (const StepRun run = step_run_of(place.branch); run.undo) {
+        return rejected(RejectCode::already_decided,
+                        "step " + std::to_string(run.step) + " has an undo" + where);
+    }
+    if (witnesses.contains(wanted)) {
+        return std::nullopt;
+    }
+    return rejected(RejectCode::already_decided,
+                    "branch " + std::to_string(place.branch.value()) + " is " +
+                        std::string(name_of(other)) + where +
+                        ". If it is a saga's step without hold, check the saga and use --force");
+}
 
 } // namespace
 
@@ -54,17 +78,31 @@ void Resolutions::ask(Job& job) {
     const std::size_t end = std::min(job.known_below + numbers_without_outcome,
                                      std::max(options_.max_branches, max_steps));
     for (; job.asked_below < end; ++job.asked_below) {
-        const BranchNumber number{static_cast<std::uint16_t>(job.asked_below)};
-        for (const auto& [name, definition] : state_.registry().participants()) {
-            if (!definition->plain && !job.reply.silent.contains(name) &&
-                !call(job, {name, number}, Operation::learn)) {
-                job.reply.silent.insert(name);
-            }
-        }
+        ask_all(job, BranchNumber{static_cast<std::uint16_t>(job.asked_below)});
     }
     if (job.calls.empty()) {
         decide(job);
     }
+}
+
+void Resolutions::ask_all(Job& job, BranchNumber number) {
+    for (const auto& [name, definition] : state_.registry().participants()) {
+        if (!definition->plain && !job.reply.silent.contains(name) &&
+            !call(job, {name, number}, Operation::learn)) {
+            job.reply.silent.insert(name);
+        }
+    }
+}
+
+void Resolutions::note_outcome(Job& job, const BranchPlace& place, Outcome outcome) {
+    const StepRun run = step_run_of(place.branch);
+    if (run.undo) { // even one that has failed shows that the saga has turned back
+        job.witnesses.insert_or_assign(Outcome::aborted, place);
+        return;
+    }
+    job.witnesses.emplace(outcome, place);
+    job.known_below = std::max<std::size_t>(job.known_below, place.branch.value() + 1U);
+    ask_all(job, number_of({.step = run.step, .undo = true}));
 }
 
 std::optional<Outcome> Resolutions::logged_outcome(const Xid& xid) const {
@@ -75,7 +113,18 @@ std::optional<Outcome> Resolutions::logged_outcome(const Xid& xid) const {
     return name ? std::optional{name->ending.outcome} : std::nullopt;
 }
 
-/// A saga may have branches with both outcomes. Then neither outcome is refused.
+/// Whether the log may have aborted a later use of the xid, whose first use has committed. In a
+/// saga, a committed branch is only a done step. A resolution may have ended a saga too.
+bool Resolutions::may_be_later_use(const Xid& xid) const {
+    if (const TransactionRecord* record = state_.find(xid)) {
+        return record->state == TransactionState::aborted &&
+               record->begin.protocol != Protocol::saga && !decision_of(*record).resolves;
+    }
+    const auto name = state_.transactions().names().find(FinishedNames::Kind::xid, xid.value());
+    return name && name->ending.outcome == Outcome::aborted &&
+           name->ending.protocol != Protocol::saga;
+}
+
 std::optional<Rejected> Resolutions::objection(const Job& job) const {
     const Outcome wanted = job.request.outcome;
     const bool is_witnessed = job.witnesses.contains(wanted);
@@ -86,19 +135,22 @@ std::optional<Rejected> Resolutions::objection(const Job& job) const {
             RejectCode::nothing_to_settle,
             "the group is deciding this transaction; `txn get` shows what it waits for");
     }
-    if (!job.witnesses.empty() && !is_witnessed) {
-        const auto& [outcome, place] = *job.witnesses.begin();
-        return rejected(RejectCode::already_decided,
-                        "branch " + std::to_string(place.branch.value()) + " is " +
-                            std::string(name_of(outcome)) + " at participant '" +
-                            place.participant.value() + "'");
-    }
-    // The log may have aborted a later use of the xid, whose first use has committed.
     const bool is_later_use =
-        logged == Outcome::aborted && live == nullptr && is_witnessed && job.witnesses.size() == 1;
+        is_witnessed && job.witnesses.size() == 1 && may_be_later_use(job.request.xid);
     if (logged && logged != wanted && !is_later_use) {
         return rejected(RejectCode::already_decided,
                         "the log says that it is " + std::string(name_of(*logged)));
+    }
+    if (job.request.force) {
+        return std::nullopt;
+    }
+    if (auto refusal = contradiction_of(wanted, job.witnesses)) {
+        return refusal;
+    }
+    if (wanted == Outcome::committed && !is_witnessed && !logged) {
+        return rejected(RejectCode::nothing_to_settle,
+                        "no participant shows a commit, and a branch that never prepared cannot "
+                        "commit. If you have checked that all have prepared, use --force");
     }
     return std::nullopt;
 }
@@ -110,7 +162,8 @@ void Resolutions::decide(Job& job) {
     }
     const ResolveRequest& request = job.request;
     registry_.audit(request.who, "resolve", request.xid.value(),
-                    std::string(name_of(request.outcome)) + ": " + request.why);
+                    std::string(name_of(request.outcome)) + (request.force ? " by force: " : ": ") +
+                        request.why);
     if (!logged_outcome(request.xid)) {
         std::string detail = "resolved by an operator: " + request.why;
         if (VolatileTransaction* live = live_.find(request.xid)) {
@@ -131,8 +184,8 @@ void Resolutions::decide(Job& job) {
 }
 
 void Resolutions::deliver(Job& job) {
-    if (!logged_outcome(job.request.xid)) { // a cut holds the commit back
-        turn_.after_commit([this, &job] { deliver(job); });
+    job.is_held = !logged_outcome(job.request.xid);
+    if (job.is_held) {
         return;
     }
     if (auto refusal = objection(job)) { // another decision was faster
@@ -165,6 +218,11 @@ bool Resolutions::call(Job& job, const BranchPlace& place, Operation operation) 
 }
 
 void Resolutions::take_calls(std::vector<ParticipantCall>& calls) {
+    for (auto next = jobs_.begin(); next != jobs_.end();) {
+        if (Job& job = (next++)->second; job.is_held) {
+            deliver(job); // may erase the job
+        }
+    }
     std::ranges::move(std::exchange(unsent_, {}), std::back_inserter(calls));
 }
 
@@ -181,8 +239,7 @@ void Resolutions::answered(const CallResult& result) {
             job.reply.ended.insert(job.reply.unconfirmed.extract(place));
         }
     } else if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
-        job.witnesses.emplace(decided->outcome, place);
-        job.known_below = std::max<std::size_t>(job.known_below, place.branch.value() + 1U);
+        note_outcome(job, place, decided->outcome);
     } else if (!is_done) {
         job.reply.silent.insert(place.participant);
     }

@@ -5,7 +5,8 @@
 //   ask the participants ──▶ log the decision ──▶ deliver it once ──▶ reply
 //
 // The group does not know the branches of a lost transaction. So it asks every participant about
-// each branch number, until some numbers in a row have no outcome.
+// each branch number, until some numbers in a row have no outcome. A branch with an outcome may be a
+// step of a saga, so it asks about the undo too.
 
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
@@ -43,11 +44,15 @@ private:
         std::size_t asked_below = 0; ///< a branch number, as the next
         std::size_t known_below = 0;
         bool is_proposed = false;
+        bool is_held = false; ///< a cut holds the commit back
     };
 
     [[nodiscard]] std::optional<Outcome> logged_outcome(const Xid& xid) const;
     [[nodiscard]] std::optional<Rejected> objection(const Job& job) const;
+    [[nodiscard]] bool may_be_later_use(const Xid& xid) const;
     void ask(Job& job);
+    void ask_all(Job& job, BranchNumber number);
+    void note_outcome(Job& job, const BranchPlace& place, Outcome outcome);
     void decide(Job& job);
     void deliver(Job& job);
     /// False: the participant cannot be called.

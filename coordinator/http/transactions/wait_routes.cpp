@@ -155,6 +155,8 @@ Decoded<core::ResolveRequest> decode_resolution(std::string_view body) {
                 reader.complain("must have at most " + std::to_string(most_named_branches) +
                                 " elements");
             }
+        } else if (key == "force") {
+            out.force = reader.boolean().value_or(false);
         } else if (key == "reason") {
             read_text(reader, out.why, max_reason_length);
         } else {

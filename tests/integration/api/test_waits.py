@@ -87,7 +87,7 @@ def test_wrong_bodies_are_refused(api):
         ({"reason": "lost"}, "/outcome"),
         ({"outcome": "aborted"}, "/reason"),
         ({**good, "outcome": "undecided"}, "/outcome"),
-        ({**good, "force": True}, "/force"),
+        ({**good, "force": "yes"}, "/force"),
         ({**good, "branches": ["a:1"]}, "/branches/0"),
         ({**good, "branches": [{"participant": "a"}]}, "/branches/0/branch"),
         ({**good, "branches": [{"branch": 0}]}, "/branches/0/participant"),
@@ -110,6 +110,7 @@ def test_wrong_arguments_are_refused(api):
         "x --all --abort",
         "x --commit --abort",
         "x --abort --dry-run",
+        "--all --commit --force",
         "--all --abort --branch a:1",
         *(f"x --abort --branch {branch}" for branch in ("a", "a:", ":1", "a:1x", "a:65536", "A:1")),
     ):
@@ -131,7 +132,9 @@ def test_a_wait_fails_the_status_until_it_is_resolved(group, own, make_participa
     assert row.split()[:3] == ["order-1", "other_group", f"{stock.name}:1"]
 
     stock.script("commit", answer(409, reason="no such branch"))
-    failed = concordat(own, "txn", "resolve", "order-1", "--commit", *CONSENT, code=OUTCOME_UNKNOWN)
+    assert "--force" in concordat(own, "txn", "resolve", "order-1", "--commit", *CONSENT, code=CONFLICT).stderr
+    failed = concordat(own, "txn", "resolve", "order-1", "--commit", "--force", *CONSENT, code=OUTCOME_UNKNOWN)
+    assert "committed by force: ticket 7" in own("GET", "/v1/audit").text
     assert f"{stock.name}:1 did not confirm" in failed.stderr
     assert f"{mute.name} did not say" in failed.stderr
     concordat(own, "txn", "resolve", "order-1", "--abort", *CONSENT, code=CONFLICT)
@@ -143,6 +146,27 @@ def test_a_wait_fails_the_status_until_it_is_resolved(group, own, make_participa
     assert [place["branch"] for place in json.loads(done.stdout)["ended"]] == [1, 2]
     assert concordat(own, "cluster", "status").stderr == ""
     assert own("GET", "/v1/audit").json["actions"][0]["action"] == "resolve"
+
+
+def test_a_resolved_commit_is_not_the_answer_to_a_submission(group, own, make_participant):
+    group.nodes[0].command += ["--set", "transactions.finished_retained=1"]
+    group.start()
+    stock = make_participant(group)
+    for xid in ("order-1", "order-2"):  # the second leaves only the name of the first
+        ask_as_stranger(own, xid, stock)
+        concordat(own, "txn", "resolve", xid, "--commit", "--force", *CONSENT)
+        own.problem("PUT", "/v1/transactions/order-1", 409, "xid-reused", transaction(stock))
+
+
+def test_a_done_step_does_not_commit_a_saga_that_the_log_has_aborted(group, own, make_participant):
+    group.start()
+    hotel = make_participant(group)
+    hotel.script("commit-one-phase", answer(200, outcome="aborted", reason="full"))
+    step = {"name": "hotel", "participant": hotel.name, "payload": {}, "compensation": {}}
+    own("PUT", "/v1/transactions/trip-1", {"protocol": "saga", "steps": [step]})
+    wait_until(lambda: own("GET", "/v1/transactions/trip-1").json["state"] == "aborted", "the saga has ended")
+    hotel.script("learn", answer(200, outcome="committed"), answer(200))
+    assert "the log says" in concordat(own, "txn", "resolve", "trip-1", "--commit", *CONSENT, code=CONFLICT).stderr
 
 
 def test_resolving_all_goes_on_after_a_refusal(group, own, make_participant):

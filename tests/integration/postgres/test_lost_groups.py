@@ -134,7 +134,7 @@ def test_a_branch_of_a_lost_log_waits_for_its_silent_peer(bank, tmp_path, volume
     if remedy == "peer":
         bank.serve("credit")
     else:
-        concordat(bank.node, "txn", "resolve", "pay", "--commit", *CONFIRMED)
+        concordat(bank.node, "txn", "resolve", "pay", "--commit", "--force", *CONFIRMED)
     assert bank.settled_books() == PAID
 
 

@@ -3,6 +3,8 @@
 #include "coordinator/core/levels.hpp"
 #include "tests/unit/core/one_node.hpp"
 
+#include <algorithm>
+#include <map>
 #include <utility>
 
 namespace concordat::core {
@@ -65,6 +67,24 @@ protected:
             core.call_result({call.key, call.key.branch == BranchNumber{1} ? of_second : usual});
         }
         turn();
+    }
+    /// Resolves "x" while the branches with these numbers have outcomes. Returns the refusal.
+    std::string refusal_of(Outcome wanted, const std::map<int, Outcome>& outcomes,
+                           bool force = false) {
+        calls.clear();
+        ask(ResolveRequest{.xid = Xid{"x"}, .outcome = wanted, .force = force});
+        for (; !calls.empty(); turn()) {
+            for (const ParticipantCall& call : std::exchange(calls, {})) {
+                const auto known = outcomes.find(call.key.branch.value());
+                if (known == outcomes.end() || call.key.operation != Operation::learn) {
+                    core.call_result({call.key, CallResult::Done{}});
+                } else {
+                    core.call_result({call.key, CallResult::Decided{known->second, {}}});
+                }
+            }
+        }
+        const auto* refusal = std::get_if<Rejected>(&replies.at(0).second);
+        return refusal == nullptr ? "" : refusal->detail;
     }
     [[nodiscard]] Stamp stamp() const { return core.state().stamp(); }
     [[nodiscard]] TransactionState state_of(const char* xid) const {
@@ -140,6 +160,45 @@ TEST_F(Stamps, resolve_nothing_against_a_participant_or_an_earlier_resolution) {
     EXPECT_EQ(state_of("x"), TransactionState::committed);
     EXPECT_EQ(std::get<Rejected>(resolve(Outcome::aborted, silence)).code,
               RejectCode::already_decided);
+}
+
+TEST_F(Stamps, take_an_undo_for_the_abort_of_a_lost_saga) {
+    inquire("x", foreign);
+    const std::map<int, Outcome> undone{{1, Outcome::committed}, {32'769, Outcome::committed}};
+    EXPECT_TRUE(refusal_of(Outcome::committed, undone).starts_with("step 1 has an undo"));
+    EXPECT_EQ(refusal_of(Outcome::aborted, undone), "");
+}
+
+TEST_F(Stamps, let_force_overrule_a_done_step_but_not_the_log) {
+    inquire("x", foreign);
+    const std::map<int, Outcome> done{{1, Outcome::committed}};
+    EXPECT_TRUE(refusal_of(Outcome::aborted, done).starts_with("branch 1 is committed"));
+    EXPECT_EQ(refusal_of(Outcome::aborted, done, true), "");
+    EXPECT_EQ(refusal_of(Outcome::committed, done, true), "the log says that it is aborted");
+}
+
+TEST_F(Stamps, commit_a_first_use_although_the_log_has_aborted_a_later_one) {
+    EXPECT_EQ(inquire("x", stamp()), "aborted");
+    EXPECT_EQ(refusal_of(Outcome::committed, {{1, Outcome::committed}}), "");
+}
+
+TEST_F(Stamps, log_nothing_while_a_cut_holds_a_resolution) {
+    restore();
+    submit("x");
+    pass(30s);
+    calls.clear();
+    const std::string cut = std::get<CutReply>(ask(BeginCutRequest{})).cut;
+    ask(ResolveRequest{.xid = Xid{"x"}, .outcome = Outcome::committed, .force = true});
+    answer_all();
+    ASSERT_TRUE(step()) << "the audit trail";
+    ASSERT_FALSE(step());
+    EXPECT_EQ(state_of("x"), TransactionState::active);
+    ask(EndCutRequest{cut});
+    answer_all();
+    turn();
+    EXPECT_TRUE(std::ranges::any_of(replies, [](const auto& reply) {
+        return std::holds_alternative<ResolveReply>(reply.second);
+    }));
 }
 
 TEST_F(Stamps, keep_a_restored_group_from_a_service_until_it_renews) {
