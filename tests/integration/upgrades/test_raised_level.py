@@ -34,7 +34,7 @@ def wait_for_commits(customers):
 
 def go_up_back_and_up(shop, customers, earlier):
     group = shop.cluster
-    first, _, last = group.nodes
+    first, second, last = group.nodes
     for node in group.nodes:
         change(group, node, program("concordatd"))
         wait_for_commits(customers)
@@ -44,8 +44,11 @@ def go_up_back_and_up(shop, customers, earlier):
         command += ["--reason", "backup"]
         wait_until(lambda run=command: subprocess.run(run, timeout=60, check=False).returncode == 0, f"{verb} works")
     customers.resume()
-    change(group, last, earlier)
-    wait_for_commits(customers)
+    for node in group.nodes:
+        change(group, node, earlier)
+        wait_for_commits(customers)
+    for node in (first, second):
+        change(group, node, program("concordatd"))
     assert raise_level(first).status != 200
     assert call("GET", f"{first.url}/v1/cluster").json["level"] == 5
     change(group, last, program("concordatd"))
