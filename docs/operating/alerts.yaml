@@ -32,7 +32,7 @@ groups:
           summary: A branch at a service has had no outcome for five minutes, and keeps its locks
       - alert: ConcordatTransactionsNeedAttention
         expr: max by (job, group) (concordat_transactions_needing_attention) > 0
-        for: 5m
+        for: 0m
         labels: {severity: warning}
         annotations:
           summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits

@@ -43,7 +43,7 @@ spec:
             runbook_url: {{ $runbook }}#concordatbranchindoubt
         - alert: ConcordatTransactionsNeedAttention
           expr: max by (job, group) (concordat_transactions_needing_attention{{ $job }}) > 0
-          for: 5m
+          for: 0m
           labels: {severity: warning}
           annotations:
             summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits

@@ -55,7 +55,7 @@ struct RecoveryOptions {
     std::chrono::milliseconds call_timeout{1000};
     std::chrono::milliseconds alarm_age{60000};
     std::size_t batch = 256; ///< branches per look; looks follow at once while there are more
-    /// Where to inquire when the PREPARE named no coordinators.
+    /// Where to inquire if the PREPARE named no nodes, and after those that it named with a stamp.
     std::vector<std::string> coordinators{};
     /// Sent with inquiries as `Authorization: Bearer`; empty = none.
     std::string bearer_token{};
