@@ -5,8 +5,8 @@
 //   ask the participants ──▶ log the decision ──▶ deliver it once ──▶ reply
 //
 // The group does not know the branches of a lost transaction. So it asks every participant about
-// each branch number, until some numbers in a row have no outcome. A branch with an outcome may be a
-// step of a saga, so it asks about the undo too.
+// each branch number, until some numbers in a row have no outcome. A branch with an outcome may be
+// a step of a saga, so it asks about the undo too.
 
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
