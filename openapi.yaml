@@ -2945,9 +2945,15 @@ paths:
         in: query
         description: 'true: a running service checks that the group still knows it. A known name stays as it is (204). A name whose
           removal is in the audit trail is refused (404). Any other name is registered (200). A restored group that awaits the
-          service takes its base_url, and stops waiting.'
+          service takes its base_url, and stops waiting. So does a group that gives the name to its database.'
         schema:
           type: boolean
+      - name: Concordat-Database
+        in: header
+        description: The ids of the service's database, separated by commas. From level 6, another database keeps the name (409)
+          if it is pinned or answers at the registered URL. A registration without ids clears an id that is not pinned.
+        schema:
+          type: string
       requestBody:
         required: true
         content:
@@ -2987,7 +2993,7 @@ paths:
                     call_timeout: 10s
                     max_concurrent_calls: 64
         '204':
-          description: With renew, the name is registered already. Nothing has changed.
+          description: With renew, the name is registered already.
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -5629,8 +5635,8 @@ components:
     IdempotencyKey:
       name: Idempotency-Key
       in: header
-      description: The same key and the same body give the same transaction. A request that is repeated within
-        24 hours is never carried out a second time. A key that another caller has used is refused.
+      description: The same key and the same body give the same transaction. The metric concordat_xid_memory_seconds says
+        for how long the group remembers a key. A key that another caller has used is refused.
       schema:
         type: string
         minLength: 1
@@ -6096,7 +6102,7 @@ components:
                 effect: none
                 retryable: false
     ParticipantInUse:
-      description: Unfinished transactions name the participant.
+      description: Unfinished transactions name the participant, or its name belongs to another database.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -6113,6 +6119,14 @@ components:
                 code: participant-in-use
                 effect: none
                 retryable: true
+            database:
+              value:
+                type: urn:concordat:problem:database-mismatch
+                title: The name belongs to another database
+                status: 409
+                code: database-mismatch
+                effect: none
+                retryable: false
     NothingToSettle:
       description: The step cannot be settled or answered so.
       content:
@@ -6756,13 +6770,19 @@ components:
       properties:
         cause:
           type: string
-          description: Today other_group, unknown_history, unproven_abort, unproven_undo or awaited_service; later versions may send others.
+          description: Today other_group, unknown_history, unproven_abort, unproven_undo, awaited_service, other_database
+            or second_database; later versions may send others.
           x-known-values:
           - other_group
           - unknown_history
           - unproven_abort
           - unproven_undo
           - awaited_service
+          - other_database
+          - second_database
+        database:
+          type: string
+          description: The id of the database that is expected.
         xid:
           $ref: '#/components/schemas/Xid'
         participant:
@@ -7234,6 +7254,10 @@ components:
           type: string
           description: Expected certificate name; the URL's host when absent.
           maxLength: 253
+        database:
+          type: string
+          description: Pins the name to the database with this id; any removes the pin. It needs level 6 and the role operator.
+          pattern: ^([0-9a-f]{16}|any)$
         call_timeout:
           $ref: '#/components/schemas/Duration'
           description: 10s when absent, at most 10m.
@@ -7409,6 +7433,12 @@ components:
           items:
             type: string
           description: What is valid in plain but probably not meant, for people to read. Absent if there is nothing.
+        database:
+          type: string
+          description: The id of the database that gets its new branches. Absent if the service has sent none.
+        pinned:
+          type: boolean
+          description: An operator has chosen the database.
         awaited:
           type: boolean
           description: A restored group neither calls nor answers it until it registers, renews or is resumed. Absent otherwise.
@@ -8436,7 +8466,8 @@ components:
       description: What went wrong, for programs; see docs/reference/errors.md. Today invalid-request,
         unauthenticated, forbidden, route-not-found, transaction-not-found, participant-not-found, method-not-allowed,
         request-timeout, already-decided, registration-closed, participant-in-use, nothing-to-settle, steps-differ,
-        lock-taken, lock-deadlock, lock-lost, participant-paused, participant-behind, cut-busy, cut-broken, misdirected, transfer-refused, member-refused,
+        lock-taken, lock-deadlock, lock-lost, participant-paused, participant-behind, cut-busy, cut-broken, misdirected,
+        database-mismatch, transfer-refused, member-refused,
         xid-closed, session-ended, claim-ended, already-exists, payload-too-large, unsupported-media-type, idempotency-key-reused, xid-reused, step-reused,
         claim-reused, unknown-participant,
         too-many-branches, header-too-large, internal-error, overloaded, no-leader, no-quorum, not-ready or
@@ -8463,6 +8494,7 @@ components:
       - cut-busy
       - cut-broken
       - misdirected
+      - database-mismatch
       - transfer-refused
       - member-refused
       - xid-closed

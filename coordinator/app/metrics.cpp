@@ -140,6 +140,12 @@ void add_transactions(Exposition& out, const core::CoordinatorFigures& figures) 
     out.gauge("concordat_transactions_needing_attention",
               "Unfinished transactions older than transactions.attention_after, and long waits.",
               figures.needing_attention);
+    out.family("concordat_xid_memory_seconds",
+               "How far back the group recognises a repeated request; +Inf until it forgets one.",
+               prometheus::MetricType::Gauge);
+    out.value(figures.xid_memory ? std::chrono::duration<double>(*figures.xid_memory).count()
+                                 : std::numeric_limits<double>::infinity(),
+              {});
     add_saga_steps(out, figures);
     out.gauge("concordat_sessions", "Open sessions.", figures.sessions);
     out.family("concordat_claims", "Claims of locks, held or waiting.",

@@ -186,6 +186,9 @@ std::string participant_body(const ParticipantArguments& arguments) {
     if (!arguments.tls_name.empty()) {
         body["tls_name"] = arguments.tls_name;
     }
+    if (!arguments.database.empty()) {
+        body["database"] = arguments.database;
+    }
     if (!arguments.call_timeout.empty()) {
         body["call_timeout"] = arguments.call_timeout;
     }
@@ -353,6 +356,7 @@ void print_participants(const std::string& body, bool json) {
     }
     std::vector<std::string> paused{"PAUSED"};
     std::vector<std::string> awaited{"AWAITED"};
+    std::vector<std::string> databases{"DATABASE"};
     std::vector<std::string> lost{"LOST COMMITS"};
     for (const Json& item : participants) {
         Row& row =
@@ -366,6 +370,7 @@ void print_participants(const std::string& body, bool json) {
         }
         paused.emplace_back(flag(item, "paused") ? "yes" : "");
         awaited.emplace_back(flag(item, "awaited") ? "yes" : "");
+        databases.push_back(cell(item, "database") + (flag(item, "pinned") ? " (pinned)" : ""));
         lost.push_back(cell(health, "lost"));
         for (const Json& warning : items(item, "warnings")) {
             fmt::print(stderr, "concordat: warning: {}: {}\n", cell(item, "name"),
@@ -375,6 +380,7 @@ void print_participants(const std::string& body, bool json) {
     add_column_if_used(rows, paused);
     add_column_if_used(rows, awaited);
     add_column_if_used(rows, lost);
+    add_column_if_used(rows, databases);
     fmt::print("{}", format_table(rows));
 }
 

@@ -46,6 +46,7 @@ struct ParticipantArguments {
     std::optional<std::uint32_t> max_concurrent_calls;
     std::map<std::string, std::string> metadata{}; ///< keys, and their headers
     std::string plain{};                           ///< JSON text; empty: it keeps the contract
+    std::string database{};
 };
 [[nodiscard]] std::string participant_body(const ParticipantArguments& arguments);
 /// {"reason": …} with further members given as JSON text.

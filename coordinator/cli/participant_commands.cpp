@@ -38,6 +38,10 @@ void add_set(CommandLine& line, CLI::App& group) {
                     "KEY=HEADER: it gets that metadata of a transaction in that header; repeat")
         ->take_all()
         ->allow_extra_args(false);
+    command
+        .add_option("--database", arguments->definition.database,
+                    "Pin the name to the database with this id; any removes the pin")
+        ->check(not_empty);
     command.add_option("--plain", arguments->plain_file,
                        "JSON file with the functions of a plain service; - is standard input");
     line.on(command, [arguments](Session& session) {

@@ -20,6 +20,7 @@ concordat_add_library(
         memory_budget.cpp
         random.cpp
         registry.cpp
+        registry_databases.cpp
         registry_table.cpp
         replicated_state.cpp
         turn.cpp
@@ -47,6 +48,7 @@ concordat_add_library(
         transactions/saga/answer_requests.cpp
         transactions/saga/delays.cpp
         transactions/saga/driver.cpp
+        transactions/saga/earlier_uses.cpp
         transactions/saga/step_results.cpp
         transactions/saga/memory.cpp
         transactions/saga/notes.cpp
@@ -68,6 +70,7 @@ concordat_add_library(
         transactions/two_phase/plan.cpp
         transactions/two_phase/sealing.cpp
         transactions/two_phase/view.cpp
+        transactions/uses.cpp
         transactions/views.cpp
         transactions/wait_census.cpp
         transactions/wait_list.cpp

@@ -188,6 +188,9 @@ struct PutParticipantRequest {
     /// A running service checks that the group still knows it. A known name stays as it is, and the
     /// reply is an empty ParticipantsReply. A name that an operator has removed is refused.
     bool is_renewal = false;
+    std::vector<DatabaseId> databases{}; ///< all ids of the service's database
+    /// An operator pins the name to `definition.database`, or removes the pin if that is none.
+    bool sets_pin = false;
 };
 struct RemoveParticipantRequest { ///< refused while an unfinished transaction names it
     ParticipantName name;
@@ -334,6 +337,7 @@ enum class RejectCode : std::uint8_t {
     cut_busy,
     cut_broken,
     misdirected, ///< the record would be in another group
+    database_mismatch,
     forbidden,
     outcome_unknown, ///< leadership was lost between append and apply; effect unknown
 };

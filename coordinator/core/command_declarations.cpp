@@ -28,9 +28,11 @@ std::size_t of(const Step& step) {
 }
 
 std::size_t of(const BranchSpec& branch) {
-    const auto& [participant, payload, call_timeout, step, enlist_key] = branch;
+    const auto& [participant, payload, call_timeout, step, enlist_key, database, undo_database] =
+        branch;
     return sum(participant, payload, call_timeout) + (step ? of(*step) : 0) +
-           (enlist_key != 0 ? of(enlist_key) : 0);
+           (enlist_key != 0 ? of(enlist_key) : 0) + (database == DatabaseId{} ? 0 : of(database)) +
+           (undo_database == DatabaseId{} ? 0 : of(undo_database));
 }
 
 std::size_t of(const LockWish& lock) {
@@ -51,18 +53,24 @@ std::size_t of(const PlainService& service) {
 
 std::size_t of(const ParticipantDefinition& definition) {
     const auto& [base_url, tls_name, call_timeout, max_concurrent_calls, plain, metadata_headers,
-                 paused, renews, awaited] = definition;
+                 paused, renews, awaited, database, pinned] = definition;
     return sum(base_url, tls_name, call_timeout, max_concurrent_calls, metadata_headers) +
            (plain ? of(*plain) : 0) + (paused ? of(paused) : 0) +
-           (renews || awaited ? sum(renews, awaited) : 0);
+           (renews || awaited ? sum(renews, awaited) : 0) +
+           (database == DatabaseId{} ? 0 : sum(database, pinned));
+}
+
+std::size_t of(const RetentionLimits& limits) {
+    const auto& [transactions, audit_entries, names, bytes] = limits;
+    return sum(transactions, names, bytes);
 }
 
 std::size_t of(const Begin& begin) {
     const auto& [xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
-                 tracestate, metadata, created_at, capability, joined, run] = begin;
+                 tracestate, metadata, created_at, capability, joined, run, nonce] = begin;
     return sum(xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
                tracestate, metadata, created_at, capability) +
-           (joined ? of(joined) : 0) + (run == RunId{} ? 0 : of(run));
+           (joined ? of(joined) : 0) + (run == RunId{} ? 0 : of(run) + of(nonce));
 }
 
 } // namespace entry_size

@@ -69,6 +69,7 @@ std::size_t of(const LockWish& lock);
 std::size_t of(const PlainFunction& function);
 std::size_t of(const PlainService& service);
 std::size_t of(const ParticipantDefinition& definition);
+std::size_t of(const RetentionLimits& limits);
 std::size_t of(const Begin& begin);
 
 template <class Value>
@@ -132,12 +133,15 @@ struct Declaration<Decide> {
     static constexpr std::string_view name = "decide";
     static constexpr Subject subject = Subject::transactions;
     static constexpr Level level(const Decide& command) {
-        return command.run != RunId{} || command.resolves ? level_of_0_6 : first_level;
+        return command.run != RunId{} || command.resolves || command.evidence != Evidence::none
+                   ? level_of_0_6
+                   : first_level;
     }
     static std::size_t size(const Decide& command) {
-        const auto& [xid, outcome, reason, detail, without_effect, at, run, resolves] = command;
+        const auto& [xid, outcome, reason, detail, without_effect, at, run, resolves, evidence] =
+            command;
         return entry_size::sum(xid, outcome, reason, detail, without_effect, at) +
-               (level(command) == first_level ? 0 : entry_size::sum(run, resolves));
+               (level(command) == first_level ? 0 : entry_size::sum(run, resolves, evidence));
     }
 };
 
@@ -160,8 +164,8 @@ struct Declaration<LeaderEpoch> {
         return command.group == GroupId{} ? first_level : level_of_0_5;
     }
     static std::size_t size(const LeaderEpoch& command) {
-        const auto& [leader, nonce, group, keeps_run] = command;
-        return entry_size::sum(leader, nonce, group, keeps_run);
+        const auto& [leader, nonce, group, keeps_run, limits] = command;
+        return entry_size::sum(leader, nonce, group, keeps_run, limits);
     }
 };
 
@@ -235,11 +239,15 @@ struct Declaration<StepEnded> {
     static constexpr std::string_view name = "step_ended";
     static constexpr Subject subject = Subject::transactions;
     static constexpr Level level(const StepEnded& command) {
+        if (command.evidence != Evidence::none) {
+            return level_of_0_6;
+        }
         return command.for_good ? level_of_0_4 : saga_level;
     }
     static std::size_t size(const StepEnded& command) {
-        const auto& [xid, step, how, undo, run, result, at, for_good] = command;
-        return entry_size::sum(xid, step, how, undo, run, result, at, for_good);
+        const auto& [xid, step, how, undo, run, result, at, for_good, evidence] = command;
+        return entry_size::sum(xid, step, how, undo, run, result, at, for_good) +
+               (evidence == Evidence::none ? 0 : entry_size::of(evidence));
     }
 };
 
@@ -343,8 +351,8 @@ struct Declaration<RaiseLevel> {
     static constexpr Subject subject = Subject::log;
     static constexpr Level level(const RaiseLevel&) { return level_of_0_6; }
     static std::size_t size(const RaiseLevel& command) {
-        const auto& [stamp, at] = command;
-        return entry_size::sum(stamp.group, stamp.run, at);
+        const auto& [stamp, at, limits] = command;
+        return entry_size::sum(stamp.group, stamp.run, at, limits);
     }
 };
 

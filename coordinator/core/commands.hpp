@@ -76,6 +76,9 @@ struct BranchSpec {
     /// A hash of the Idempotency-Key with which it was enlisted; 0: none. Only the leader reads it,
     /// so nodes that overlook it reach the same decisions.
     std::uint64_t enlist_key = 0;
+    /// It had the participant's name when the branch was accepted, and no other may answer.
+    DatabaseId database{};
+    DatabaseId undo_database{};
 };
 
 using Metadata = std::map<std::string, std::string>;
@@ -101,9 +104,17 @@ struct Begin {
     std::string tracestate;      ///< the same
     Metadata metadata;
     WallTime created_at;
-    std::string capability; ///< quorum 3PC and cooperative termination: secret for peers
-    bool joined = false;    ///< an interactive saga to which participants add their own steps
-    RunId run{};            ///< of the stamp that its branches get
+    std::string capability;  ///< quorum 3PC and cooperative termination: secret for peers
+    bool joined = false;     ///< an interactive saga to which participants add their own steps
+    RunId run{};             ///< of the stamp that its branches get
+    std::uint64_t nonce = 0; ///< see Use
+};
+
+/// What participants have shown about earlier uses of an xid. It only grows.
+enum class Evidence : std::uint8_t {
+    none,
+    earlier_use,     ///< a branch has the work of another use, which may have committed
+    never_committed, ///< a tombstone or new work proves that no other use has committed
 };
 
 struct Enlist {
@@ -128,12 +139,24 @@ struct Decide {
     WallTime at;
     RunId run{};           ///< of a tombstone: it holds for branches with this stamp. None: for all
     bool resolves = false; ///< an operator's decision, which may commit an unknown xid
+    Evidence evidence = Evidence::none; ///< of an abort
 };
 
 /// All acknowledgements that are needed have arrived; the record may be forgotten.
 struct End {
     Xid xid;
     WallTime at;
+};
+
+/// Limits of what is kept. All nodes must forget alike, so from level_of_0_6 they take the
+/// leader's from the log. That of the audit trail is no setting.
+struct RetentionLimits {
+    /// Finished records kept for readers; of those forgotten, as many again that were aborted.
+    std::size_t finished_transactions = 50'000;
+    std::size_t audit_entries = 10'000;
+    /// Xids and idempotency keys whose outcome is still known when their record is forgotten.
+    std::size_t remembered_names = 4'000'000;
+    std::size_t finished_bytes = 64UL << 20; ///< text_bytes() of finished records
 };
 
 /// First entry of every leadership; its log index is the epoch.
@@ -145,12 +168,14 @@ struct LeaderEpoch {
     GroupId group{}; ///< only in the first LeaderEpoch of a group
     /// False: the nonce becomes the run. It matters only after RaiseLevel, so older nodes skip it.
     bool keeps_run = false;
+    std::optional<RetentionLimits> limits{}; ///< they too matter only after RaiseLevel
 };
 
 /// The group has level_of_0_6 from now on, and stamps its transactions. A second one has no effect.
 struct RaiseLevel {
     Stamp stamp; ///< its group counts only if the state has no id
     WallTime at;
+    RetentionLimits limits{};
 };
 
 /// An entry without content, appended so that reads queued before it are linearizable.
@@ -168,6 +193,8 @@ struct ParticipantDefinition {
     bool renews = false; ///< the service repeats its registration while it runs
     /// A restored group neither calls nor answers the service: it may still belong to the original.
     bool awaited = false;
+    DatabaseId database{}; ///< new branches are bound to it
+    bool pinned = false;   ///< by an operator: no other database takes the name
 
     bool operator==(const ParticipantDefinition& other) const {
         return base_url == other.base_url && tls_name == other.tls_name &&
@@ -175,7 +202,8 @@ struct ParticipantDefinition {
                max_concurrent_calls == other.max_concurrent_calls &&
                make_same_requests(plain.get(), other.plain.get()) &&
                metadata_headers == other.metadata_headers && paused == other.paused &&
-               renews == other.renews && awaited == other.awaited;
+               renews == other.renews && awaited == other.awaited && database == other.database &&
+               pinned == other.pinned;
     }
 };
 /// Shared between the registry and the calls that are under way.
@@ -234,6 +262,7 @@ struct StepEnded {
     SharedBytes result;    ///< `done`: raw JSON text, or null. `for_good`: the reason
     WallTime at;
     bool for_good = false; ///< `refused` by a plain service, and there is no other run
+    Evidence evidence = Evidence::none;
 };
 
 /// How far the calls of a plain service for one step, or for its undo, have come.

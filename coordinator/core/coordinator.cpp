@@ -131,7 +131,7 @@ void Coordinator::became_leader(Election election) {
 
 void Coordinator::propose_stamp() {
     const Stamp drawn{GroupId{capabilities_.next_number()}, RunId{capabilities_.next_number()}};
-    turn_.propose(RaiseLevel{drawn, turn_.wall()});
+    turn_.propose(RaiseLevel{drawn, turn_.wall(), options_.retention});
 }
 
 void Coordinator::raise_level(RequestToken token, RaiseLevelRequest&& request) {
@@ -306,6 +306,7 @@ void Coordinator::restore(SnapshotContent&& content) {
 Actions Coordinator::take_actions() {
     Actions actions;
     actions.calls = transactions_.take_calls(); // announces those of plain services
+    registry_.take_calls(actions.calls);
     if (turn_.leads() && turn_.may_append()) {
         transactions_.propose_late_ends();
         actions.urgency = turn_.urgency();
@@ -346,6 +347,12 @@ CoordinatorFigures Coordinator::figures() const {
     CoordinatorFigures figures = transactions_.figures();
     locks_.add_to(figures);
     figures.pending_bytes = turn_.is_serving() ? budget_.used() : 0;
+    if (const TransactionTable& table = state_.transactions(); table.names().is_full()) {
+        const WallTime since = table.names().oldest().value_or(table.complete_since());
+        if (since != WallTime{}) {
+            figures.xid_memory = std::max<Duration>(turn_.wall() - since, Duration::zero());
+        }
+    }
     figures.history = history_.history();
     figures.waiting_requests = turn_.waiting();
     return figures;

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 namespace concordat::core {
@@ -53,6 +54,8 @@ struct CoordinatorFigures {
     std::size_t queued_calls = 0;      ///< gauge: waiting for a participant's slot
     std::size_t needing_attention = 0; ///< gauge
     std::string refuses; ///< why new transactions are refused now; empty: they are not
+    /// Gauge: how long ago the oldest remembered xid ended. Nothing: none is forgotten yet.
+    std::optional<Duration> xid_memory;
     CutFigures cuts;
     std::map<ParticipantName, std::size_t> lost_commits; ///< gauge
     History history;

@@ -1,6 +1,7 @@
 #include "coordinator/core/ids.hpp"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <limits>
 
@@ -54,6 +55,55 @@ bool take_character(std::string_view& text, char expected) {
     return true;
 }
 
+/// Between the numbers of a stamp, and of a use.
+constexpr std::string_view separators = "-..";
+
+/// Each number has 16 digits. Every call has such texts, so this writes two digits at a time.
+template <std::size_t count>
+std::string hex_text(std::array<std::uint64_t, count> numbers) {
+    static constexpr auto pairs = [] {
+        std::array<std::array<char, 2>, 256> all{};
+        for (std::size_t i = 0; i < all.size(); ++i) {
+            all[i] = {hex_digits[i / 16], hex_digits[i % 16]};
+        }
+        return all;
+    }();
+    std::array<char, count*(group_id_digits + 1) - 1> text{};
+    char* out = text.data();
+    for (std::size_t i = 0; i < count; ++i) {
+        if (i > 0) {
+            *out++ = separators[i - 1];
+        }
+        for (int shift = 56; shift >= 0; shift -= 8) {
+            out = std::copy_n(pairs[numbers[i] >> shift & 0xffU].data(), 2, out);
+        }
+    }
+    return {text.data(), text.size()};
+}
+
+/// Nothing unless hex_text() makes this text.
+template <std::size_t count>
+std::optional<std::array<std::uint64_t, count>> hex_numbers(std::string_view text) {
+    if (text.size() != count * (group_id_digits + 1) - 1) {
+        return std::nullopt;
+    }
+    std::array<std::uint64_t, count> numbers{};
+    for (std::size_t i = 0; i < count; ++i) {
+        if (i > 0 && !take_character(text, separators[i - 1])) {
+            return std::nullopt;
+        }
+        for (const char c : text.substr(0, group_id_digits)) {
+            if (!is_digit(c) && (c < 'a' || c > 'f')) {
+                return std::nullopt;
+            }
+            numbers[i] =
+                numbers[i] << 4U | static_cast<unsigned>(is_digit(c) ? c - '0' : c - 'a' + 10);
+        }
+        text.remove_prefix(group_id_digits);
+    }
+    return numbers;
+}
+
 } // namespace
 
 const Xid::Shared Xid::none{};
@@ -81,34 +131,37 @@ std::optional<ParticipantName> parse_participant_name(std::string_view text) {
     return ParticipantName{std::string{text}};
 }
 
+std::string to_text(GroupId group) {
+    return hex_text<1>({group.value()});
+}
+
+std::string to_text(DatabaseId database) {
+    return hex_text<1>({database.value()});
+}
+
 std::string to_text(const Stamp& stamp) {
-    constexpr std::string_view digits = "0123456789abcdef";
-    std::string text(2 * group_id_digits + 1, '-');
-    for (std::size_t place = 0; place < group_id_digits; ++place) {
-        text[place] = digits[digit_of(stamp.group, place)];
-        text[group_id_digits + 1 + place] = digits[digit_of(GroupId{stamp.run.value()}, place)];
-    }
-    return text;
+    return hex_text<2>({stamp.group.value(), stamp.run.value()});
+}
+
+std::string to_text(const Use& use) {
+    return hex_text<4>({use.stamp.group.value(), use.stamp.run.value(), use.nonce, use.digest});
+}
+
+std::optional<DatabaseId> parse_database_id(std::string_view text) {
+    const DatabaseId id{hex_numbers<1>(text).value_or(std::array<std::uint64_t, 1>{}).front()};
+    return id == DatabaseId{} || id == impossible_database ? std::nullopt : std::optional{id};
 }
 
 std::optional<Stamp> parse_stamp(std::string_view text) {
-    if (text.size() != 2 * group_id_digits + 1) {
-        return std::nullopt;
-    }
-    std::uint64_t group = 0;
-    std::uint64_t run = 0;
-    std::from_chars(text.data(), text.data() + group_id_digits, group, 16);
-    std::from_chars(text.data() + group_id_digits + 1, text.data() + text.size(), run, 16);
-    const Stamp stamp{GroupId{group}, RunId{run}};
-    return !stamp.empty() && to_text(stamp) == text ? std::optional{stamp} : std::nullopt;
+    const auto [group, run] = hex_numbers<2>(text).value_or(std::array<std::uint64_t, 2>{});
+    return run == 0 ? std::nullopt : std::optional{Stamp{GroupId{group}, RunId{run}}};
 }
 
-std::string to_text(GroupId group) {
-    std::string text;
-    for (std::size_t place = 0; place < group_id_digits; ++place) {
-        text += hex_digits[digit_of(group, place)];
-    }
-    return text;
+std::optional<Use> parse_use(std::string_view text) {
+    return hex_numbers<4>(text).transform([](const auto& numbers) {
+        const auto [group, run, nonce, digest] = numbers;
+        return Use{{GroupId{group}, RunId{run}}, nonce, digest};
+    });
 }
 
 Xid make_server_xid(std::uint16_t group, Epoch epoch, std::uint64_t sequence) {

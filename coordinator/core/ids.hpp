@@ -64,6 +64,17 @@ struct Stamp {
     [[nodiscard]] constexpr bool empty() const noexcept { return run == RunId{}; }
     bool operator==(const Stamp&) const = default;
 };
+/// A random number that a library stores in its service's database. 0 means "none".
+using DatabaseId = StrongNumber<struct DatabaseIdTag>;
+/// No database has it, so a call that names it is refused with the ids of the one that it reaches.
+inline constexpr DatabaseId impossible_database{UINT64_MAX};
+/// One use of an xid. A group that has lost or forgotten the xid makes another of a repetition.
+struct Use {
+    Stamp stamp;
+    std::uint64_t nonce = 0;  ///< random; 0 if the leader made the xid, which nobody can repeat
+    std::uint64_t digest = 0; ///< of the whole request
+    bool operator==(const Use&) const = default;
+};
 /// Position of a branch within its transaction, from 0.
 using BranchNumber = StrongNumber<struct BranchNumberTag, std::uint16_t>;
 /// Correlates a client request with its reply; unique within one process.
@@ -120,6 +131,13 @@ inline constexpr std::size_t max_participant_name_bytes = 63;
 [[nodiscard]] std::string to_text(const Stamp& stamp);
 /// Nothing unless to_text() makes this text of a stamp that is not empty.
 [[nodiscard]] std::optional<Stamp> parse_stamp(std::string_view text);
+/// 16 hexadecimal digits.
+[[nodiscard]] std::string to_text(DatabaseId database);
+/// Nothing unless to_text() makes this text of an id that a database can have.
+[[nodiscard]] std::optional<DatabaseId> parse_database_id(std::string_view text);
+/// `GROUP-RUN.NONCE.DIGEST`. Participants store it, so its parts must keep their meaning.
+[[nodiscard]] std::string to_text(const Use& use);
+[[nodiscard]] std::optional<Use> parse_use(std::string_view text);
 /// The part of the id that server-made xids contain. Released nodes read no more than 16 bits.
 [[nodiscard]] constexpr std::uint16_t group_number(GroupId group) noexcept {
     return static_cast<std::uint16_t>(group.value());

@@ -70,7 +70,7 @@ template <class Transaction>
     return level;
 }
 [[nodiscard]] inline Level level_of_participant(const ParticipantDefinition& definition) noexcept {
-    if (definition.renews || definition.awaited) {
+    if (definition.renews || definition.awaited || definition.database != DatabaseId{}) {
         return level_of_0_6;
     }
     if (definition.paused) {

@@ -33,6 +33,7 @@ struct Peer {
     BranchNumber branch;
     ParticipantName participant;
     std::string base_url;
+    DatabaseId database{};
 };
 
 /// What a step of a saga gets beside its payload: what steps before it have answered, by name.
@@ -44,6 +45,8 @@ struct UndoInput {
     std::string step;
     BranchNumber branch; ///< as which the step was done
     SharedBytes result;
+    /// At most so old is the step. Nothing unless its record must be in the database of the undo.
+    std::optional<Duration> step_age{};
 };
 
 /// What a call of a plain service has beside its payload. The operation `commit_one_phase` calls
@@ -85,10 +88,18 @@ struct ParticipantCall {
     std::shared_ptr<const PlainInput> plain{}; ///< null: the participant keeps the contract
     Metadata metadata{};                       ///< only where the participant may want it
     GroupId group{};
-    Stamp stamp{};
+    Use use{};
+    bool tells_use = false;
+    DatabaseId database{}; ///< any other must refuse the call
     /// `learn` only: the leader asks for a promise instead, or for the acceptance of `value`.
     std::optional<Ballot> ballot{};
     std::optional<Outcome> value{};
+};
+
+/// The use that did the work of a prepared or committed branch.
+struct FirstUse {
+    Use use;
+    bool is_committed = false;
 };
 
 /// What came back, as the sender understood it.
@@ -118,6 +129,8 @@ struct CallResult {
     struct Unknown {
         std::string detail;
         std::optional<Duration> retry_after{}; ///< if the response names a pause
+        /// 421: the call has reached another database, which has these ids.
+        std::optional<std::vector<DatabaseId>> stranger{};
     };
     /// One-phase commit, seal, learn, or pre_commit that met an outcome: participants already
     /// decided.
@@ -145,7 +158,13 @@ struct CallResult {
     bool has_response = false; ///< an HTTP response came, whatever it says
     bool was_held_back =
         false; ///< by the circuit breaker: it says nothing new about the participant
+    std::optional<FirstUse> first_use{};
 };
+
+[[nodiscard]] inline bool is_from_stranger(const CallResult& result) noexcept {
+    const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
+    return unknown != nullptr && unknown->stranger;
+}
 
 /// `service` also for an answer that is no refusal.
 [[nodiscard]] inline RefusalKind kind_of_refusal(const CallResult::Answer& answer) {

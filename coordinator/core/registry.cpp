@@ -26,7 +26,10 @@ std::string change_of(const ParticipantDefinition* before, const ParticipantDefi
     const auto text_of = [](const ParticipantDefinition& definition) {
         return definition.base_url +
                (definition.tls_name.empty() ? "" : " as " + definition.tls_name) +
-               (definition.plain ? " (plain)" : "");
+               (definition.plain ? " (plain)" : "") +
+               (definition.database == DatabaseId{}
+                    ? ""
+                    : (definition.pinned ? " pinned to " : " on ") + to_text(definition.database));
     };
     return (before == nullptr ? std::string() : text_of(*before) + " -> ") + text_of(now);
 }
@@ -47,7 +50,7 @@ bool was_removed(const RegistryTable& registry, const ParticipantName& name) {
 
 } // namespace
 
-void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
+void Registry::put(RequestToken token, PutParticipantRequest&& request, const Probe* probe) {
     const ParticipantDefinition& definition = request.definition;
     const bool has_scheme =
         definition.base_url.starts_with("http://") || definition.base_url.starts_with("https://");
@@ -64,6 +67,9 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
         return;
     }
     const ParticipantDefinition* before = latest(request.name);
+    if (!choose_database(token, request, before, probe)) {
+        return;
+    }
     if (request.is_renewal && before != nullptr) {
         renew(std::move(request), *before);
         turn_.reply(token, ParticipantsReply{});
@@ -100,13 +106,16 @@ void Registry::serve(RequestToken token, PutParticipantRequest&& request) {
     acknowledge_later(token);
 }
 
-/// The log notes the first renewal. One at a restored group also says where the service is now.
+/// The log notes the first renewal. One at a restored group, or of a database that takes the name,
+/// also says where the service is now.
 void Registry::renew(PutParticipantRequest&& request, ParticipantDefinition known) {
-    if (state_.stamp().empty() || known.plain || (known.renews && !known.awaited) ||
+    const DatabaseId held = std::exchange(known.database, request.definition.database);
+    if (state_.stamp().empty() || known.plain ||
+        (known.renews && !known.awaited && held == known.database) ||
         being_removed_.contains(request.name)) {
         return;
     }
-    if (std::exchange(known.awaited, false)) {
+    if (std::exchange(known.awaited, false) || (held != DatabaseId{} && held != known.database)) {
         known.base_url = std::move(request.definition.base_url);
         audit(std::move(request.who), std::string(put_action), request.name.value(),
               change_of(state_.find_participant(request.name), known));
@@ -236,6 +245,18 @@ bool Registry::changes_requests(const PutParticipantRequest& request) const {
     const ParticipantDefinition* before = latest(request.name);
     return before != nullptr &&
            !make_same_requests(before->plain.get(), request.definition.plain.get());
+}
+
+void Registry::end_leadership() {
+    being_removed_.clear();
+    being_added_.clear();
+    unsent_.clear();
+    refusals_.clear();
+    for (const auto& [name, probe] : std::exchange(probes_, {})) {
+        for (const auto& [token, request] : probe.waiting) {
+            turn_.reject_without_leader(token);
+        }
+    }
 }
 
 bool Registry::knows(const ParticipantName& name) const {

@@ -2,20 +2,28 @@
 
 // Participants and the audit trail, as clients and operators ask for them.
 
+#include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/replicated_state.hpp"
 #include "coordinator/core/turn.hpp"
 
+#include <map>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
+#include <vector>
 
 namespace concordat::core {
+
+/// The attempt number of the calls that ask which database answers at a registered URL.
+inline constexpr std::uint32_t database_probe_attempt = 0x7FFF'FFFE;
 
 class Registry {
 public:
     Registry(Turn& turn, const ReplicatedState& state) : turn_(turn), state_(state) {}
 
-    void serve(RequestToken token, PutParticipantRequest&& request);
+    void serve(RequestToken token, PutParticipantRequest&& request) {
+        put(token, std::move(request), nullptr);
+    }
     /// Of a participant that no unfinished transaction names.
     void serve(RequestToken token, RemoveParticipantRequest&& request);
     void serve(RequestToken token, PauseRequest&& request);
@@ -36,12 +44,38 @@ public:
     [[nodiscard]] bool changes_requests(const PutParticipantRequest& request) const;
 
     void applied(const RemoveParticipant& removed) { being_removed_.erase(removed.name); }
-    void end_leadership() {
-        being_removed_.clear();
-        being_added_.clear();
-    }
+    void end_leadership();
+
+    // Which database has a name: registry_databases.cpp.
+
+    /// Binds a new branch to the databases that have its participants' names.
+    void bind(BranchSpec& branch) const;
+    void take_calls(std::vector<ParticipantCall>& calls);
+    /// Gets the answers with database_probe_attempt.
+    void answered(const CallResult& result);
+    /// Appends the names that a second database keeps asking for.
+    void list_waits(std::vector<ListedWait>& waits) const;
 
 private:
+    struct Probe {
+        SharedDefinition asked;
+        std::vector<std::pair<RequestToken, PutParticipantRequest>> waiting;
+        std::vector<DatabaseId> found;
+    };
+    struct Refusals {
+        Instant first;
+        Instant last;
+    };
+
+    /// `probe`: the one that the request has waited for, or null.
+    void put(RequestToken token, PutParticipantRequest&& request, const Probe* probe);
+    /// Sets the database of the request's definition. False: the request is refused, or waits.
+    [[nodiscard]] bool choose_database(RequestToken token, PutParticipantRequest& request,
+                                       const ParticipantDefinition* before, const Probe* probe);
+    void ask_holder(RequestToken token, PutParticipantRequest&& request,
+                    const ParticipantDefinition& holder);
+    void refuse_database(RequestToken token, const PutParticipantRequest& request,
+                         const ParticipantDefinition& holder);
     /// A registration that does not grow always has room.
     [[nodiscard]] bool has_room_for(const ParticipantName& name,
                                     const ParticipantDefinition& definition) const;
@@ -57,6 +91,9 @@ private:
         Ticket ticket = 0;
     };
     std::unordered_map<ParticipantName, Proposed> being_added_;
+    std::map<ParticipantName, Probe> probes_;
+    std::vector<ParticipantCall> unsent_;
+    std::map<ParticipantName, Refusals> refusals_;
 };
 
 } // namespace concordat::core

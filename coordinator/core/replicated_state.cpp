@@ -63,10 +63,14 @@ void ReplicatedState::follow_identity(const Command& command) {
         if (!stamp_.empty() && !elected->keeps_run) {
             stamp_.run = RunId{elected->nonce};
         }
+        if (!stamp_.empty() && elected->limits) {
+            transactions_.set_limits(*elected->limits);
+        }
     } else if (const auto* raised = std::get_if<RaiseLevel>(&command);
                raised != nullptr && stamp_.empty()) {
         stamp_ = {group_ == GroupId{} ? raised->stamp.group : group_, raised->stamp.run};
         restored_at_ = restored_ ? raised->at : WallTime{};
+        transactions_.set_limits(raised->limits);
     }
 }
 
@@ -110,6 +114,9 @@ SnapshotContent ReplicatedState::capture() const {
     content.group = group_;
     content.stamp = stamp_;
     content.restored_at = restored_at_;
+    if (!stamp_.empty()) {
+        content.limits = transactions_.limits();
+    }
     transactions_.capture(content);
     registry_.capture(content);
     locks_.capture(content);

@@ -40,7 +40,9 @@ struct SnapshotContent {
     Level level = first_level;
     GroupId group{};
     Stamp stamp{};
-    WallTime restored_at{}; ///< only with a stamp
+    WallTime restored_at{};                  ///< only with a stamp
+    std::optional<RetentionLimits> limits{}; ///< the same
+    FinishedNames::Pages plain_names{};
 };
 
 struct Restore {

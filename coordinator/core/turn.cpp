@@ -49,7 +49,7 @@ void Turn::become_leader(std::uint64_t nonce, GroupId group, bool keeps_run) {
     standing_ = Standing::elected;
     known_leader_ = options_.node;
     epoch_nonce_ = nonce;
-    propose(LeaderEpoch{options_.node, epoch_nonce_, group, keeps_run});
+    propose(LeaderEpoch{options_.node, epoch_nonce_, group, keeps_run, options_.retention});
 }
 
 bool Turn::applied(const LeaderEpoch& epoch) {

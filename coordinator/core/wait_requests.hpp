@@ -25,10 +25,13 @@ struct ListedWait {
         unproven_abort,  ///< a lost group may have committed the transaction
         unproven_undo,   ///< the same, of a saga
         awaited_service, ///< see ParticipantDefinition::awaited
+        other_database,  ///< calls reach a database that is not that of their branch
+        second_database, ///< a service is refused, because another database has its name
     };
     Cause cause = Cause::other_group;
     Xid xid{};                        ///< empty for a service
-    ParticipantName service{};        ///< awaited_service
+    ParticipantName service{};        ///< awaited_service, second_database
+    DatabaseId database{};            ///< the one that is expected
     std::string step{};               ///< unproven_undo: one whose participant is silent
     Stamp stamp{};                    ///< with which the branches ask
     std::set<BranchPlace> branches{}; ///< those that have asked, or those that are silent

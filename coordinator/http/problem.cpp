@@ -11,7 +11,7 @@ namespace {
 
 using enum ProblemCode;
 
-constexpr std::array<ProblemKind, 42> kinds{{
+constexpr std::array<ProblemKind, 43> kinds{{
     {invalid_request, "invalid-request", 400, "The request is malformed", Effect::none, false},
     {unauthenticated, "unauthenticated", 401, "Credentials are missing or wrong", Effect::none,
      false},
@@ -45,6 +45,8 @@ constexpr std::array<ProblemKind, 42> kinds{{
     {cut_busy, "cut-busy", 409, "Other cuts are under way", Effect::none, false},
     {cut_broken, "cut-broken", 409, "The cut is broken", Effect::none, false},
     {misdirected, "misdirected", 421, "The branch belongs to another group", Effect::none, false},
+    {database_mismatch, "database-mismatch", 409, "The name belongs to another database",
+     Effect::none, false},
     {transfer_refused, "transfer-refused", 409, "Leadership cannot be handed over now",
      Effect::none, true},
     {member_refused, "member-refused", 409, "The group cannot change so now", Effect::none, true},
@@ -148,6 +150,8 @@ ProblemCode code_of(core::RejectCode code) noexcept {
         return cut_broken;
     case core::RejectCode::misdirected:
         return misdirected;
+    case core::RejectCode::database_mismatch:
+        return database_mismatch;
     case core::RejectCode::forbidden:
         return forbidden;
     case core::RejectCode::outcome_unknown:

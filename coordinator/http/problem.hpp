@@ -47,6 +47,7 @@ enum class ProblemCode : std::uint8_t {
     cut_busy,
     cut_broken,
     misdirected,
+    database_mismatch,
     transfer_refused,
     member_refused,
     xid_closed,

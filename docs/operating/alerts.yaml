@@ -112,6 +112,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A node's disk has less than 500 MB left; without room it takes no new work
+      - alert: ConcordatShortMemory
+        expr: min by (job, group) (concordat_xid_memory_seconds) < 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The group forgets xids within a day
       - alert: ConcordatClocksApart
         expr: max by (job, group) (abs(concordat_clock_seconds - timestamp(concordat_clock_seconds))) > 5
         for: 5m

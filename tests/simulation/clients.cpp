@@ -43,7 +43,9 @@ void World::place_order() {
     Order order = make_order(name);
     add_locks(order.begin);
     const bool is_saga = order.begin.protocol == core::Protocol::saga;
-    if (timeline_.chance(600)) {
+    if (exempt::repetition_elsewhere.covers(stranger_ != nullptr)) {
+        order.begin.idempotency_key = name;
+    } else if (timeline_.chance(600)) {
         order.xid = core::Xid{name};
         order.begin.xid = order.xid;
     } else {
@@ -254,7 +256,11 @@ void World::repeat_something() {
     pending.kind = PendingRequest::Kind::repetition;
     pending.name = name;
     pending.xid = order.xid->value();
-    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), order.begin);
+    core::BeginRequest again = order.begin;
+    if (ledger_.sagas().must_stay(pending.xid) && timeline_.chance(300)) {
+        again.digest = "another body";
+    }
+    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), std::move(again));
 }
 
 // ---------------------------------------------------------------- questions of participants

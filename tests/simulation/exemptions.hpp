@@ -33,26 +33,29 @@ inline constexpr Exemption second_use{
     "The answer may be \"aborted\" although the first use committed"};
 /// The log may get a tombstone for a forgotten commit. The books are still checked.
 inline constexpr Exemption late_inquiry{"An inquiry that is delayed for so long records an abort"};
-/// Clients reuse an xid only with the same body, and never that of an interactive saga.
+/// Clients never reuse its xid.
 inline constexpr Exemption other_body{
-    "Another body, or an interactive saga, can get the outcomes of the first use"};
+    "An interactive transaction can get the outcomes of the first use"};
 /// Clients do not repeat it.
 inline constexpr Exemption forgotten_plain_saga{"Plain services are called again"};
 /// It may stay when the second use of its xid aborts.
 inline constexpr Exemption confirmed_hold{"A confirmed step on `hold` stays"};
-/// It counts as a sent call in the second use of an xid.
-inline constexpr Exemption refused_connection{"If that participant refuses every connection"};
-/// Each participant keeps one name, one address and one database.
-inline constexpr Exemption moved_participant{"Participants that change their address or database"};
+/// Without ids it counts as a sent call in the second use of an xid.
+inline constexpr Exemption refused_connection{"A repeated saga can undo its committed first use"};
+/// Only a participant with an id shares its address with another database.
+inline constexpr Exemption moved_participant{"Calls can reach the wrong database"};
+/// While two databases share a name, the leader makes all xids.
+inline constexpr Exemption repetition_elsewhere{
+    "A database that has taken the name since does the work again"};
 /// For a branch without a stamp, the address of a removed node leads to its own group.
 inline constexpr Exemption without_stamps{"Branches without a stamp"};
 /// Before all disks are emptied or put back, there are no sagas or locks, and the copy is at rest.
 inline constexpr Exemption unnoticed_loss{"Empty or old disks at all nodes, without a restore"};
-/// In a restored group, the deadline of a repeatable xid is not watched.
+/// The deadline of a second use is not watched, nor that of a repeatable xid in a restored group.
 inline constexpr Exemption unproven_abort{"waits until a participant shows that it may abort"};
 /// After a restore, what clients were told of lost decisions is void.
 inline constexpr Exemption lost_history{"lacks what happened after its backup"};
-/// Clients repeat lost sagas at any time, and other submissions only while all participants answer.
+/// Without ids, clients repeat lost commits only while all participants answer a restored group.
 inline constexpr Exemption repetition_after_restore{
     "Repeating a lost request can apply it in part"};
 /// Deadlines of sagas, locks and the order of steps and undos are not checked.

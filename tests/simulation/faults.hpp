@@ -32,7 +32,7 @@ enum class Course : std::uint8_t {
     /// The same as `restored_group`, with such sagas. An operator compares the books.
     plain_restored,
     /// A committed saga is forgotten and submitted again, while the participant of its step on hold
-    /// is down until after the deadline.
+    /// is down until after the deadline. In some runs the other one is too, or the body differs.
     reused_saga,
     /// The leader commits an entry that one follower lacks. It returns at once with an old copy of
     /// its disk, before the other follower knows that the entry is committed. Then a follower does.
@@ -58,6 +58,8 @@ enum class Course : std::uint8_t {
     repeated_commits,
     /// Participants no longer reach each other at the addresses that their prepares have named.
     moved_participants,
+    /// A service with an empty database shares the name and the address of a participant.
+    second_database,
 };
 
 /// Each breaks one rule of docs/internals/protocols.md, outside of the code under test: a simulator

@@ -164,11 +164,16 @@ void Ledger::decided(const std::string& xid, core::Outcome outcome, log::Index i
         }
     }
     for (const auto& [participant, its_outcome] : ends_[xid]) {
-        if (its_outcome != outcome) {
+        if (its_outcome != outcome && !may_miss_commit(xid, outcome)) {
             throw Violation("I4: the log decides that " + xid + " is " + text_of(outcome) +
                             ", and it is " + text_of(its_outcome) + " at " + participant);
         }
     }
+}
+
+bool Ledger::may_miss_commit(const std::string& xid, core::Outcome logged) const {
+    return exempt::second_use.covers(expects_repetitions_ && has_begun_again(xid) &&
+                                     logged == core::Outcome::aborted);
 }
 
 /// Q4: after PRECOMMIT only the participants may still abort.
@@ -212,7 +217,11 @@ void Ledger::ending(const core::End& end) const {
         const bool has_ended = (ends != ends_.end() && ends->second.contains(name)) ||
                                (past != past_ends_.end() && past->second.contains(name));
         const core::BranchNumber number{static_cast<std::uint16_t>(i)};
-        if (!has_ended && std::ranges::find(spared, number) == spared.end()) {
+        // A repetition that follows an earlier commit has not heard who only looks.
+        const bool has_looked =
+            record->decision->reason == core::DecisionReason::participants_terminated &&
+            record->begin.protocol == core::Protocol::two_phase && plans_.at(xid).at(name) == 0;
+        if (!has_ended && !has_looked && std::ranges::find(spared, number) == spared.end()) {
             throw Violation("C8: the commit of " + xid + " ends, and " + name + " has not got it");
         }
     }
@@ -356,7 +365,8 @@ void Ledger::ended(const std::string& xid, const std::string& participant, core:
         }
     }
     if (const auto decision = decisions_.find(xid);
-        decision != decisions_.end() && decision->second.outcome != outcome) {
+        decision != decisions_.end() && decision->second.outcome != outcome &&
+        !may_miss_commit(xid, decision->second.outcome)) {
         throw Violation("I4: " + xid + " was decided " + text_of(decision->second.outcome) +
                         " and is " + text_of(outcome) + " at " + participant);
     }

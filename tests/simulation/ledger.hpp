@@ -105,6 +105,13 @@ public:
     [[nodiscard]] bool is_forgotten(const core::Xid& xid) const {
         return decisions_.contains(xid.value()) && state_.find(xid) == nullptr;
     }
+    /// Clients repeat requests at a group that does not know that it has lost them.
+    void expect_repetitions() {
+        for (const auto& [xid, voters] : yes_votes_) {
+            past_ends_.try_emplace(xid);
+        }
+        expects_repetitions_ = true;
+    }
     /// The name was forgotten and is used by another transaction now.
     [[nodiscard]] bool has_begun_again(const std::string& xid) const {
         return past_ends_.contains(xid);
@@ -129,6 +136,8 @@ private:
     void check_nothing_is_left(const core::End& end) const;
     void check_decided(const std::string& xid, core::Outcome outcome) const;
     void check_no_late_abort(const core::Decide& decide) const;
+    /// The participants must still agree with each other.
+    [[nodiscard]] bool may_miss_commit(const std::string& xid, core::Outcome logged) const;
     void check_first_stands(const core::Xid& xid) const;
     [[nodiscard]] Amounts expected_balances() const;
 
@@ -152,6 +161,7 @@ private:
     std::size_t committed_ = 0;
     std::size_t aborted_ = 0;
     Amounts expected_; ///< by the decisions
+    bool expects_repetitions_ = false;
     bool was_restored_ = false;
 };
 

@@ -1,5 +1,6 @@
 // Groups that lack the records of branches in doubt, and addresses that move.
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/world.hpp"
 
 #include <utility>
@@ -15,12 +16,12 @@ void World::raise_level() {
 
 /// Half of the services renew, so a restored group waits for them.
 void World::renew_participants() {
-    for (const std::string name : {"alpha", "beta"}) {
-        tell_leader(core::PutParticipantRequest{
-            .name = core::ParticipantName{name},
-            .definition = {"http://" + name, "", std::chrono::seconds{1}, 8},
-            .who = name,
-            .is_renewal = true});
+    for (const auto& [key, participant] : participants_) {
+        if (participant->name() == "alpha" || participant->name() == "beta") {
+            core::PutParticipantRequest renewal = participant->registration();
+            renewal.is_renewal = true;
+            tell_leader(std::move(renewal));
+        }
     }
     timeline_.after(timeline_.between(1'000, 4'000), [this] { renew_participants(); });
 }
@@ -39,6 +40,10 @@ void World::leave_branches_in_doubt() {
 }
 
 void World::lose_history_unnoticed(bool disks_are_empty) {
+    const bool all_have_ids = timeline_.chance(700);
+    if (all_have_ids) {
+        upgrade_participants();
+    }
     only_commits_ = group_may_be_restored_ = true;
     bring_up();
     go_without_trouble();
@@ -56,7 +61,13 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     give_up_orders();
     heal_nodes();
     renew_participants();
+    if (!exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700)) {
+        ledger_.expect_repetitions();
+        repeat_submissions(false);
+    }
     for (int fault = 0; fault < 6; ++fault) {
+        registered_.clear();
+        register_participants();
         timeline_.chance(500) ? crash_participant() : cut_power_of(some_voter());
         timeline_.run_until(timeline_.now() + timeline_.pick(4'000));
     }
@@ -83,8 +94,11 @@ void World::resolve_waits() {
     });
 }
 
-/// The repetitions name a lock, which a restored group grants only after their deadlines.
 void World::repeat_lost_commits() {
+    const bool all_have_ids = timeline_.chance(700);
+    if (all_have_ids) {
+        upgrade_participants();
+    }
     only_commits_ = group_may_be_restored_ = true;
     bring_up();
     timeline_.run_until(timeline_.now() + 5'000);
@@ -92,15 +106,55 @@ void World::repeat_lost_commits() {
     core::SnapshotContent content = node(1).state().capture();
     leave_branches_in_doubt();
     restore_group(saved, std::move(content));
+    if (exempt::repetition_after_restore.covers(!all_have_ids)) {
+        heal();
+    }
+    repeat_submissions(!all_have_ids || timeline_.chance(300));
+    for (int fault = 0; all_have_ids && fault < 8; ++fault) {
+        crash_participant();
+        timeline_.run_until(timeline_.now() + timeline_.pick(3'000));
+    }
     heal();
+    come_to_rest();
+}
+
+/// A restored group grants the lock only after the deadlines.
+void World::repeat_submissions(bool with_lock) {
     for (auto& [name, order] : orders_) {
         if (order.begin.xid && order.begin.mode == core::Mode::submit) {
-            order.begin.locks = {{"stock"}};
+            order.begin.locks.assign(with_lock ? 1 : 0, {"stock"});
             order.step = Order::Step::begin;
             try_again(name);
         }
     }
+}
+
+void World::upgrade_participants() {
+    for (const auto& [name, participant] : participants_) {
+        participant->upgrade();
+    }
+}
+
+/// Both renew, so the name changes hands whenever a probe misses its holder.
+void World::share_an_address() {
+    upgrade_participants(); // exempt::moved_participant
+    bring_up();
+    participants_["stranger"] =
+        std::make_unique<Participant>(static_cast<ParticipantHost&>(*this), "alpha");
+    stranger_ = participants_["stranger"].get();
+    stranger_->upgrade();
+    renew_participants();
+    faults_on_ = true;
+    place_orders();
+    make_trouble();
+    timeline_.run_until(timeline_.now() + 20'000);
+    heal();
     come_to_rest();
+}
+
+Participant& World::reach(const std::string& name) {
+    const bool is_shared = stranger_ != nullptr && stranger_->name() == name;
+    return is_shared && timeline_.chance(500) ? *stranger_ : *participants_.at(name);
 }
 
 /// Participants ballot in vain while the group is down, and so outbid it.

@@ -187,7 +187,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
         }
     };
     const auto serve = [this, call, pass_on] {
-        participants_.at(call.participant.value())->serve(call, pass_on);
+        reach(call.participant.value()).serve(call, pass_on);
     };
     timeline_.after(delay(), serve);
     if (!is_repeated) {
@@ -207,7 +207,7 @@ void World::send(const std::string& to, std::function<void(Participant&)> action
         return;
     }
     timeline_.after(delay(), [this, to, action = std::move(action)] {
-        Participant& participant = *participants_.at(to);
+        Participant& participant = reach(to);
         if (participant.is_up()) {
             action(participant);
         }

@@ -101,6 +101,7 @@ Participant::Participant(ParticipantHost& host, std::string name)
       style_(knows_sagas_ && host.timeline().chance(500)
                  ? static_cast<BranchStyle>(host.timeline().pick(3))
                  : BranchStyle::prepared) {
+    database_.set_id(core::to_text(core::DatabaseId{1 + host.timeline().pick(UINT32_MAX)}));
     start();
     make_trouble();
 }
@@ -110,16 +111,27 @@ Participant::~Participant() {
     fibers_.drain();
 }
 
+core::PutParticipantRequest Participant::registration() const {
+    core::PutParticipantRequest request{
+        core::ParticipantName{name_}, {"http://" + name_, "", std::chrono::seconds{1}, 8}, name_};
+    if (const auto id = core::parse_database_id(database_.id()); id && knows_sagas_) {
+        request.databases = {*id};
+    }
+    return request;
+}
+
 // ---------------------------------------------------------------- requests
 
 void Participant::serve(const core::ParticipantCall& call,
                         std::function<void(core::CallResult)> answer) {
     host_.timeline().trace(static_cast<std::uint64_t>(call.key.operation) * 256 +
                            call.key.branch.value());
+    const std::string database =
+        call.database == core::DatabaseId{} ? "" : core::to_text(call.database);
     if (call.ballot) {
         const transport::OutboundRequest request = http::ballot_request(call);
         serve(
-            PeerCall{"POST", request.target, {}, request.body},
+            PeerCall{"POST", request.target, {}, request.body, database},
             [key = call.key, answer = std::move(answer)](const participant::OutboundReply& reply) {
                 answer({key, http::answer_to_ballot(reply.status, reply.body)});
             });
@@ -128,13 +140,14 @@ void Participant::serve(const core::ParticipantCall& call,
         response.status = 404;
         answer({call.key, http::answer_from(call.key.operation, response)});
     } else if (const ReplicaPtr replica = some_replica()) {
-        replica->serve(call, std::move(answer));
+        replica->serve(call, std::move(answer), database);
     } else {
         // A leader closes a step that it never reached, although an earlier use of the xid may
-        // have done it. That breaks S3 without an alarm, so here the call
+        // have done it. Without ids that breaks S3 without an alarm, so here the call
         // counts as sent. The transcript saga_reused_never_reached shows the other case.
         const bool may_be_known = exempt::refused_connection.covers(
-            host_.ledger().sagas().is_used_again(call.key.xid.value()));
+            host_.ledger().sagas().is_used_again(call.key.xid.value()) &&
+            !host_.ledger().sagas().has_ids(call.key.xid.value()));
         answer({call.key, core::CallResult::Unknown{"connection refused"}, may_be_known});
     }
 }
@@ -251,6 +264,14 @@ void Participant::start() {
     for (std::size_t number = 0; number < replicas_.size(); ++number) {
         start_replica(number);
         replicas_[number]->pause(0);
+    }
+}
+
+void Participant::pause(Milliseconds duration) {
+    for (const ReplicaPtr& replica : replicas_) {
+        if (replica) {
+            replica->pause(duration);
+        }
     }
 }
 

@@ -55,9 +55,14 @@ public:
     /// A call of a peer; no answer when the process dies.
     void serve(const PeerCall& call, PeerAnswer answer);
 
+    /// It gets the current library. Earlier ones have no `seal`, and register without an id.
+    void upgrade() noexcept { knows_sagas_ = true; }
+    [[nodiscard]] core::PutParticipantRequest registration() const;
+
     /// All processes die; the database stays.
     void crash();
     void start();
+    void pause(Milliseconds duration);
 
     [[nodiscard]] bool is_up() const;
     [[nodiscard]] const std::string& name() const noexcept { return name_; }
@@ -117,7 +122,7 @@ private:
     Fibers fibers_;
     ModelledPostgres database_;
     std::array<ReplicaPtr, 2> replicas_;
-    const bool knows_sagas_;
+    bool knows_sagas_;
     const BranchStyle style_;
     std::set<std::string> one_phase_;
     std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database

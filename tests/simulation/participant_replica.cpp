@@ -104,9 +104,11 @@ Replica::Replica(ReplicaHost& host)
     : host_(host),
       resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
-      database_check_(*resource_, [this] {
-          return std::chrono::steady_clock::time_point(std::chrono::milliseconds(host_.timeline().now()));
-      }),
+      database_check_(*resource_,
+                      [this] {
+                          return std::chrono::steady_clock::time_point(
+                              std::chrono::milliseconds(host_.timeline().now()));
+                      }),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
       recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
@@ -171,8 +173,8 @@ void Replica::run(std::function<std::function<void()>()> work, std::function<voi
 
 // ---------------------------------------------------------------- requests
 
-void Replica::serve(const core::ParticipantCall& call,
-                    std::function<void(core::CallResult)> answer, std::string database) {
+void Replica::serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer,
+                    std::string database) {
     const std::string body = wire::encode(http::branch_request(call, host_.coordinators()));
     if (call.key.operation == core::Operation::commit_one_phase) {
         host_.commits_in_one_phase(call.key.xid.value());
@@ -181,19 +183,25 @@ void Replica::serve(const core::ParticipantCall& call,
         [this, key = call.key, body, answer, epoch = call.epoch, database = std::move(database),
          before = host_.bound_to(call.key.xid.value())]() -> std::function<void()> {
             const auto refusal = database_check_.refusal_of(database);
-const wire::BranchAnswer told = refusal ? refusal->answer : deliver(key.xid.value(), key.branch.value(), body);
+            const wire::BranchAnswer told =
+                refusal ? refusal->answer : deliver(key.xid.value(), key.branch.value(), body);
             if (told.vote && key.operation == core::Operation::prepare) {
                 host_.obeyed(key.xid.value(), *told.vote, epoch, before);
             }
             if (told.vote) {
                 host_.voted(key.xid.value(), *told.vote);
             }
-            return [key, told, answer] {
-                const auto heard = wire::decode_answer(told.status, wire::encode(told));
-                if (!heard) {
+            return [key, told, answer, id = host_.database().id()] {
+                transport::Response response;
+                response.status = told.status;
+                response.body = wire::encode(told);
+                response.headers.add(wire::database_header, id);
+                if (!wire::decode_answer(told.status, response.body)) {
                     throw Violation("an answer that the contract does not allow");
                 }
-                answer({key, http::answer_from(key.operation, *heard)});
+                CallResult result{key, {}};
+                result.answer = http::answer_from(key.operation, response, &result.first_use);
+                answer(std::move(result));
             };
         },
         [key = call.key, answer] { answer({key, CallResult::Unknown{"connection reset"}}); });

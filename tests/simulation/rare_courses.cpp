@@ -33,6 +33,7 @@ core::BeginRequest saga_with_a_hold(const core::Xid& xid) {
 } // namespace
 
 void World::reuse_a_saga() {
+    upgrade_participants();
     bring_up();
     go_without_trouble();
     const core::Xid xid{"reused"};
@@ -54,8 +55,13 @@ void World::reuse_a_saga() {
     pending.kind = PendingRequest::Kind::repetition;
     pending.name = xid.value();
     pending.xid = xid.value();
-    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), order.begin);
-    timeline_.run_until(timeline_.now() + timeline_.between(4'000, 8'000));
+    core::BeginRequest again = order.begin;
+    if (timeline_.chance(300)) {
+        again.digest = "another body";
+    }
+    participants_.at("beta")->pause(timeline_.pick(8'000));
+    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), std::move(again));
+    timeline_.run_until(timeline_.now() + timeline_.between(1'000, 9'000));
     heal();
     come_to_rest();
 }

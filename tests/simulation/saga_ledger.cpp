@@ -39,6 +39,12 @@ void SagaLedger::begun(const core::Begin& begin) {
     saga.is_begun = true;
     saga.has_ended = false;
     saga.decision.reset();
+    saga.has_ids &=
+        std::ranges::count(begin.branches, core::DatabaseId{}, &core::BranchSpec::database) == 0;
+    if (saga.uses == 1) {
+        saga.digest = begin.digest;
+    }
+    saga.has_other_body = saga.digest != begin.digest;
     if (!saga.steps.empty()) {
         return; // the same request: what participants have done stays done
     }
@@ -69,6 +75,13 @@ void SagaLedger::decided(const std::string& xid, core::Outcome outcome) {
     Saga& saga = found->second;
     saga.decision = outcome;
     saga.decided_at = timeline_.now();
+    if (outcome == core::Outcome::committed && saga.has_other_body) {
+        throw Violation("S11: " + xid + " is committed with the steps of another request");
+    }
+    if (outcome == core::Outcome::aborted &&
+        exempt::second_use.covers(saga.uses > 1 && saga.must_stay())) {
+        return; // S11 guards its books
+    }
     saga.was_committed |= outcome == core::Outcome::committed;
     bool is_decisive = true;
     for (const Step& step : saga.steps) {
@@ -121,6 +134,13 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
         }
         return;
     case core::StepEnd::settled:
+        if (const Saga& saga = found->second;
+            ended.evidence == core::Evidence::earlier_use && saga.uses > 1 &&
+            (saga.was_committed || std::ranges::any_of(saga.steps, &Step::is_settled) ||
+             exempt::repetition_after_restore.covers(!saga.has_ids))) {
+            step.stays = step.has_alarm = true;
+            return;
+        }
         if (!step.may_be_settled) {
             throw Violation("S10: it counts as settled, and no operator has asked for that: " +
                             what);
@@ -159,6 +179,9 @@ void SagaLedger::check_end(const std::string& xid, const Saga& saga, const Step&
     if (saga.decision == core::Outcome::committed && !step.is_done && !step.has_looked &&
         !step.is_settled) {
         throw Violation("S2: " + xid + " ends as committed without " + name);
+    }
+    if (exempt::second_use.covers(saga.uses > 1 && saga.must_stay())) {
+        return;
     }
     if (saga.decision == core::Outcome::aborted && step.is_left()) {
         throw Violation("S3: " + xid + " ends as aborted, and " + name + " is not undone");
@@ -482,6 +505,9 @@ void SagaLedger::undone(Saga& saga, std::size_t number, const std::string& what)
     }
     if (step.is_settled && !exempt::forced_settlement.covers(step.is_forced)) {
         throw Violation("S1: it takes effect after a person has seen to it: " + what);
+    }
+    if (saga.must_stay()) {
+        throw Violation("S11: an earlier use of the xid has committed: " + what);
     }
     step.is_undone = true;
     booked_[who_undoes(step.spec).value()] -= step.amount;

@@ -64,6 +64,11 @@ public:
     void alarmed(const core::CallKey& call);
     /// Its client uses the name once more, when the group has forgotten it.
     [[nodiscard]] bool is_used_again(const std::string& xid) const;
+    /// In each use, all its steps were bound to databases.
+    [[nodiscard]] bool has_ids(const std::string& xid) const { return sagas_.at(xid).has_ids; }
+    [[nodiscard]] bool must_stay(const std::string& xid) const {
+        return knows(xid) && sagas_.at(xid).must_stay();
+    }
     /// A step on hold is prepared, or rolled back, or had nothing to change.
     void reserved(const std::string& xid, core::BranchNumber branch);
     void released(const std::string& xid) const;
@@ -104,7 +109,7 @@ public:
     }
     /// Of that: what people have to even out, because they have settled a step or one stays.
     [[nodiscard]] std::int64_t left_to_people() const;
-    /// The number of confirmed steps on hold that an abort could not release.
+    /// The number of steps that an abort has left to an earlier use.
     [[nodiscard]] std::size_t steps_that_stay() const;
 
 private:
@@ -129,8 +134,8 @@ private:
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
-        bool stays = false;       ///< on hold: see hear_of_hold()
-        bool has_alarm = false;   ///< on hold: a leader has reported that it cannot be released
+        bool stays = false;       ///< it is left to an earlier use
+        bool has_alarm = false;   ///< a leader has reported that
 
         /// There is something that must be undone when the saga is aborted.
         [[nodiscard]] bool is_left() const {
@@ -159,6 +164,12 @@ private:
         bool was_restored = false;
         Milliseconds decided_at = 0;
         bool is_left_to_people = false;
+        bool has_ids = true;
+        core::Digest digest; ///< of its first use
+        bool has_other_body = false;
+
+        /// No later use of its name may undo it.
+        [[nodiscard]] bool must_stay() const { return was_committed && has_ids; }
     };
 
     void check_ending_of_hold(const Saga& saga, const core::ParticipantCall& call) const;

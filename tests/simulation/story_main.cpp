@@ -15,7 +15,8 @@ constexpr const char* usage =
     "Courses: trouble, lost_majority, restored_group, plain_services, plain_restored,\n"
     "reused_saga, old_leader_disk, restored_everywhere, founded_beside_old_disks,\n"
     "only_voter_disk, slow_leader,\n"
-    "cuts, cuts_restored, empty_group, old_disks, repeated_commits, moved_participants\n";
+    "cuts, cuts_restored, empty_group, old_disks, repeated_commits, moved_participants,\n"
+    "second_database\n";
 
 } // namespace
 

@@ -134,6 +134,7 @@ std::optional<Course> course_named(std::string_view name) {
         {"old_disks", Course::old_disks},
         {"repeated_commits", Course::repeated_commits},
         {"moved_participants", Course::moved_participants},
+        {"second_database", Course::second_database},
     };
     const auto found = courses.find(name);
     return found == courses.end() ? std::nullopt : std::optional{found->second};

@@ -1,5 +1,6 @@
 #include "tests/simulation/world.hpp"
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/whole_state.hpp"
 
 #include <spdlog/spdlog.h>
@@ -95,6 +96,9 @@ Figures World::run(Course course) {
     case Course::moved_participants:
         move_participants();
         break;
+    case Course::second_database:
+        share_an_address();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
@@ -114,6 +118,7 @@ void World::go_through_trouble() {
     founds_with_stamps_ = timeline_.chance(750);
     timeline_.after(timeline_.pick(length_.cycles * length_.trouble), [this] { raise_level(); });
     bring_up();
+    renew_participants();
     if (plain_) {
         go_without_trouble();
     }
@@ -207,7 +212,7 @@ void World::come_to_rest() {
     }
     std::map<std::string, std::int64_t> balances;
     for (const auto& [name, participant] : participants_) {
-        balances[name] = participant->balance();
+        balances[participant->name()] += participant->balance();
     }
     for (const auto& [name, amount] : ledger_.sagas().booked()) {
         balances.try_emplace(name, amount); // plain services keep no other books
@@ -245,6 +250,7 @@ void World::watch_deadlines() {
                 [this, id, xid](const core::Reply& reply) {
                     const auto* read = std::get_if<core::TransactionReply>(&reply);
                     if (read != nullptr && read->view.state == core::TransactionState::active &&
+                        !exempt::unproven_abort.covers(ledger_.has_begun_again(xid.value())) &&
                         deadlines_.is_overdue(node(id), xid, timeline_.now())) {
                         throw Violation("overdue: " + xid.value() +
                                         " is undecided long after its deadline or an abort");
@@ -265,7 +271,6 @@ bool World::are_all_registered() const {
            std::size(participant_names) + (plain_ ? std::size(plain_names) : 0);
 }
 
-/// Once for each: see exempt::moved_participant.
 void World::register_participants() {
     std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
     if (plain_) {
@@ -280,12 +285,10 @@ void World::register_participants() {
         pending.kind = PendingRequest::Kind::registration;
         pending.name = name;
         ask(serving, std::move(pending),
-            core::PutParticipantRequest{
-                core::ParticipantName{name},
-                participants_.contains(name)
-                    ? core::ParticipantDefinition{"http://" + name, "", std::chrono::seconds{1}, 8}
-                    : plain_definition(name),
-                "simulation"});
+            participants_.contains(name)
+                ? participants_.at(name)->registration()
+                : core::PutParticipantRequest{core::ParticipantName{name}, plain_definition(name),
+                                              "simulation"});
     }
 }
 

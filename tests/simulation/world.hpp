@@ -44,7 +44,7 @@ struct Figures {
     FaultCounts faults_while_undoing; ///< a saga
     std::size_t plain_calls = 0;
     std::size_t questions = 0;       ///< that a person has answered
-    std::size_t steps_that_stay = 0; ///< on hold, confirmed by an earlier use of an aborted xid
+    std::size_t steps_that_stay = 0; ///< done by an earlier use of an aborted xid
     CutCounts cuts;
     std::size_t resumptions = 0; ///< requests for participants that were paused
     std::size_t rechecked = 0;   ///< commits, at the end of the run
@@ -161,6 +161,11 @@ private:
     void resolve_waits();
     void repeat_lost_commits();
     void move_participants();
+    void upgrade_participants();
+    void repeat_submissions(bool with_lock);
+    void share_an_address();
+    /// Who gets a request to the address of this participant.
+    [[nodiscard]] Participant& reach(const std::string& name);
     // Clients.
     void place_orders();
     void place_order();
@@ -289,8 +294,9 @@ private:
     std::size_t rechecked_ = 0;
     OtherGroup other_group_;
     bool founds_with_stamps_ = true;
-    bool only_commits_ = false;     ///< no sagas, no locks
-    bool peers_have_moved_ = false; ///< only the group knows the participants' addresses
+    bool only_commits_ = false;       ///< no sagas, no locks
+    bool peers_have_moved_ = false;   ///< only the group knows the participants' addresses
+    Participant* stranger_ = nullptr; ///< has the name and the address of another
     bool has_had_faults_ = false;
     bool clocks_jump_ = true;
     std::map<std::pair<log::Peer, log::Peer>, bool> cuts_;

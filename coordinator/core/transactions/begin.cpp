@@ -81,14 +81,14 @@ bool Transactions::answer_known_key(RequestToken token, const BeginRequest& requ
         attach_begin(token, request, *xid, same, RejectCode::idempotency_key_reused);
         return true;
     }
-    const auto remembered = state_.transactions().names().find(
+    const auto remembered = state_.transactions().find_name(
         FinishedNames::Kind::idempotency_key, request.idempotency_key, request.digest);
     if (!remembered) {
         return false;
     }
     const bool is_new_xid =
-        request.xid && !state_.transactions().names().find(FinishedNames::Kind::xid,
-                                                           request.xid->value(), request.digest);
+        request.xid && !state_.transactions().find_name(FinishedNames::Kind::xid,
+                                                        request.xid->value(), request.digest);
     if (!remembered->same_request || is_new_xid) {
         turn_.reject(token, RejectCode::idempotency_key_reused,
                      "used before with another request body");
@@ -112,7 +112,7 @@ std::optional<Xid> Transactions::remembered_xid(const Xid& key_xid, const Digest
         return key_xid;
     }
     for (const std::string_view name : {std::string_view(key_xid.value()), parts.request}) {
-        if (state_.transactions().names().find(FinishedNames::Kind::xid, name, digest)) {
+        if (state_.transactions().find_name(FinishedNames::Kind::xid, name, digest)) {
             return Xid{std::string(name)};
         }
     }
@@ -136,8 +136,8 @@ bool Transactions::answer_known_xid(RequestToken token, const BeginRequest& requ
                      RejectCode::xid_reused);
         return true;
     }
-    if (const auto remembered = state_.transactions().names().find(FinishedNames::Kind::xid,
-                                                                   xid.value(), request.digest)) {
+    if (const auto remembered = state_.transactions().find_name(FinishedNames::Kind::xid,
+                                                                xid.value(), request.digest)) {
         if (remembered->same_request) {
             answer_from_memory(token, request, xid, remembered->ending);
         } else {
@@ -321,6 +321,7 @@ std::optional<Rejected> Transactions::check_branch(const BranchSpec& branch) con
 }
 
 void Transactions::create(RequestToken token, BeginRequest&& request) {
+    const bool may_be_repetition = request.xid && !state_.stamp().empty();
     VolatileTransaction& transaction =
         live_.insert(request.xid ? std::move(*request.xid) : next_server_xid());
     Begin& begin = transaction.begin;
@@ -329,6 +330,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     begin.mode = request.mode;
     begin.joined = request.joined;
     begin.run = state_.stamp().run;
+    begin.nonce = may_be_repetition ? capabilities_.next_number() : 0;
     begin.timeout = request.timeout.value_or(options_.default_timeout);
     begin.digest = std::move(request.digest);
     begin.idempotency_key = std::move(request.idempotency_key);
@@ -347,6 +349,9 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     if (is_queued) {
         transaction.stage = Stage::queued;
         budget_.add(weight::of_locks(transaction.locks));
+    }
+    for (BranchSpec& branch : request.branches) {
+        registry_.bind(branch);
     }
     transaction.driver->begin(transaction, std::move(request.branches));
 

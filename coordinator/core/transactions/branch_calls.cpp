@@ -3,6 +3,7 @@
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
+#include "coordinator/core/transactions/uses.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -14,6 +15,8 @@ namespace {
 /// earlier one is never taken for a current one. A million attempts of one branch last 60 days.
 constexpr std::uint32_t generation_shift = 20;
 constexpr std::uint32_t attempt_mask = (1U << generation_shift) - 1;
+/// Higher attempt numbers belong to resolutions and probes.
+constexpr std::uint32_t most_generations = 2047;
 /// Of participants that come and go: all unfinished transactions are looked at each time.
 constexpr Duration return_interval = std::chrono::milliseconds{100};
 /// A participant may ask for patience, but not for ever.
@@ -58,7 +61,7 @@ const VolatileBranch* paused_step_beside(const VolatileBranch& hold) {
 } // namespace
 
 void BranchCalls::begin_leadership() {
-    ++generation_;
+    generation_ = generation_ % most_generations + 1;
     for (const auto& [name, definition] : state_.registry().participants()) {
         configure(name, *definition);
     }
@@ -201,7 +204,7 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
     call.participant = branch.spec.participant;
     call.target = definition;
     call.group = state_.group();
-    call.stamp = {state_.stamp().group, transaction.begin.run};
+    name_use(branch, state_, call);
     call.epoch = state_.epoch();
     call.protocol = transaction.begin.protocol;
     call.traceparent = transaction.begin.traceparent;
@@ -269,6 +272,11 @@ void BranchCalls::note_answer(VolatileBranch& branch, const CallResult& result) 
     CallLane& lane = *branch.lane;
     const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
     branch.heard_nothing = unknown != nullptr;
+    branch.meets_stranger = is_from_stranger(result);
+    if (branch.meets_stranger) { // its database does not come back when others get answers
+        branch.heard_nothing = false;
+        return;
+    }
     if (branch.plain && result.was_sent) {
         branch.is_throttled =
             unknown != nullptr &&

@@ -103,6 +103,7 @@ std::size_t place_of(const FinishedNames::Entries& places, std::uint64_t name) n
 void FinishedNames::remember(Kind kind, std::string_view name, const Digest& digest,
                              const Ending& ending) {
     if (most_ == 0) {
+        restore({}); // the limit may have been higher
         return;
     }
     if (pages_.empty() || pages_.back().names >= page_limit()) {
@@ -198,6 +199,7 @@ void FinishedNames::insert(Page& page, const Entry& entry) const {
     make_room(page, page.names + 1);
     Entry& place = (*page.places)[place_of(*page.places, entry.name)];
     page.names += place.name == 0 ? 1 : 0;
+    page.first_second = std::min(page.first_second, static_cast<std::uint32_t>(entry.ending));
     place = entry;
 }
 

@@ -52,6 +52,8 @@ public:
     /// wrong.
     explicit FinishedNames(std::size_t most) : most_(most) {}
 
+    void set_limit(std::size_t most) noexcept { most_ = most; }
+
     /// An empty digest belongs to any request.
     void remember(Kind kind, std::string_view name, const Digest& digest, const Ending& ending);
     [[nodiscard]] std::optional<Found> find(Kind kind, std::string_view name,
@@ -59,6 +61,12 @@ public:
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
     /// Older names may have been dropped.
     [[nodiscard]] bool is_full() const noexcept { return size_ >= most_; }
+    /// When the transaction of the oldest name ended.
+    [[nodiscard]] std::optional<WallTime> oldest() const noexcept {
+        return pages_.empty()
+                   ? std::nullopt
+                   : std::optional{WallTime{std::chrono::seconds{pages_.front().first_second}}};
+    }
 
     /// Shares all but the newest page, which is copied.
     [[nodiscard]] Pages capture() const;
@@ -69,6 +77,7 @@ private:
     struct Page {
         std::shared_ptr<Entries> places = std::make_shared<Entries>();
         std::size_t names = 0;
+        std::uint32_t first_second = UINT32_MAX;
     };
 
     [[nodiscard]] std::size_t page_limit() const noexcept;

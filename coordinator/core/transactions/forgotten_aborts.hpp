@@ -29,6 +29,11 @@ public:
     ForgottenAborts(std::size_t most, std::size_t most_text_bytes)
         : most_(most), most_text_bytes_(most_text_bytes) {}
 
+    void set_limits(std::size_t most, std::size_t most_text_bytes) noexcept {
+        most_ = most;
+        most_text_bytes_ = most_text_bytes;
+    }
+
     void remember(Record aborted);
     /// The xid is used anew.
     void drop(const Xid& xid);

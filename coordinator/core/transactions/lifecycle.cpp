@@ -88,6 +88,7 @@ VolatileTransaction& Lifecycle::take_over(const TransactionRecord& record, Drive
     VolatileTransaction& transaction = live_.insert(begin.xid, std::max(age, Duration::zero()));
     transaction.begin = begin;
     transaction.driver = &driver;
+    transaction.evidence = record.evidence;
     live_.keep(transaction, weight::of_transaction(begin));
     transaction.begin.branches.clear();
     transaction.begin.branches.shrink_to_fit();
@@ -132,6 +133,9 @@ void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& deci
     CONCORDAT_ASSERT(!transaction.decision_proposed);
     transaction.decision_proposed = true;
     transaction.proposed_outcome = decision.outcome;
+    if (decision.outcome == Outcome::aborted) {
+        decision.evidence = transaction.evidence;
+    }
     if (waits_for_cut(transaction, decision)) {
         held_commits_.emplace_back(transaction.xid, std::move(decision));
     } else {

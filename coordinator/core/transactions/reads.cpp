@@ -14,7 +14,7 @@ const TransactionRecord* Transactions::find_or_remember(const Xid& xid) {
         return record;
     }
     const TransactionTable& known = state_.transactions();
-    const auto remembered = known.names().find(FinishedNames::Kind::xid, xid.value());
+    const auto remembered = known.find_name(FinishedNames::Kind::xid, xid.value());
     if (!remembered) {
         return nullptr;
     }

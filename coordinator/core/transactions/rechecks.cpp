@@ -39,15 +39,17 @@ bool is_commit(const TransactionRecord& record) {
            record.state == TransactionState::committed;
 }
 
-/// The branches of a transaction that the participant must have, or will have, as committed.
+/// The branches of a transaction that the participant must have, or will have, as committed. An
+/// unfinished saga relies on the steps that are done, whatever its outcome will be.
 std::vector<CommittedBranch> commits_at(const ParticipantName& participant,
                                         const TransactionRecord& record, WallTime now) {
     const Begin& begin = record.begin;
     std::vector<CommittedBranch> commits;
-    if (!is_commit(record) || now - begin.created_at >= max_recheck_age) {
+    const bool is_running_saga = !record.steps.empty() && !is_finished(record.state);
+    if (!(is_commit(record) || is_running_saga) || now - begin.created_at >= max_recheck_age) {
         return commits;
     }
-    const Decide& decision = decision_of(record);
+    const WallTime at = record.decision ? record.decision->at : begin.created_at;
     for (std::size_t i = 0; i < begin.branches.size(); ++i) {
         const BranchSpec& branch = begin.branches[i];
         const BranchNumber number{static_cast<std::uint16_t>(i)};
@@ -56,12 +58,12 @@ std::vector<CommittedBranch> commits_at(const ParticipantName& participant,
         }
         if (!branch.step) {
             if (is_one_phase(begin.mode, begin.branches.size()) ||
-                std::ranges::count(decision.without_effect, number) == 0) {
-                commits.push_back({begin.xid, number, {}, decision.at});
+                std::ranges::count(decision_of(record).without_effect, number) == 0) {
+                commits.push_back({begin.xid, number, {}, at});
             }
         } else if (record.steps[i].how == StepEnd::done && !branch.step->is_plain()) {
             commits.push_back({begin.xid, number_of({number.value(), false, record.steps[i].run}),
-                               branch.step->name, decision.at});
+                               branch.step->name, at});
         }
     }
     return commits;
@@ -217,8 +219,8 @@ void Rechecks::add_probes(const ParticipantName& participant, const TransactionR
         const bool was_prepared = record.steps.empty()
                                       ? !is_one_phase(begin.mode, begin.branches.size())
                                       : begin.branches[step_run_of(commit.branch).step].step->hold;
-        probes.push_back(
-            {std::move(commit), wants_metadata ? begin.metadata : Metadata{}, was_prepared});
+        probes.push_back({std::move(commit), wants_metadata ? begin.metadata : Metadata{},
+                          was_prepared, !is_commit(record)});
     }
 }
 
@@ -249,6 +251,7 @@ void Rechecks::send(const ParticipantName& participant, Work& work,
         call.participant = participant;
         call.target = known->second;
         call.metadata = work.waiting.front().metadata;
+        call.database = known->second->database;
         call.group = state_.group();
         call.epoch = state_.epoch();
         call.timeout = known->second->call_timeout;
@@ -268,11 +271,12 @@ void Rechecks::answered(const CallResult& result) {
     Work& work = work_.at(sent.participant);
     --work.in_flight;
     calls_.return_slot(calls_.lane(sent.participant));
-    if (sent.recheck != work.recheck || follow_up(sent.probe, work, result)) {
+    const bool is_undone = sent.probe.may_be_undone && tells_of_abort(result);
+    if (sent.recheck != work.recheck || (!is_undone && follow_up(sent.probe, work, result))) {
         return;
     }
-    const bool is_lost = std::holds_alternative<CallResult::Refused>(result.answer);
-    if (!is_lost && !acknowledges_commit(result)) {
+    const bool is_lost = !is_undone && std::holds_alternative<CallResult::Refused>(result.answer);
+    if (!is_lost && !is_undone && !acknowledges_commit(result)) {
         try_again(std::move(sent), work, result);
     } else if (work.recheck != 0) {
         RecheckReply& progress = reports_.at(sent.participant).progress;

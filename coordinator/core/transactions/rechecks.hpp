@@ -49,8 +49,9 @@ private:
     using BranchName = std::pair<Xid, BranchNumber>;
     struct Probe {
         CommittedBranch commit;
-        Metadata metadata;         ///< a gateway may route by its headers
-        bool was_prepared = false; ///< so its participant serves COMMIT
+        Metadata metadata;          ///< a gateway may route by its headers
+        bool was_prepared = false;  ///< so its participant serves COMMIT
+        bool may_be_undone = false; ///< before the probe arrives
         Operation operation = Operation::learn;
         int failures = 0; ///< a spot check gives up, and a recheck does not
     };

@@ -100,6 +100,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
         return;
     }
     if (turn_.has_room(token)) {
+        registry_.bind(request.branch);
         transaction->driver->enlist(*transaction, std::move(request.branch));
         answer_later(token, transaction->xid, transaction->branches.back().branch);
     }

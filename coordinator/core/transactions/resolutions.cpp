@@ -43,7 +43,7 @@ std::optional<Rejected> contradiction_of(Outcome wanted,
 void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
     const Xid xid = request.xid;
     const auto* asking = waits_.branches_of(xid);
-    const VolatileTransaction* live = live_.find(xid);
+    VolatileTransaction* live = live_.find(xid);
     if (state_.stamp().empty()) {
         turn_.reject(token, RejectCode::invalid_request,
                      "a resolution needs level 6: run `concordat cluster raise-level` first", xid);
@@ -56,6 +56,11 @@ void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
     }
     if (is_running(xid) || jobs_.size() >= most_resolutions) {
         turn_.reply(token, overloaded(Limit::requests, "other resolutions are running"));
+        return;
+    }
+    if (live != nullptr && live->stage != Stage::sealing &&
+        std::ranges::any_of(live->branches, &VolatileBranch::waits_for_database)) {
+        reroute(token, std::move(request), *live);
         return;
     }
     if (asking != nullptr) {
@@ -72,6 +77,56 @@ void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
         job.known_below = std::max<std::size_t>(job.known_below, place.branch.value() + 1U);
     }
     ask(job);
+}
+
+/// A transaction that waits for a database has no lost outcome. The operator only says that the
+/// database which answers now has taken its place.
+void Resolutions::reroute(RequestToken token, ResolveRequest&& request, VolatileTransaction& live) {
+    const Outcome possible = live.decision_proposed    ? live.proposed_outcome
+                             : live.precommit_proposed ? Outcome::committed
+                                                       : Outcome::aborted;
+    const std::string outcome(name_of(possible));
+    if (request.outcome != possible) {
+        turn_.reject(token, RejectCode::already_decided,
+                     "without its database the transaction can only be " + outcome, live.xid);
+        return;
+    }
+    if (!request.force) {
+        turn_.reject(
+            token, RejectCode::nothing_to_settle,
+            "its calls would go to another database. If that has taken over the data, use --force",
+            live.xid);
+        return;
+    }
+    registry_.audit(request.who, "resolve", live.xid.value(),
+                    outcome + " at another database: " + request.why);
+    live.is_unbound = true;
+    if (possible == Outcome::aborted) {
+        live.driver->abort(live, DecisionReason::operator_aborted, request.why);
+    }
+    Job job{token, std::move(request), {.xid = live.xid, .outcome = possible}};
+    job.is_proposed = job.is_rerouting = true;
+    jobs_.emplace(live.xid, std::move(job));
+}
+
+/// Replies when the transaction has ended, or a call has failed for another reason.
+void Resolutions::finish_rerouting(Job& job) {
+    if (const VolatileTransaction* live = live_.find(job.request.xid)) {
+        for (const VolatileBranch& branch : live->branches) {
+            if (branch.retry != 0 && !branch.meets_stranger) {
+                job.reply.unconfirmed.insert(
+                    {branch.spec.participant, BranchNumber{branch.shown_as}});
+            }
+        }
+        if (job.reply.unconfirmed.empty()) {
+            return;
+        }
+    }
+    const Outcome logged = logged_outcome(job.request.xid).value_or(job.request.outcome);
+    finish(job, logged == job.request.outcome
+                    ? Reply{job.reply}
+                    : rejected(RejectCode::already_decided,
+                               "the log says that it is " + std::string(name_of(logged))));
 }
 
 void Resolutions::ask(Job& job) {
@@ -109,18 +164,21 @@ std::optional<Outcome> Resolutions::logged_outcome(const Xid& xid) const {
     if (const TransactionRecord* record = state_.find(xid)) {
         return record->decision ? std::optional{record->decision->outcome} : std::nullopt;
     }
-    const auto name = state_.transactions().names().find(FinishedNames::Kind::xid, xid.value());
+    const auto name = state_.transactions().find_name(FinishedNames::Kind::xid, xid.value());
     return name ? std::optional{name->ending.outcome} : std::nullopt;
 }
 
 /// Whether the log may have aborted a later use of the xid, whose first use has committed. In a
-/// saga, a committed branch is only a done step. A resolution may have ended a saga too.
+/// saga, a committed branch is only a done step, unless an earlier use has done it. A resolution
+/// may have ended a saga too.
 bool Resolutions::may_be_later_use(const Xid& xid) const {
     if (const TransactionRecord* record = state_.find(xid)) {
         return record->state == TransactionState::aborted &&
-               record->begin.protocol != Protocol::saga && !decision_of(*record).resolves;
+               (record->begin.protocol != Protocol::saga ||
+                record->evidence == Evidence::earlier_use) &&
+               !decision_of(*record).resolves;
     }
-    const auto name = state_.transactions().names().find(FinishedNames::Kind::xid, xid.value());
+    const auto name = state_.transactions().find_name(FinishedNames::Kind::xid, xid.value());
     return name && name->ending.outcome == Outcome::aborted &&
            name->ending.protocol != Protocol::saga;
 }
@@ -211,6 +269,7 @@ bool Resolutions::call(Job& job, const BranchPlace& place, Operation operation) 
     call.key = {job.request.xid, place.branch, operation, first_resolution_attempt + ++attempts_};
     call.participant = place.participant;
     call.target = known->second;
+    call.database = operation == Operation::learn ? known->second->database : DatabaseId{};
     call.epoch = state_.epoch();
     call.timeout = std::min(known->second->call_timeout, longest_question);
     job.calls.emplace(call.key.attempt, place);
@@ -221,6 +280,8 @@ void Resolutions::take_calls(std::vector<ParticipantCall>& calls) {
     for (auto next = jobs_.begin(); next != jobs_.end();) {
         if (Job& job = (next++)->second; job.is_held) {
             deliver(job); // may erase the job
+        } else if (job.is_rerouting) {
+            finish_rerouting(job);
         }
     }
     std::ranges::move(std::exchange(unsent_, {}), std::back_inserter(calls));

@@ -45,11 +45,14 @@ private:
         std::size_t known_below = 0;
         bool is_proposed = false;
         bool is_held = false; ///< a cut holds the commit back
+        bool is_rerouting = false;
     };
 
     [[nodiscard]] std::optional<Outcome> logged_outcome(const Xid& xid) const;
     [[nodiscard]] std::optional<Rejected> objection(const Job& job) const;
     [[nodiscard]] bool may_be_later_use(const Xid& xid) const;
+    void reroute(RequestToken token, ResolveRequest&& request, VolatileTransaction& live);
+    void finish_rerouting(Job& job);
     void ask(Job& job);
     void ask_all(Job& job, BranchNumber number);
     void note_outcome(Job& job, const BranchPlace& place, Outcome outcome);

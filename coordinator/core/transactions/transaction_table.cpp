@@ -25,14 +25,30 @@ void prefetch(const TransactionRecord& record) noexcept {
     }
 }
 
+/// So many times fewer names are kept of sagas with plain steps alone.
+constexpr std::size_t share_of_plain_names = 8;
+
+bool may_repeat_plain_calls(const TransactionRecord& record) {
+    return record.begin.nonce != 0 && !record.steps.empty() &&
+           std::ranges::any_of(record.begin.branches, [](const BranchSpec& branch) {
+               return branch.step->is_plain() || branch.step->has_plain_undo();
+           });
+}
+
 } // namespace
 
 TransactionTable::TransactionTable(RetentionLimits limits)
-    : limits_(limits),
-      names_(limits.remembered_names),
-      aborts_(limits.finished_transactions, limits.finished_bytes / 4) {
+    : names_(0), plain_names_(0), aborts_(0, 0) {
+    set_limits(limits);
     transactions_.max_load_factor(entries_per_bucket);
     by_key_.max_load_factor(entries_per_bucket);
+}
+
+void TransactionTable::set_limits(const RetentionLimits& limits) {
+    limits_ = limits;
+    names_.set_limit(limits.remembered_names);
+    plain_names_.set_limit(limits.remembered_names / share_of_plain_names);
+    aborts_.set_limits(limits.finished_transactions, limits.finished_bytes / 4);
 }
 
 std::pair<const std::shared_ptr<TransactionRecord>&, bool>
@@ -125,6 +141,7 @@ Applied TransactionTable::take(LogIndex index, Decide&& decide) {
     move_to(*record, decide.outcome == Outcome::committed ? TransactionState::committing
                                                           : TransactionState::aborting);
     decide.xid = record->begin.xid; // a decoded command has a text of its own
+    record->evidence = std::max(record->evidence, decide.evidence);
     record->decision = std::move(decide);
     record->changed_index = index;
     note_decision_on_steps(*record);
@@ -149,6 +166,7 @@ Applied TransactionTable::take(LogIndex index, StepEnded&& ended) {
     if (record == nullptr || is_finished(record->state) || ended.step >= record->steps.size()) {
         return {Applied::Effect::no_effect, record};
     }
+    record->evidence = std::max(record->evidence, ended.evidence);
     note_end_of_step(*record, std::move(ended));
     record->changed_index = index;
     return {Applied::Effect::changed, record};
@@ -263,10 +281,16 @@ void TransactionTable::forget_oldest() {
     const Decide& decision = decision_of(record);
     const Ending ending{record.begin.protocol, record.begin.mode, decision.outcome, decision.reason,
                         record.finished_at.value_or(decision.at)};
-    names_.remember(FinishedNames::Kind::xid, place->first.value(), record.begin.digest, ending);
     const std::string& key = record.begin.idempotency_key;
-    if (!key.empty()) {
-        names_.remember(FinishedNames::Kind::idempotency_key, key, record.begin.digest, ending);
+    const auto remember_in = [&](FinishedNames& names) {
+        names.remember(FinishedNames::Kind::xid, place->first.value(), record.begin.digest, ending);
+        if (!key.empty()) {
+            names.remember(FinishedNames::Kind::idempotency_key, key, record.begin.digest, ending);
+        }
+    };
+    remember_in(names_);
+    if (may_repeat_plain_calls(record)) {
+        remember_in(plain_names_);
     }
     if (record.has_key) {
         by_key_.erase(key);
@@ -282,6 +306,13 @@ void TransactionTable::forget_oldest() {
 const TransactionRecord* TransactionTable::find(const Xid& xid) const {
     const auto place = transactions_.find(xid);
     return place == transactions_.end() ? nullptr : place->second.get();
+}
+
+std::optional<FinishedNames::Found> TransactionTable::find_name(FinishedNames::Kind kind,
+                                                                std::string_view name,
+                                                                const Digest& digest) const {
+    const auto found = names_.find(kind, name, digest);
+    return found || plain_names_.size() == 0 ? found : plain_names_.find(kind, name, digest);
 }
 
 /// Once decided, nobody is asked to prepare any more. What undoes a step of a saga goes as well.
@@ -336,10 +367,12 @@ void TransactionTable::capture(SnapshotContent& content) const {
     }
     content.finished = finished_;
     content.names = names_.capture();
+    content.plain_names = plain_names_.capture();
     content.aborts = aborts_.capture();
 }
 
 void TransactionTable::restore(SnapshotContent& content) {
+    set_limits(content.limits.value_or(limits_));
     unfinished_.clear();
     committed_.clear();
     aborted_.clear();
@@ -358,6 +391,7 @@ void TransactionTable::restore(SnapshotContent& content) {
         restore(*content.finished.front());
     }
     names_.restore(std::move(content.names));
+    plain_names_.restore(std::move(content.plain_names));
     aborts_.restore(content.aborts);
 }
 

@@ -103,6 +103,7 @@ struct TransactionRecord {
     std::vector<StepRecord> steps; ///< sagas, as many as branches
     /// It is the transaction of its idempotency key. False: it has none, or an earlier one has it.
     bool has_key = false;
+    Evidence evidence = Evidence::none; ///< the strongest that was logged
 };
 
 using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
@@ -112,16 +113,6 @@ using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
 
 /// Of metadata, details and results, and of the branches and steps of a large record.
 [[nodiscard]] std::size_t text_bytes(const TransactionRecord& record) noexcept;
-
-/// Limits of what is kept; equal on all nodes of a group because they decide what is forgotten.
-struct RetentionLimits {
-    /// Finished records kept for readers; of those forgotten, as many again that were aborted.
-    std::size_t finished_transactions = 50'000;
-    std::size_t audit_entries = 10'000;
-    /// Xids and idempotency keys whose outcome is still known when their record is forgotten.
-    std::size_t remembered_names = 4'000'000;
-    std::size_t finished_bytes = 64UL << 20; ///< text_bytes() of finished records
-};
 
 /// The coordinator group is one more acceptor iff the participants are even in number, so that the
 /// number of acceptors is odd.
@@ -148,12 +139,18 @@ public:
     Applied take(LogIndex index, const StepBegun& begun);
     Applied take(LogIndex index, StepEnded&& ended);
 
+    /// What exceeds them is dropped when the next transaction ends.
+    void set_limits(const RetentionLimits& limits);
+    [[nodiscard]] const RetentionLimits& limits() const noexcept { return limits_; }
+
     void capture(SnapshotContent& content) const;
     void restore(SnapshotContent& content);
 
     [[nodiscard]] const TransactionRecord* find(const Xid& xid) const;
     [[nodiscard]] const TransactionRecord* find_by_key(std::string_view idempotency_key) const;
-    /// How transactions ended whose records are forgotten.
+    /// How a transaction ended whose record is forgotten.
+    [[nodiscard]] std::optional<FinishedNames::Found>
+    find_name(FinishedNames::Kind kind, std::string_view name, const Digest& digest = {}) const;
     [[nodiscard]] const FinishedNames& names() const noexcept { return names_; }
     /// Why transactions were aborted whose records are forgotten.
     [[nodiscard]] const ForgottenAborts& forgotten_aborts() const noexcept { return aborts_; }
@@ -205,6 +202,8 @@ private:
     /// By their idempotency keys, which the records hold.
     std::unordered_map<std::string_view, const TransactionRecord*> by_key_;
     FinishedNames names_;
+    /// Of sagas with plain steps again. No participant would keep their repetition from running.
+    FinishedNames plain_names_;
     ForgottenAborts aborts_;
 };
 

@@ -1,6 +1,7 @@
 #include "coordinator/core/transactions/transactions.hpp"
 
 #include "coordinator/core/transactions/saga/memory.hpp"
+#include "coordinator/core/transactions/uses.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -37,7 +38,7 @@ Transactions::Transactions(Turn& turn, Registry& registry, const ReplicatedState
       census_(leader_context()),
       cuts_(leader_context(), calls_, life_),
       rechecks_(leader_context(), calls_, registry),
-      waits_(leader_context()),
+      waits_(leader_context(), registry),
       resolutions_(leader_context(), waits_, two_phase_, registry) {}
 
 Driver& Transactions::driver_of(Protocol protocol) noexcept {
@@ -148,9 +149,15 @@ void Transactions::entry_applied() {
 void Transactions::answered(CallResult& result) {
     if (result.key.attempt == recheck_attempt) {
         rechecks_.answered(result);
+    } else if (result.key.attempt == database_probe_attempt) {
+        registry_.answered(result);
     } else if (result.key.attempt >= first_resolution_attempt) {
         resolutions_.answered(result);
     } else if (VolatileBranch* branch = calls_.answered(result)) {
+        compare_uses(*branch, result, state_);
+        if (branch->meets_stranger || branch->transaction->evidence == Evidence::earlier_use) {
+            waits_.note_suspect();
+        }
         rechecks_.observe(*branch, result);
         branch->transaction->driver->answered(*branch, result);
     }

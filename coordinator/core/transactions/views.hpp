@@ -15,6 +15,8 @@ inline constexpr Spellings<4> spellings<core::StepEnd>{"done", "refused", "undon
 template <>
 inline constexpr Spellings<4> spellings<core::CallStage>{"none", "announced", "accepted", "lost"};
 template <>
+inline constexpr Spellings<3> spellings<core::Evidence>{"none", "earlier_use", "never_committed"};
+template <>
 inline constexpr Spellings<17> spellings<core::BranchPhase>{
     "enlisted",     "preparing",  "prepared",  "read_only", "refused", "precommitting",
     "precommitted", "committing", "committed", "aborting",  "aborted", "running",

@@ -118,6 +118,9 @@ struct VolatileBranch : QueuedCall {
     bool may_have_arrived = false;  ///< a call that begins the work, since the last run was refused
     bool was_unsent = false;        ///< the last call: see CallResult::was_sent
     bool has_other_outcome = false; ///< than the decision, and the alarm is raised
+    bool may_roll_back = false;     ///< an abort need not compare stamps: see uses.hpp
+    bool shows_tombstone = false;   ///< the latest answer
+    bool meets_stranger = false;    ///< another database has refused the latest call
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
@@ -126,6 +129,10 @@ struct VolatileBranch : QueuedCall {
     TimerHandle retry = 0;
     std::string last_error;
     std::unique_ptr<PlainCalls> plain; ///< sagas, if the participant is a plain service
+
+    [[nodiscard]] bool waits_for_database() const noexcept {
+        return meets_stranger && (retry != 0 || in_flight || queued);
+    }
 };
 
 struct VolatileTransaction {
@@ -139,6 +146,9 @@ struct VolatileTransaction {
     bool precommit_proposed = false; ///< from now on no unilateral abort
     bool superseded = false;         ///< quorum 3PC: a participant promised more than ballot 0
     bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
+    Evidence evidence = Evidence::none;
+    bool was_committed = false; ///< an earlier use with the same request, at some branch
+    bool is_unbound = false;    ///< by an operator: whichever database answers gets the calls
     bool decision_proposed = false;
     bool end_proposed = false;
     bool in_order = false; ///< its branches are prepared one after another

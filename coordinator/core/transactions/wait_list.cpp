@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -20,13 +21,17 @@ std::optional<ListedWait> wait_for_proof(const VolatileTransaction& transaction,
     } else if (transaction.saga && transaction.saga->turned_back) {
         why = &*transaction.saga->turned_back;
     }
-    if (why == nullptr || transaction.decision_proposed || now < why->gives_up_at) {
+    const bool holds_undos_back = transaction.saga && transaction.stage == Stage::delivering &&
+                                  transaction.proposed_outcome == Outcome::aborted &&
+                                  transaction.evidence == Evidence::earlier_use;
+    const Instant since = why == nullptr ? transaction.accepted_at : why->gives_up_at;
+    if (now < since || (!holds_undos_back && (why == nullptr || transaction.decision_proposed))) {
         return std::nullopt;
     }
     ListedWait wait{.cause = transaction.saga ? ListedWait::Cause::unproven_undo
                                               : ListedWait::Cause::unproven_abort,
                     .xid = transaction.xid,
-                    .age = now - why->gives_up_at};
+                    .age = now - since};
     for (const VolatileBranch& branch : transaction.branches) {
         const bool is_open_step = branch.step == StepState::closing ||
                                   branch.step == StepState::running ||
@@ -41,10 +46,28 @@ std::optional<ListedWait> wait_for_proof(const VolatileTransaction& transaction,
     return wait;
 }
 
+std::optional<ListedWait> wait_for_database(const VolatileTransaction& transaction, Instant now) {
+    std::optional<ListedWait> wait;
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (!branch.waits_for_database()) {
+            continue;
+        }
+        if (!wait) {
+            wait = ListedWait{.cause = ListedWait::Cause::other_database,
+                              .xid = transaction.xid,
+                              .database = branch.spec.database,
+                              .age = now - branch.since};
+        }
+        wait->branches.insert({branch.spec.participant, BranchNumber{branch.shown_as}});
+    }
+    return wait;
+}
+
 } // namespace
 
 void WaitList::begin_leadership() {
     strays_.clear();
+    has_suspects_ = true;
     in_office_since_ = turn_.now();
 }
 
@@ -91,11 +114,9 @@ const std::set<BranchPlace>* WaitList::branches_of(const Xid& xid) const {
     return found == strays_.end() ? nullptr : &found->second.wait.branches;
 }
 
-std::vector<ListedWait> WaitList::waits_of_restore() const {
+std::vector<ListedWait> WaitList::own_waits() const {
     std::vector<ListedWait> waits;
-    if (!state_.is_restored()) {
-        return waits;
-    }
+    registry_.list_waits(waits);
     for (const auto& [name, definition] : state_.registry().participants()) {
         if (definition->awaited) {
             waits.push_back({.cause = ListedWait::Cause::awaited_service,
@@ -103,8 +124,16 @@ std::vector<ListedWait> WaitList::waits_of_restore() const {
                              .age = turn_.now() - in_office_since_});
         }
     }
-    for (const VolatileTransaction* each = live_.oldest(); each != nullptr; each = each->younger) {
-        if (auto wait = wait_for_proof(*each, turn_.now())) {
+    const bool may_wait = std::exchange(has_suspects_, false) || state_.is_restored();
+    for (const auto* each = may_wait ? live_.oldest() : nullptr; each != nullptr;
+         each = each->younger) {
+        auto wait = wait_for_database(*each, turn_.now());
+        has_suspects_ |= wait || each->evidence == Evidence::earlier_use;
+        if (!wait && (each->evidence == Evidence::earlier_use ||
+                      (each->evidence == Evidence::none && state_.is_restored()))) {
+            wait = wait_for_proof(*each, turn_.now());
+        }
+        if (wait) {
             waits.push_back(std::move(*wait));
         }
     }
@@ -115,7 +144,7 @@ std::vector<ListedWait> WaitList::waits_of_restore() const {
 }
 
 WaitsReply WaitList::list() const {
-    WaitsReply reply{waits_of_restore()};
+    WaitsReply reply{own_waits()};
     for (const auto& [xid, stray] : strays_) {
         if (still_asks(stray)) {
             reply.items.push_back(stray.wait);
@@ -135,7 +164,7 @@ std::size_t WaitList::needing_attention() const {
         return 0;
     }
     std::size_t count = 0;
-    for (const ListedWait& wait : waits_of_restore()) {
+    for (const ListedWait& wait : own_waits()) {
         const VolatileTransaction* transaction = live_.find(wait.xid);
         count +=
             wait.needs_attention && (transaction == nullptr || !transaction->attention) ? 1U : 0U;

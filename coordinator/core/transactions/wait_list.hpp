@@ -2,6 +2,7 @@
 
 // The waits that replace a guess. A branch is listed for as long as it keeps asking this leader.
 
+#include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 
 #include <set>
@@ -12,11 +13,14 @@ namespace concordat::core {
 
 class WaitList : LeaderContext {
 public:
-    explicit WaitList(const LeaderContext& context) : LeaderContext(context) {}
+    WaitList(const LeaderContext& context, const Registry& registry)
+        : LeaderContext(context), registry_(registry) {}
 
     void begin_leadership();
     /// The inquiry gets no outcome.
     void note(ListedWait::Cause cause, const InquiryRequest& request);
+    /// A transaction has met another use or another database.
+    void note_suspect() noexcept { has_suspects_ = true; }
     void erase(const Xid& xid) { strays_.erase(xid); }
 
     [[nodiscard]] bool is_left_to_peers(const Xid& xid) const;
@@ -34,8 +38,11 @@ private:
     };
     [[nodiscard]] bool still_asks(const Stray& stray) const;
     [[nodiscard]] bool is_long(Duration age) const;
-    [[nodiscard]] std::vector<ListedWait> waits_of_restore() const;
+    [[nodiscard]] std::vector<ListedWait> own_waits() const;
 
+    const Registry& registry_;
+    /// Figures are read often, and most groups never have a transaction that waits.
+    mutable bool has_suspects_ = true;
     std::unordered_map<Xid, Stray> strays_;
     Instant in_office_since_{};
     Instant pruned_at_{};

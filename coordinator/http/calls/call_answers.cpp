@@ -5,6 +5,7 @@
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
 
+#include <ranges>
 #include <string>
 
 namespace concordat::http {
@@ -13,6 +14,7 @@ namespace {
 using Result = core::CallResult;
 
 constexpr std::size_t longest_media_type = 100;
+constexpr std::uint16_t misdirected_status = 421;
 
 CallAnswer unknown(std::string detail) {
     return Result::Unknown{std::move(detail)};
@@ -165,7 +167,47 @@ CallAnswer put_off(core::Operation operation, const transport::Response& respons
                  reason_of_failure(response));
 }
 
+CallAnswer from_stranger(const transport::Response& response) {
+    const auto answer = wire::decode_answer(misdirected_status, response.body);
+    if (!answer) { // a gateway's
+        return unknown(status_text(response.status) + cause_in(response));
+    }
+    return Result::Unknown{
+        status_text(response.status) + ": " + answer->reason, std::nullopt,
+        parse_databases(response.headers.find(wire::database_header).value_or(""))
+            .value_or(std::vector<core::DatabaseId>{})};
+}
+
 } // namespace
+
+std::optional<core::FirstUse> first_use_in(const wire::BranchAnswer& answer) {
+    if ((answer.state != BranchState::prepared && answer.state != BranchState::committed) ||
+        (answer.status != 200 && answer.status != 409)) {
+        return std::nullopt;
+    }
+    return core::parse_use(answer.use).transform([&answer](const core::Use& use) {
+        return core::FirstUse{use, answer.state == BranchState::committed};
+    });
+}
+
+std::optional<std::vector<core::DatabaseId>> parse_databases(std::string_view header) {
+    constexpr std::size_t most_ids = 16;
+    std::vector<core::DatabaseId> ids;
+    for (const auto part : std::views::split(header, ',')) {
+        const std::string_view text(part.begin(), part.end());
+        const auto id = core::parse_database_id(text.substr(text.starts_with(' ') ? 1 : 0));
+        if (!id || ids.size() == most_ids) {
+            return std::nullopt;
+        }
+        ids.push_back(*id);
+    }
+    return ids;
+}
+
+bool refuses_newer_members(const transport::Response& response) {
+    return response.status == 400 &&
+           (response.body.contains("/use") || response.body.contains("/database"));
+}
 
 std::string kind_of_body(const transport::Response& response) {
     if (response.body.empty()) {
@@ -194,8 +236,12 @@ CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answ
                    (answer.reason.empty() ? "" : ": " + answer.reason));
 }
 
-CallAnswer answer_from(core::Operation operation, const transport::Response& response) {
+CallAnswer answer_from(core::Operation operation, const transport::Response& response,
+                       std::optional<core::FirstUse>* first_use) {
     const auto status = static_cast<std::uint16_t>(response.status);
+    if (status == misdirected_status) {
+        return from_stranger(response);
+    }
     if (is_not_known(operation, response.status)) {
         return Result::NotKnown{};
     }
@@ -213,6 +259,9 @@ CallAnswer answer_from(core::Operation operation, const transport::Response& res
     }
     if (answer->reason.empty()) {
         answer->reason = reason_of_failure(response);
+    }
+    if (first_use != nullptr) {
+        *first_use = first_use_in(*answer);
     }
     return answer_from(operation, *answer);
 }
@@ -233,7 +282,8 @@ CallAnswer answer_to_ballot(int status, std::string_view body) {
 }
 
 std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& operations,
-                                           const transport::Response& response) {
+                                           const transport::Response& response,
+                                           std::span<std::optional<core::FirstUse>> first_uses) {
     std::vector<CallAnswer> out;
     out.reserve(operations.size());
     if (response.status == 200) {
@@ -244,6 +294,9 @@ std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& o
                                             : "a batch: " + no_answer(response, answers.error());
         for (std::size_t i = 0; i < operations.size(); ++i) {
             out.push_back(complete ? answer_from(operations[i], (*answers)[i]) : unknown(wrong));
+            if (complete && !first_uses.empty()) {
+                first_uses[i] = first_use_in((*answers)[i]);
+            }
         }
         return out;
     }
@@ -253,6 +306,8 @@ std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& o
     for (std::size_t i = 0; i < operations.size(); ++i) {
         if (is_later(status, requested_delay.has_value())) {
             out.push_back(put_off(operations[i], response, requested_delay));
+        } else if (status == misdirected_status) {
+            out.push_back(from_stranger(response));
         } else {
             out.push_back(
                 unknown(status_text(response.status) + " to a batch" + cause_in(response)));

@@ -15,6 +15,7 @@
 
 #include <chrono>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -28,15 +29,23 @@ using CallAnswer = core::CallResult::Answer;
 
 [[nodiscard]] CallAnswer answer_from(core::Operation operation, const wire::BranchAnswer& answer);
 
-/// The answer to a single call.
-[[nodiscard]] CallAnswer answer_from(core::Operation operation,
-                                     const transport::Response& response);
+[[nodiscard]] std::optional<core::FirstUse> first_use_in(const wire::BranchAnswer& answer);
+/// The ids in a header Concordat-Database. Nothing if it holds anything else.
+[[nodiscard]] std::optional<std::vector<core::DatabaseId>> parse_databases(std::string_view header);
+/// Participants before 0.3.0 refuse a call that has a use or a peer's database.
+[[nodiscard]] bool refuses_newer_members(const transport::Response& response);
+
+/// The answer to a single call. It sets `first_use`, if that is given.
+[[nodiscard]] CallAnswer answer_from(core::Operation operation, const transport::Response& response,
+                                     std::optional<core::FirstUse>* first_use = nullptr);
 
 [[nodiscard]] CallAnswer answer_to_ballot(int status, std::string_view body);
 
-/// The answers to a batch, in its order; `operations` says what was asked.
+/// The answers to a batch, in its order; `operations` says what was asked. `first_uses` is empty,
+/// or has a place for each.
 [[nodiscard]] std::vector<CallAnswer>
 answers_from_batch(const std::vector<core::Operation>& operations,
-                   const transport::Response& response);
+                   const transport::Response& response,
+                   std::span<std::optional<core::FirstUse>> first_uses = {});
 
 } // namespace concordat::http

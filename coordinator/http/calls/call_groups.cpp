@@ -32,12 +32,14 @@ bool side_of(const core::ParticipantCall& call, BatchForm form) {
 } // namespace
 
 std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) {
-    using Receiver = std::tuple<std::string_view, std::string_view, std::string_view>;
+    using Receiver =
+        std::tuple<std::string_view, std::string_view, std::string_view, core::DatabaseId>;
     const auto turn = std::make_shared<std::vector<core::ParticipantCall>>(std::move(calls));
     std::map<Receiver, std::vector<core::ParticipantCall*>> members;
     for (core::ParticipantCall& call : *turn) {
-        members[{call.participant.value(), call.target->base_url, call.target->tls_name}].push_back(
-            &call);
+        members[{call.participant.value(), call.target->base_url, call.target->tls_name,
+                 call.database}]
+            .push_back(&call);
     }
     std::vector<CallGroup> groups;
     groups.reserve(members.size());

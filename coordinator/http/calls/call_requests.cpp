@@ -50,14 +50,25 @@ wire::BranchRequest branch_request(const core::ParticipantCall& call,
     if (call.key.operation == core::Operation::prepare) {
         request.participants.reserve(call.peers.size());
         for (const core::Peer& peer : call.peers) {
-            request.participants.push_back(
-                {peer.branch.value(), peer.participant.value(), peer.base_url});
+            request.participants.push_back({peer.branch.value(), peer.participant.value(),
+                                            peer.base_url,
+                                            call.tells_use && peer.database != core::DatabaseId{}
+                                                ? core::to_text(peer.database)
+                                                : std::string()});
         }
         request.quorum = call.quorum;
         request.coordinator_is_acceptor = call.coordinator_is_acceptor;
         request.joined = call.joined;
         request.capability = call.capability;
-        request.coordinators = stamped(coordinators, call.stamp);
+        request.coordinators = stamped(coordinators, call.use.stamp);
+    }
+    // An xid of the leader has no other use. Without URLs, the use still brings the stamp.
+    if (call.tells_use && (call.use.nonce != 0 || coordinators.empty())) {
+        request.use = core::to_text(call.use);
+    }
+    if (const auto* undo = std::get_if<core::UndoInput>(&call.input);
+        undo != nullptr && undo->step_age) {
+        request.step_age = std::chrono::ceil<std::chrono::seconds>(*undo->step_age);
     }
     request.reason = call.reason;
     return request;

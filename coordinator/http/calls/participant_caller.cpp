@@ -283,6 +283,13 @@ void ParticipantCaller::send_group(CallGroup group) {
         form == BatchForm::none || target->all_alone.is_on(now)
             ? calls.size()
             : sort_for_batches(group, form, target->prepares_alone.is_on(now));
+    if (target->without_uses.is_on(now)) {
+        for (core::ParticipantCall* call : calls) {
+            call->tells_use = false;
+        }
+    }
+    // A probe that was held back would give the name to another database.
+    const bool is_probe = calls.front()->database == core::impossible_database;
     std::size_t sent = 0;
     while (sent < calls.size()) {
         const std::size_t count = sent < alone
@@ -291,7 +298,7 @@ void ParticipantCaller::send_group(CallGroup group) {
                                                    options_.max_batch_payload_bytes);
         const CallSpan part = calls.subspan(sent, count);
         sent += count;
-        if (!target->breaker.allow(CircuitBreaker::Clock::now())) {
+        if (!is_probe && !target->breaker.allow(CircuitBreaker::Clock::now())) {
             breaker_rejections_.fetch_add(part.size(), std::memory_order_relaxed);
             fail(part,
                  "held back, because calls failed again and again; the last one: " +
@@ -314,6 +321,7 @@ void ParticipantCaller::send_one(const TargetPtr& target, core::ParticipantCall&
     transport::OutboundRequest request =
         call.ballot ? ballot_request(call)
                     : single_request(call, body, asked.spans.front().context());
+    asked.database = call.database;
     asked.is_ballot = call.ballot.has_value();
     request.target.insert(0, target->url.base_path);
     asked.keys.push_back(std::move(call.key));
@@ -355,6 +363,7 @@ void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, Batc
     batched_operations_.fetch_add(calls.size(), std::memory_order_relaxed);
     Asked asked{
         .participant = calls.front()->participant.value(), .keys = {}, .spans = {}, .batch = true};
+    asked.database = calls.front()->database;
     std::vector<wire::BranchRequest> bodies;
     std::vector<TraceContext> traces;
     bodies.reserve(calls.size());
@@ -382,6 +391,9 @@ void ParticipantCaller::send(const TargetPtr& target, transport::OutboundRequest
     if (const std::string secret = authorization_for(asked.participant); !secret.empty()) {
         request.headers.add("Authorization", secret);
     }
+    if (asked.database != core::DatabaseId{}) {
+        request.headers.add(wire::database_header, core::to_text(asked.database));
+    }
     // Resent after its first copy took effect, it could be answered "later", as if nothing were
     // done.
     request.idempotent =
@@ -405,8 +417,9 @@ void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::Outbou
                 });
 }
 
-void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
-                               transport::Client::Result result) {
+std::vector<core::CallResult>
+ParticipantCaller::read_results(const Target& target, Asked& asked,
+                                transport::Client::Result& result) const {
     std::vector<core::CallKey>& keys = asked.keys;
     std::vector<core::CallResult> results;
     results.reserve(keys.size());
@@ -420,7 +433,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
             results.push_back(
                 {std::move(key), std::move(answer), result.error().effect != Effect::none});
         }
-    } else if (asked.is_ballot) {
+    } else if (asked.is_ballot && result->status != 421) {
         results.push_back(
             {std::move(keys.front()), answer_to_ballot(result->status, result->body)});
     } else if (asked.batch) {
@@ -429,27 +442,46 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
         for (const core::CallKey& key : keys) {
             operations.push_back(key.operation);
         }
-        auto answers = answers_from_batch(operations, *result);
+        std::vector<std::optional<core::FirstUse>> uses(keys.size());
+        auto answers = answers_from_batch(operations, *result, uses);
         for (std::size_t i = 0; i < keys.size(); ++i) {
-            results.push_back({std::move(keys[i]), std::move(answers[i])});
+            results.push_back(
+                {.key = std::move(keys[i]), .answer = std::move(answers[i]), .first_use = uses[i]});
         }
     } else {
         const core::Operation operation = keys.front().operation;
+        std::optional<core::FirstUse> use;
         CallAnswer answer = asked.function ? plain::answer_from(*asked.function, *asked.plain,
-                                                                operation, *result, target->url)
-                                           : answer_from(operation, *result);
+                                                                operation, *result, target.url)
+                                           : answer_from(operation, *result, &use);
         plain::name_cause(answer, unreadable);
         if (asked.function) {
             mask_secrets_in(answer, secret_headers_, asked.participant);
         }
-        results.push_back({std::move(keys.front()), std::move(answer)});
+        results.push_back(
+            {.key = std::move(keys.front()), .answer = std::move(answer), .first_use = use});
     }
+    return results;
+}
+
+void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
+                               transport::Client::Result result) {
+    std::vector<core::CallResult> results = read_results(*target, asked, result);
     for (std::size_t i = 0; i < results.size(); ++i) {
         results[i].has_response = result.has_value();
         end_span(asked.spans[i], results[i]);
     }
-    if (asked.batch) {
+    if (asked.database == core::impossible_database) { // its refusal is no trouble
+        deliver(std::move(results));
+        return;
+    }
+    // Calls for the database that does answer there must not be held back.
+    const bool is_stranger = core::is_from_stranger(results.front());
+    if (asked.batch && !is_stranger) {
         note_waiting(*target, results);
+    }
+    if (result && refuses_newer_members(*result)) {
+        target->without_uses.begin(BatchPause::Clock::now());
     }
     tell_troubles(*target, asked.participant, results, result);
     const auto is_unknown = [](const core::CallResult& one) {
@@ -458,11 +490,12 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     const auto unknown = std::count_if(results.begin(), results.end(), is_unknown);
     unknown_results_.fetch_add(static_cast<std::uint64_t>(unknown), std::memory_order_relaxed);
     const bool is_answered = result && static_cast<std::size_t>(unknown) < results.size();
-    if (result && !asked.function) {
+    if (result && !asked.function && !is_stranger) {
         note_batch_support(*target, *result, asked.batch, is_answered);
     }
     count(asked, is_answered);
-    if (!is_answered && !(asked.function && result && plain::shows_service_is_up(*result))) {
+    if (!is_answered && !is_stranger &&
+        !(asked.function && result && plain::shows_service_is_up(*result))) {
         target->breaker.failed(asked.called, CircuitBreaker::Clock::now());
     } else {
         target->breaker.succeeded(CircuitBreaker::Clock::now());

@@ -118,6 +118,7 @@ private:
         std::atomic<BatchForm> batch_form{BatchForm::none};
         BatchPause prepares_alone;
         BatchPause all_alone;
+        BatchPause without_uses; ///< see refuses_newer_members()
     };
     using TargetPtr = std::shared_ptr<Target>;
     using Operations = std::vector<core::Operation>;
@@ -128,6 +129,7 @@ private:
         std::vector<tracing::Span> spans; ///< of the operations
         bool batch = false;
         bool is_ballot = false;
+        core::DatabaseId database{};
         std::unique_ptr<const plain::Function> function{}; ///< of a plain service
         std::shared_ptr<const core::PlainInput> plain{};
         CircuitBreaker::Clock::time_point called = CircuitBreaker::Clock::now();
@@ -138,6 +140,8 @@ private:
     void send_group(CallGroup group);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);
+    [[nodiscard]] std::vector<core::CallResult>
+    read_results(const Target& target, Asked& asked, transport::Client::Result& result) const;
     void send_one(const TargetPtr& target, core::ParticipantCall& call);
     void send_batch(const TargetPtr& target, CallSpan calls, BatchForm form);
     void send_plain(const TargetPtr& target, core::ParticipantCall& call);

@@ -61,6 +61,10 @@ void append_participant(std::string& out, const core::ParticipantName& name,
     }
     writer.text("call_timeout", wire::format_duration(definition.call_timeout));
     writer.number("max_concurrent_calls", definition.max_concurrent_calls);
+    if (definition.database != core::DatabaseId{}) {
+        writer.text("database", core::to_text(definition.database));
+        writer.boolean("pinned", definition.pinned);
+    }
     if (definition.awaited) {
         writer.boolean("awaited", true);
     }

@@ -25,6 +25,16 @@ void read_metadata_headers(wire::JsonReader& reader, core::Metadata& out) {
     }
 }
 
+void read_pin(wire::JsonReader& reader, core::ParticipantDefinition& out) {
+    const auto text = reader.string();
+    out.database = core::parse_database_id(text.value_or("")).value_or(core::DatabaseId{});
+    out.pinned = out.database != core::DatabaseId{};
+    if (text && !out.pinned && *text != "any") {
+        reader.complain("must be \"any\", or an id from the table concordat_identity: 16 digits of "
+                        "0-9 and a-f");
+    }
+}
+
 std::string audit_parameter(core::ListAuditRequest& request, std::string_view name,
                             const std::string& value) {
     if (name == "object") {
@@ -76,6 +86,8 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
         } else if (key == "plain") {
             out.plain =
                 plain::read_service(reader, plain::find_value(body, "/plain").value_or("null"));
+        } else if (key == "database") {
+            read_pin(reader, out);
         } else if (key == "metadata") {
             read_metadata_headers(reader, out.metadata_headers);
         } else {
@@ -84,6 +96,9 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
     });
     if (is_object && !has_url) {
         reader.complain_about("base_url", "is missing");
+    }
+    if (out.pinned && out.plain) {
+        reader.complain_about("database", "is not for a plain service");
     }
     return finished(reader, std::move(out));
 }

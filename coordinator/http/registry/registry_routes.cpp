@@ -1,4 +1,5 @@
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/registry/registry_replies.hpp"
@@ -70,6 +71,18 @@ bool is_uncallable(const std::string& base_url, const transport::Request& reques
            !std::ranges::all_of(gateway.cluster().nodes, is_here);
 }
 
+std::vector<core::DatabaseId> databases_of(const transport::Request& request,
+                                           std::vector<Complaint>& complaints) {
+    auto ids = parse_databases(request.headers.find(wire::database_header).value_or(""));
+    if (!ids) {
+        complaints.push_back(
+            {Complaint::Place::header, std::string(wire::database_header),
+             "must be up to 16 ids of 16 hexadecimal digits, separated by commas"});
+        return {};
+    }
+    return std::move(*ids);
+}
+
 template <auto render>
 void list_participants(Api& api, const ExchangePtr& exchange) {
     core::ListParticipantsRequest request;
@@ -107,6 +120,7 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
     }
     std::vector<Complaint> complaints;
     const bool is_renewal = parse_renew_query(exchange->request.query(), complaints);
+    auto databases = databases_of(exchange->request, complaints);
     if (!complaints.empty()) {
         api.refuse(*exchange, std::move(complaints));
         return;
@@ -123,13 +137,20 @@ void handle_put_participant(Api& api, const ExchangePtr& exchange) {
                               "machines cannot call: name the service's host or load balancer"}});
         return;
     }
+    const bool sets_pin = plain::find_value(exchange->request.body, "/database").has_value();
+    if (sets_pin && (is_renewal || !holds(exchange->caller.roles, Role::operations))) {
+        api.refuse(*exchange, {.code = ProblemCode::forbidden,
+                               .detail = "only an operator pins a database, and not by a renewal"});
+        return;
+    }
     exchange->definition = *definition;
     api.ask<render_stored_participant>(
-        exchange, core::PutParticipantRequest{
-                      std::move(*name), std::move(*definition), exchange->caller.name,
-                      wants_only_new(exchange->request.headers),
-                      holds(exchange->caller.roles, Role::operations),
-                      !plain::find_value(exchange->request.body, "/metadata"), is_renewal});
+        exchange,
+        core::PutParticipantRequest{std::move(*name), std::move(*definition), exchange->caller.name,
+                                    wants_only_new(exchange->request.headers),
+                                    holds(exchange->caller.roles, Role::operations),
+                                    !plain::find_value(exchange->request.body, "/metadata"),
+                                    is_renewal, std::move(databases), sets_pin});
 }
 
 void handle_delete_participant(Api& api, const ExchangePtr& exchange) {

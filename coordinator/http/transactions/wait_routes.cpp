@@ -37,20 +37,33 @@ WaitTexts texts_of(const core::ListedWait& wait) {
                 resolve};
     case Cause::unproven_abort:
         return {"unproven_abort",
-                "The transaction may have committed before the restore. The wait ends when its "
+                "The transaction may have committed in a lost or forgotten history. The wait ends "
+                "when its "
                 "participants answer.",
                 resolve};
     case Cause::unproven_undo:
-        return {"unproven_undo",
-                "The saga may have committed before the restore. The wait ends when its "
-                "participants answer.",
-                "concordat txn settle " + wait.xid.value() + " --step " +
-                    (wait.step.empty() ? "NAME" : wait.step) + " --force --reason TEXT"};
+        return {
+            "unproven_undo",
+            "The saga may have committed in a lost or forgotten history. The wait ends when its "
+            "participants answer.",
+            "concordat txn settle " + wait.xid.value() + " --step " +
+                (wait.step.empty() ? "NAME" : wait.step) + " --force --reason TEXT"};
     case Cause::awaited_service:
         return {"awaited_service",
                 "The service has not registered since the restore, and may still belong to the "
                 "original group. Resume it only if that group is gone.",
                 "concordat participant resume " + wait.service.value()};
+    case Cause::other_database:
+        return {"other_database",
+                "Another database answers at the participant's address. Bring the branch's own "
+                "back. Resolve only if the other has taken over its data.",
+                resolve + " --force"};
+    case Cause::second_database:
+        return {"second_database",
+                "A service with another database asks for this name, and gets it when the present "
+                "one stops. Stop that service, or pin the right database.",
+                "concordat participant set " + wait.service.value() + " --url URL --database " +
+                    core::to_text(wait.database)};
     }
     return {};
 }
@@ -69,10 +82,13 @@ void append_listed_wait(std::string& out, const core::ListedWait& wait) {
     const WaitTexts texts = texts_of(wait);
     wire::ObjectWriter writer(out);
     writer.text("cause", texts.cause);
-    if (wait.cause == core::ListedWait::Cause::awaited_service) {
+    if (wait.xid.empty()) {
         writer.text("participant", wait.service.value());
     } else {
         writer.text("xid", wait.xid.value());
+    }
+    if (wait.database != core::DatabaseId{}) {
+        writer.text("database", core::to_text(wait.database));
     }
     if (!wait.stamp.empty()) {
         writer.text("stamp", core::to_text(wait.stamp));

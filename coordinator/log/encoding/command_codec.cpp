@@ -71,11 +71,15 @@ struct CommandWriter {
         out.mutable_leader_epoch()->set_nonce(epoch.nonce);
         out.mutable_leader_epoch()->set_group(epoch.group.value());
         out.mutable_leader_epoch()->set_keeps_run(epoch.keeps_run);
+        if (epoch.limits) {
+            put(*epoch.limits, *out.mutable_leader_epoch()->mutable_limits());
+        }
     }
     void operator()(const core::RaiseLevel& raised) const {
         out.mutable_raise_level()->set_group(raised.stamp.group.value());
         out.mutable_raise_level()->set_run(raised.stamp.run.value());
         out.mutable_raise_level()->set_at_ms(to_milliseconds(raised.at));
+        put(raised.limits, *out.mutable_raise_level()->mutable_limits());
     }
     void operator()(const core::ReadBarrier&) const { out.mutable_read_barrier(); }
     void operator()(const core::PutParticipant& participant) const {
@@ -138,7 +142,15 @@ void clear_for(const core::Command& next, wire::Command& out) {
 }
 
 core::RaiseLevel raise_of(const wire::RaiseLevel& raised) {
-    return {{core::GroupId{raised.group()}, core::RunId{raised.run()}}, wall_time(raised.at_ms())};
+    return {{core::GroupId{raised.group()}, core::RunId{raised.run()}},
+            wall_time(raised.at_ms()),
+            get(raised.limits())};
+}
+
+core::LeaderEpoch epoch_of(const wire::LeaderEpoch& epoch) {
+    return {core::NodeId{epoch.leader()}, epoch.nonce(), core::GroupId{epoch.group()},
+            epoch.keeps_run(),
+            epoch.has_limits() ? std::optional{get(epoch.limits())} : std::nullopt};
 }
 
 core::Command extract(wire::Command& command, Checked& check) {
@@ -158,9 +170,7 @@ core::Command extract(wire::Command& command, Checked& check) {
         return core::End{core::Xid{std::move(*command.mutable_end()->mutable_xid())},
                          wall_time(command.end().at_ms())};
     case wire::Command::kLeaderEpoch:
-        return core::LeaderEpoch{
-            core::NodeId{command.leader_epoch().leader()}, command.leader_epoch().nonce(),
-            core::GroupId{command.leader_epoch().group()}, command.leader_epoch().keeps_run()};
+        return epoch_of(command.leader_epoch());
     case wire::Command::kRaiseLevel:
         return raise_of(command.raise_level());
     case wire::Command::kReadBarrier:

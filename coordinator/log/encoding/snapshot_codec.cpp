@@ -27,6 +27,7 @@ core::TransactionRecord extract(wire::TransactionRecord& record, Checked& check)
     if (record.has_decision()) {
         result.decision = extract(*record.mutable_decision(), check);
     }
+    result.evidence = check.word<core::Evidence>(record.evidence());
     result.begun_index = core::LogIndex{record.begun_index()};
     result.changed_index = core::LogIndex{record.changed_index()};
     if (record.has_precommitted_at_ms()) {
@@ -67,6 +68,7 @@ void put(const core::TransactionRecord& record, wire::TransactionRecord& out) {
     if (record.decision) {
         put(*record.decision, *out.mutable_decision());
     }
+    out.set_evidence(static_cast<std::uint32_t>(record.evidence));
     out.set_begun_index(record.begun_index.value());
     out.set_changed_index(record.changed_index.value());
     if (record.precommitted_at) {
@@ -167,6 +169,11 @@ public:
             });
         case wire::Snapshot::kNamesFieldNumber:
             return parse(names_, bytes, [this] { content_.names.push_back(get(names_, check_)); });
+        case wire::Snapshot::kPlainNamesFieldNumber:
+            return parse(names_, bytes,
+                         [this] { content_.plain_names.push_back(get(names_, check_)); });
+        case wire::Snapshot::kLimitsFieldNumber:
+            return parse(limits_, bytes, [this] { content_.limits = get(limits_); });
         case wire::Snapshot::kSessionsFieldNumber:
             return parse(session_, bytes, [this] {
                 content_.sessions.push_back(
@@ -264,6 +271,7 @@ private:
     wire::IdempotencyRecord idempotency_;
     wire::AuditRecord audit_;
     wire::FinishedNames names_;
+    wire::RetentionLimits limits_;
     wire::OpenSession session_;
     wire::ClaimRecord claim_;
     wire::EndedNames ended_names_;
@@ -304,6 +312,9 @@ void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
     part.set_stamp_group(content.stamp.group.value());
     part.set_stamp_run(content.stamp.run.value());
     part.set_restored_at_ms(to_milliseconds(content.restored_at));
+    if (content.limits) {
+        put(*content.limits, *part.mutable_limits());
+    }
 }
 
 /// Calls `take` with partial messages whose encodings, one after the other, are the snapshot's.
@@ -358,6 +369,10 @@ void for_each_part(const core::SnapshotContent& content, const TermStarts& terms
     }
     for (const auto& page : content.names) {
         put(*page, *part.add_names());
+        hand_over();
+    }
+    for (const auto& page : content.plain_names) {
+        put(*page, *part.add_plain_names());
         hand_over();
     }
     content.aborts.for_each([&](const auto& record) {

@@ -16,6 +16,9 @@ static_assert(vocabulary::all<core::Protocol> == std::array{core::Protocol::two_
 static_assert(vocabulary::all<core::CallStage> ==
               std::array{core::CallStage::none, core::CallStage::announced,
                          core::CallStage::accepted, core::CallStage::lost});
+static_assert(vocabulary::all<core::Evidence> == std::array{core::Evidence::none,
+                                                            core::Evidence::earlier_use,
+                                                            core::Evidence::never_committed});
 static_assert(vocabulary::all<core::Mode> ==
               std::array{core::Mode::submit, core::Mode::interactive});
 static_assert(vocabulary::all<core::Outcome> ==
@@ -151,6 +154,8 @@ void put(const core::BranchSpec& branch, wire::BranchSpec& out) {
         out.set_call_timeout_ns(branch.call_timeout->count());
     }
     out.set_enlist_key(branch.enlist_key);
+    out.set_database(branch.database.value());
+    out.set_undo_database(branch.undo_database.value());
     if (branch.step) {
         put(*branch.step, *out.mutable_step());
     }
@@ -179,6 +184,7 @@ void put(const core::StepEnded& ended, wire::StepEnded& out) {
     }
     out.set_at_ms(to_milliseconds(ended.at));
     out.set_for_good(ended.for_good);
+    out.set_evidence(static_cast<std::uint32_t>(ended.evidence));
 }
 
 void put(const core::Begin& begin, wire::Begin& out) {
@@ -203,6 +209,7 @@ void put(const core::Begin& begin, wire::Begin& out) {
     out.set_capability(begin.capability);
     out.set_joined(begin.joined);
     out.set_run(begin.run.value());
+    out.set_nonce(begin.nonce);
 }
 
 void put(const core::Decide& decide, wire::Decide& out) {
@@ -216,6 +223,7 @@ void put(const core::Decide& decide, wire::Decide& out) {
     out.set_at_ms(to_milliseconds(decide.at));
     out.set_run(decide.run.value());
     out.set_resolves(decide.resolves);
+    out.set_evidence(static_cast<std::uint32_t>(decide.evidence));
 }
 
 void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinition& out) {
@@ -236,6 +244,8 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
     out.set_paused(definition.paused);
     out.set_renews(definition.renews);
     out.set_awaited(definition.awaited);
+    out.set_database(definition.database.value());
+    out.set_pinned(definition.pinned);
     for (const auto& [key, header] : definition.metadata_headers) {
         wire::MetadataItem& item = *out.add_metadata_headers();
         item.set_key(key);
@@ -256,6 +266,18 @@ void put(const core::Ballot& ballot, wire::Ballot& out) {
     out.set_proposer(ballot.proposer);
 }
 
+void put(const core::RetentionLimits& limits, wire::RetentionLimits& out) {
+    out.set_finished_transactions(limits.finished_transactions);
+    out.set_remembered_names(limits.remembered_names);
+    out.set_finished_bytes(limits.finished_bytes);
+}
+
+core::RetentionLimits get(const wire::RetentionLimits& limits) {
+    return {.finished_transactions = limits.finished_transactions(),
+            .remembered_names = limits.remembered_names(),
+            .finished_bytes = limits.finished_bytes()};
+}
+
 core::BranchSpec extract(wire::BranchSpec& branch) {
     core::BranchSpec result{
         core::ParticipantName{branch.participant()},
@@ -264,6 +286,8 @@ core::BranchSpec extract(wire::BranchSpec& branch) {
         result.call_timeout = core::Duration{branch.call_timeout_ns()};
     }
     result.enlist_key = branch.enlist_key();
+    result.database = core::DatabaseId{branch.database()};
+    result.undo_database = core::DatabaseId{branch.undo_database()};
     if (branch.has_step()) {
         result.step = std::make_shared<const core::Step>(get(branch.step()));
     }
@@ -289,7 +313,8 @@ core::StepEnded get(const wire::StepEnded& ended, Checked& check) {
             static_cast<std::uint16_t>(ended.run()),
             ended.has_result() ? shared(ended.result()) : nullptr,
             wall_time(ended.at_ms()),
-            ended.for_good()};
+            ended.for_good(),
+            check.word<core::Evidence>(ended.evidence())};
 }
 
 core::Begin extract(wire::Begin& begin, Checked& check) {
@@ -314,6 +339,7 @@ core::Begin extract(wire::Begin& begin, Checked& check) {
     result.capability = std::move(*begin.mutable_capability());
     result.joined = begin.joined();
     result.run = core::RunId{begin.run()};
+    result.nonce = begin.nonce();
     return result;
 }
 
@@ -332,6 +358,7 @@ core::Decide extract(wire::Decide& decide, Checked& check) {
     result.at = wall_time(decide.at_ms());
     result.run = core::RunId{decide.run()};
     result.resolves = decide.resolves();
+    result.evidence = check.word<core::Evidence>(decide.evidence());
     return result;
 }
 
@@ -348,6 +375,8 @@ core::ParticipantDefinition get(const wire::ParticipantDefinition& definition) {
     result.paused = definition.paused();
     result.renews = definition.renews();
     result.awaited = definition.awaited();
+    result.database = core::DatabaseId{definition.database()};
+    result.pinned = definition.pinned();
     for (const wire::MetadataItem& item : definition.metadata_headers()) {
         result.metadata_headers[item.key()] = item.value();
     }

@@ -58,6 +58,8 @@ void put(const core::Decide& decide, wire::Decide& out);
 void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinition& out);
 void put(const core::OperatorAction& action, wire::OperatorAction& out);
 void put(const core::Ballot& ballot, wire::Ballot& out);
+void put(const core::RetentionLimits& limits, wire::RetentionLimits& out);
+[[nodiscard]] core::RetentionLimits get(const wire::RetentionLimits& limits);
 [[nodiscard]] core::StepBegun get(const wire::StepBegun& begun, Checked& check);
 [[nodiscard]] core::StepEnded get(const wire::StepEnded& ended, Checked& check);
 [[nodiscard]] core::ParticipantDefinition get(const wire::ParticipantDefinition& definition);

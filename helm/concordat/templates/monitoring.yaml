@@ -140,6 +140,13 @@ spec:
           annotations:
             summary: A node's disk has less than 500 MB left; without room it takes no new work
             runbook_url: {{ $runbook }}#concordatdiskfull
+        - alert: ConcordatShortMemory
+          expr: min by (job, group) (concordat_xid_memory_seconds{{ $job }}) < 86400
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The group forgets xids within a day
+            runbook_url: {{ $runbook }}#concordatshortmemory
         - alert: ConcordatClocksApart
           expr: max by (job, group) (abs(concordat_clock_seconds{{ $job }} - timestamp(concordat_clock_seconds{{ $job }}))) > 5
           for: 5m

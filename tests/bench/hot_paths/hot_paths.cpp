@@ -127,7 +127,12 @@ public:
                           core::PutParticipantRequest{
                               core::ParticipantName{name},
                               {"http://127.0.0.1:8080", "", std::chrono::seconds{10}, 1'000'000},
-                              "test"});
+                              "test",
+                              false,
+                              true,
+                              false,
+                              false,
+                              {core::DatabaseId{7}}});
         }
         go_on({});
     }

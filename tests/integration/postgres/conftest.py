@@ -2,9 +2,11 @@
 
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 
+from bank import Bank
 from branch_process import Database, FakeCoordinator
 from postgres import UNSYNCED, PostgresCluster
 from sql_service import Calls
@@ -69,3 +71,9 @@ def coordinator():
 def pool():
     with ThreadPoolExecutor(32) as pool:
         yield pool
+
+
+@pytest.fixture
+def bank(databases, tmp_path):
+    with ExitStack() as stack:
+        yield Bank(stack, databases, tmp_path)

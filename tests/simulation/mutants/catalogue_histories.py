@@ -4,6 +4,7 @@ from mutant import Mutant, expression, statement
 
 _TRANSACTIONS = "coordinator/core/transactions/"
 INQUIRIES = _TRANSACTIONS + "inquiries.cpp"
+USES = _TRANSACTIONS + "uses.cpp"
 WRONG_BOOKS = ("I1", "I3", "I4", "I6")
 
 HISTORIES = [
@@ -45,7 +46,7 @@ HISTORIES = [
         "a resolution ignores the outcomes of the participants",
         "histories",
         WRONG_BOOKS,
-        (expression(_TRANSACTIONS + "resolutions.cpp", "!job.witnesses.empty()", "false"),),
+        (expression(_TRANSACTIONS + "resolutions.cpp", "found == witnesses.end()", "true"),),
     ),
     Mutant(
         "outbid_leader_only_watches",
@@ -54,5 +55,45 @@ HISTORIES = [
         "histories",
         ("I5",),
         (statement(_TRANSACTIONS + "quorum/driver.cpp", "outbid_at(branch);", ""),),
+    ),
+    Mutant(
+        "abort_names_no_use",
+        "H7",
+        "an abort rolls back a branch with another stamp",
+        "histories",
+        WRONG_BOOKS,
+        (expression(USES, "!branch.may_roll_back", "false"),),
+    ),
+    Mutant(
+        "digests_not_compared",
+        "H7",
+        "another request gets the steps of the first one",
+        "histories",
+        ("S11",),
+        (expression(USES, "first.digest != own.digest", "false"),),
+    ),
+    Mutant(
+        "earlier_work_is_proof",
+        "H4",
+        "the work of an earlier use counts as new",
+        "histories",
+        (*WRONG_BOOKS, "S11"),
+        (expression(USES, "first == own", "true"),),
+    ),
+    Mutant(
+        "undo_without_proof",
+        "H4",
+        "a repeated saga undoes the steps of its earlier use",
+        "histories",
+        ("S11",),
+        (expression(_TRANSACTIONS + "saga/driver.cpp", "transaction.evidence != Evidence::earlier_use", "true"),),
+    ),
+    Mutant(
+        "call_names_no_database",
+        "H8",
+        "whichever database has the address answers a call",
+        "histories",
+        (*WRONG_BOOKS, "C8", "S1", "S2", "S3", "S4"),
+        (expression(USES, "transaction.is_unbound", "true"),),
     ),
 ]

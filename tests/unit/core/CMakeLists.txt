@@ -32,6 +32,7 @@ concordat_add_test(
         saga_results_test.cpp
         shared_pages_test.cpp
         stamps_test.cpp
+        uses_test.cpp
         timer_queue_test.cpp
         told_effects_test.cpp
         transaction_locks_test.cpp

@@ -69,6 +69,7 @@ void SagaDriver::add_step(VolatileTransaction& transaction, const BranchSpec& ac
     const auto step = static_cast<std::uint16_t>(transaction.branches.size() / 2);
     life_.add_branch(transaction, action).shown_as = step;
     BranchSpec undo{action.participant, nullptr, action.call_timeout};
+    undo.database = action.undo_database;
     if (const auto& other = action.step->undo) {
         undo.participant = other->participant.empty() ? undo.participant : other->participant;
         undo.call_timeout = other->call_timeout ? other->call_timeout : undo.call_timeout;
@@ -259,10 +260,8 @@ bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgres
         now.stuck = plan.all(); // also steps that are parked, queued or not begun
     }
     // A group that is lost may have committed it. A person may know.
-    const bool may_be_committed =
-        plan.open(now) != 0 &&
-        (state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_)) &&
-        !plan.decides_first() && !is_own(transaction, state_.epoch());
+    const bool may_be_committed = plan.open(now) != 0 && may_have_past(transaction) &&
+                                  !plan.decides_first() && !is_own(transaction, state_.epoch());
     return transaction.saga->turned_back && plan.may_give_up(now) && !may_be_committed;
 }
 
@@ -327,7 +326,12 @@ void SagaDriver::deliver(VolatileTransaction& transaction, const SagaProgress& n
     } else {
         const StepSet to_seal =
             plan.to_seal(now, silent_steps(transaction)) & ~too_early(transaction, now);
-        undo(transaction, plan.to_undo(now));
+        if (transaction.evidence != Evidence::earlier_use) {
+            undo(transaction, plan.to_undo(now));
+        } else if (leave_to_earlier_use(transaction, now)) {
+            advance(transaction);
+            return;
+        }
         seal(transaction, to_seal | now.held);
         wake_when_stuck(transaction);
     }
@@ -370,7 +374,7 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
     // A client may have used its xid before, when nobody remembers it any more. So a participant
     // that can be reached is asked.
     return is_own(transaction, state_.epoch()) ||
-           (branch.was_unsent && !state_.may_lack_history(turn_.wall()));
+           (branch.was_unsent && !may_have_past(transaction));
 }
 
 /// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.
@@ -507,6 +511,7 @@ void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {
             decision.detail += refused->last_error.empty() ? "" : ": " + refused->last_error;
         }
     }
+    note_refusals(transaction, decision.reason);
     // No leader need seal these again. The first is the one that `detail` speaks of.
     for (const StepState state : {StepState::refused, StepState::closed}) {
         for (const VolatileBranch& branch : transaction.branches) {

@@ -13,7 +13,8 @@
 //
 // driver.cpp: what is called and decided; step_results.cpp: what follows from answers;
 // plain_calls.cpp: what plain services add to that; notes.cpp: what is logged of steps; delays.cpp:
-// when steps start; settling.cpp: what people say; requests.cpp: what clients ask.
+// when steps start; settling.cpp: what people say; requests.cpp: what clients ask;
+// earlier_uses.cpp: repetitions of a lost or forgotten saga.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
@@ -123,6 +124,14 @@ private:
     void commit_when_answered(VolatileTransaction& transaction);
     void decide(VolatileTransaction& transaction, Outcome outcome);
     void end(VolatileTransaction& transaction);
+
+    /// A lost group, or an earlier use of the xid, may have committed it.
+    [[nodiscard]] bool may_have_past(const VolatileTransaction& transaction) const;
+    /// The step has no effect, in no run.
+    static void note_never_done(const VolatileBranch& branch);
+    static void note_refusals(VolatileTransaction& transaction, DecisionReason reason);
+    /// True if it has ended an undo.
+    bool leave_to_earlier_use(VolatileTransaction& transaction, const SagaProgress& now);
 
     void take_answer(VolatileBranch& branch, CallResult& result);
     void found(VolatileBranch& branch, StepResult&& finding);

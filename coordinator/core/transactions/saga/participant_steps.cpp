@@ -2,6 +2,7 @@
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace concordat::core {
@@ -27,7 +28,7 @@ StepResult effect_of(const VolatileBranch& branch, CallResult::Decided& decided)
 
 } // namespace
 
-void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) {
+void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) const {
     if (branch.operation == Operation::prepare) {
         add_payload(branch, call);
         call.capability = branch.transaction->begin.capability;
@@ -38,6 +39,12 @@ void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) {
         call.peers.push_back({number_of(nobody), branch.spec.participant, {}});
     } else if (branch.operation == Operation::commit_one_phase) {
         add_payload(branch, call);
+        VolatileTransaction& transaction = *branch.transaction;
+        if (undoes(branch) && call.database != DatabaseId{} &&
+            call.database == action_of(transaction, step_of(branch)).spec.database) {
+            std::get<UndoInput>(call.input).step_age =
+                std::max<Duration>(turn_.wall() - transaction.begin.created_at, Duration::zero());
+        }
     } else if (branch.operation == Operation::seal) {
         call.reason = is_being_settled(branch) ? vocabulary::settled_mark : "";
     }

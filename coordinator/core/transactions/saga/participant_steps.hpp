@@ -22,7 +22,7 @@ public:
     ParticipantSteps(const LeaderContext& context, BranchCalls& calls)
         : LeaderContext(context), calls_(calls) {}
 
-    static void fill(VolatileBranch& branch, ParticipantCall& call);
+    void fill(VolatileBranch& branch, ParticipantCall& call) const;
     [[nodiscard]] StepResult answered(VolatileBranch& branch, CallResult& result);
 
 private:

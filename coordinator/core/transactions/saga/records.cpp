@@ -111,6 +111,7 @@ TransactionRecord after_restore(TransactionRecord record) {
         !record.steps.empty() && SagaPlan(record.begin.branches).plain() != 0;
     if (!is_decided(record.state)) {
         record.begun_index = in_lost_group;
+        record.evidence = Evidence::none; // this use itself may have committed since
     }
     for (std::size_t i = 0; i < record.steps.size(); ++i) {
         StepRecord& known = record.steps[i];

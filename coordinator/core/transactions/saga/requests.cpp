@@ -190,6 +190,7 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
     }
     if (!step) {
         step = static_cast<std::uint16_t>(transaction->saga->results.size());
+        registry_.bind(request.branch);
         sagas_.enlist(*transaction, std::move(request.branch));
     }
     Waiter waiter;

@@ -38,7 +38,7 @@ void SagaDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
     if (branch.plain) {
         plain_.fill(branch, call);
     } else {
-        ParticipantSteps::fill(branch, call);
+        participants_.fill(branch, call);
     }
 }
 
@@ -110,6 +110,7 @@ void SagaDriver::found(VolatileBranch& branch, StepResult&& finding) {
         closed(branch, finding.reason);
         return;
     case StepResult::Kind::undone:
+        note_never_done(branch);
         move_to(branch, StepState::done); // what came after it may still be in effect
         succeeded(undo_of(transaction, step_of(branch)), nullptr);
         return;
@@ -174,6 +175,7 @@ void SagaDriver::closed(VolatileBranch& branch, const std::string& reason) {
         return;
     }
     clear_attention(branch);
+    note_never_done(branch);
     move_to(branch, StepState::closed);
     live_.note(*branch.transaction, EventKind::step_sealed, &branch, reason);
     advance(*branch.transaction);
@@ -200,6 +202,7 @@ void SagaDriver::refused(VolatileBranch& branch, std::string reason) {
         return;
     }
     clear_attention(branch);
+    note_never_done(branch);
     move_to(branch, StepState::refused);
     branch.last_error = std::move(reason);
     advance(transaction);

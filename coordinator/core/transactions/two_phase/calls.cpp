@@ -22,7 +22,8 @@ std::vector<Peer> peers_of(const VolatileBranch& branch, const ReplicatedState& 
         if (&other != &branch) {
             const ParticipantDefinition* known = state.find_participant(other.spec.participant);
             peers.push_back({other.branch, other.spec.participant,
-                             known == nullptr ? std::string{} : known->base_url});
+                             known == nullptr ? std::string{} : known->base_url,
+                             other.spec.database});
         }
     }
     return peers;

@@ -198,6 +198,9 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
                            std::string detail) {
     const bool is_operator = reason == DecisionReason::operator_aborted;
     const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision_proposed;
+    if ((may_abort(transaction) || is_sealing) && follows_earlier_commit(transaction)) {
+        return;
+    }
     if (may_abort(transaction) && !is_operator && needs_proof(transaction)) {
         seek_proof(transaction, reason, std::move(detail));
     } else if (may_abort(transaction) || (is_sealing && is_operator)) {

@@ -5,7 +5,7 @@
 // delivered only after the log has committed it (I3).
 //
 // driver.cpp: proposals, and what follows when they are committed; calls.cpp: what participants are
-// asked, and what they answer; sealing.cpp: aborts that need a proof after a restore.
+// asked, and what they answer; sealing.cpp: aborts that need a proof.
 //
 // Sources: Gray & Reuter, Transaction Processing, ch. 10 (two-phase commit, presumed abort);
 // Mohan, Lindsay & Obermarck 1986 (presumed abort, read-only optimisation); Gray & Lamport 2006
@@ -83,6 +83,8 @@ private:
     because_of(const VolatileTransaction& transaction, const Decide& decision);
 
     [[nodiscard]] bool needs_proof(const VolatileTransaction& transaction) const;
+    /// Commits if an earlier use of the xid has.
+    bool follows_earlier_commit(VolatileTransaction& transaction);
     void seek_proof(VolatileTransaction& transaction, DecisionReason reason, std::string detail);
     void proof_answered(VolatileBranch& branch, CallResult& result);
 

@@ -1,7 +1,8 @@
-// A restored group cannot tell a new transaction from one that the lost group has committed. So
-// before it aborts, it seals the branches:
+// A restored group cannot tell a new transaction from one that the lost group has committed. Nor
+// can a group that has met an earlier use of the xid. So before it aborts, it seals the branches:
 //
-//   one has a tombstone                 no use of the xid has committed: abort
+//   one has a tombstone, or new work    no use of the xid has committed: abort
+//   one has committed this request      commit
 //   all are prepared or committed       they vote, which compares the payloads and does no work
 //   otherwise                           it waits for the silent ones, or for an operator
 
@@ -12,15 +13,27 @@
 
 namespace concordat::core {
 
-/// A vote counts as proof, because it does not tell new work from repeated work. Otherwise one
-/// silent participant would block the rows of all others for a month after each restore.
+/// A vote without a use counts as proof, although it may be for repeated work. Otherwise one silent
+/// participant would block the rows of all others for a month after each restore.
 bool TwoPhaseDriver::needs_proof(const VolatileTransaction& transaction) const {
-    if (state_.stamp().empty() || !state_.may_lack_history(turn_.wall()) ||
-        transaction.branches.empty() || parse_server_xid(transaction.xid)) {
+    const auto& branches = transaction.branches;
+    if (transaction.begin.nonce == 0 || branches.empty() ||
+        transaction.evidence == Evidence::never_committed) {
         return false;
     }
-    return transaction.has_past ||
-           std::ranges::count(transaction.branches, VoteState::yes, &VolatileBranch::vote) == 0;
+    return transaction.evidence == Evidence::earlier_use || transaction.has_past ||
+           (state_.may_lack_history(turn_.wall()) &&
+            (std::ranges::count(branches, VoteState::yes, &VolatileBranch::vote) == 0 ||
+             std::ranges::any_of(branches, &CallLane::is_awaited, &VolatileBranch::lane)));
+}
+
+bool TwoPhaseDriver::follows_earlier_commit(VolatileTransaction& transaction) {
+    if (!transaction.was_committed || transaction.evidence != Evidence::earlier_use) {
+        return false;
+    }
+    decide(transaction, Outcome::committed, DecisionReason::participants_terminated,
+           "an earlier use of this xid has committed");
+    return true;
 }
 
 void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason reason,
@@ -32,6 +45,9 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
     timers_.cancel(transaction.deadline_timer);
     live_.note(transaction, EventKind::turned_back, nullptr, transaction.wanted_abort->detail);
     for (VolatileBranch& branch : transaction.branches) {
+        if (branch.vote == VoteState::read_only) {
+            continue;
+        }
         branch.vote = VoteState::asked;
         branch.may_be_prepared = true;
         calls_.start(branch, Operation::seal);
@@ -51,20 +67,23 @@ void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) 
         calls_.start(branch, Operation::learn);
         return;
     }
-    const bool has_tombstone = decided != nullptr && decided->outcome == Outcome::aborted;
-    transaction.has_past |= decided != nullptr && !has_tombstone;
+    if (follows_earlier_commit(transaction)) {
+        return;
+    }
+    const bool has_proof = transaction.evidence == Evidence::never_committed ||
+                           (decided != nullptr && decided->outcome == Outcome::aborted);
+    transaction.has_past |= decided != nullptr && !has_proof;
     branch.vote = VoteState::enlisted;
     branch.last_error.clear();
     auto& branches = transaction.branches;
-    if (!has_tombstone &&
-        std::ranges::count(branches, VoteState::asked, &VolatileBranch::vote) > 0) {
+    if (!has_proof && std::ranges::count(branches, VoteState::asked, &VolatileBranch::vote) > 0) {
         return;
     }
     // An interactive transaction may lack branches, and `learn` does not show a prepared one.
     const bool all_are_prepared =
         transaction.begin.mode == Mode::submit &&
         std::ranges::count(branches, Operation::learn, &VolatileBranch::operation) == 0;
-    if (has_tombstone || !(transaction.has_past || all_are_prepared)) {
+    if (has_proof || !(transaction.has_past || all_are_prepared)) {
         decide(transaction, Outcome::aborted, transaction.wanted_abort->reason,
                transaction.wanted_abort->detail);
         return;

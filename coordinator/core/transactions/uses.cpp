@@ -1,0 +1,130 @@
+#include "coordinator/core/transactions/uses.hpp"
+
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <algorithm>
+
+namespace concordat::core {
+namespace {
+
+constexpr const char* used_by_other_request =
+    "another request was submitted under this xid before: begin a new transaction";
+
+/// FNV-1a. Participants store the result, so it must never change.
+std::uint64_t folded(std::uint64_t hash, std::string_view digest) noexcept {
+    for (const char c : digest) {
+        hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
+    }
+    return hash;
+}
+
+Use use_of(const VolatileBranch& branch, const ReplicatedState& state) {
+    const Begin& begin = branch.transaction->begin;
+    Use use{{state.stamp().group, begin.run}, begin.nonce};
+    if (begin.nonce != 0) {
+        const Digest& digest = begin.digest;
+        use.digest = folded(0xcbf29ce484222325U, digest.value.empty() ? digest.text : digest.value);
+        if (branch.spec.step) { // the request of an interactive saga does not cover its steps
+            use.digest = folded(use.digest, branch.spec.step->digest);
+        }
+    }
+    return use;
+}
+
+bool is_tombstone(const CallResult::Answer& answer) {
+    const auto* voted = std::get_if<CallResult::Voted>(&answer);
+    const auto* decided = std::get_if<CallResult::Decided>(&answer);
+    const auto* refused = std::get_if<CallResult::Refused>(&answer);
+    return (voted != nullptr && voted->vote == Vote::no) ||
+           (decided != nullptr && decided->outcome == Outcome::aborted) ||
+           (refused != nullptr && refused->outcome == Outcome::aborted);
+}
+
+CallResult::Answer as_refusal(Operation operation) {
+    if (operation == Operation::abort) {
+        return CallResult::Done{};
+    }
+    if (operation == Operation::prepare) {
+        return CallResult::Voted{Vote::no, used_by_other_request};
+    }
+    return CallResult::Decided{Outcome::aborted, used_by_other_request};
+}
+
+/// A branch that is prepared under another stamp has refused the abort.
+CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
+                                       const ReplicatedState& state) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    // An earlier use of an interactive transaction may have had other branches.
+    branch.may_roll_back =
+        transaction.evidence == Evidence::never_committed && transaction.begin.mode == Mode::submit;
+    const auto& decision = state.find(transaction.xid)->decision;
+    branch.may_roll_back |= !transaction.saga && first.stamp.group == state.stamp().group &&
+                            decision && decision->reason == DecisionReason::operator_aborted;
+    const bool may_get_proof =
+        transaction.saga && (transaction.saga->plan.open(progress_of(transaction)) &
+                             ~transaction.saga->plan.on_hold()) != 0;
+    if (branch.may_roll_back || may_get_proof) {
+        return CallResult::Later{{},
+                                 "the branch is prepared under the stamp " + to_text(first.stamp)};
+    }
+    return CallResult::Done{}; // it asks its peers, and is listed as a wait if they do not know
+}
+
+} // namespace
+
+void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    call.database = transaction.is_unbound ? DatabaseId{} : branch.spec.database;
+    const Operation operation = branch.operation;
+    if (operation == Operation::prepare || operation == Operation::commit_one_phase ||
+        operation == Operation::seal || (operation == Operation::abort && !branch.may_roll_back)) {
+        call.use = use_of(branch, state);
+        // Only a participant with an id is known to accept the member.
+        call.tells_use = !call.use.stamp.empty() && !(transaction.saga && undoes(branch)) &&
+                         (call.database != DatabaseId{} || call.target->database != DatabaseId{});
+    }
+}
+
+void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedState& state) {
+    VolatileTransaction& transaction = *branch.transaction;
+    if (transaction.begin.nonce == 0) {
+        return;
+    }
+    branch.shows_tombstone = !result.first_use && is_tombstone(result.answer);
+    if (branch.shows_tombstone && !transaction.saga) { // a step may have a later run
+        note_never_committed(transaction);
+    }
+    if (!result.first_use) {
+        return;
+    }
+    const auto& [first, is_committed] = *result.first_use;
+    const Use own = use_of(branch, state);
+    if (first.digest != own.digest) {
+        result.answer = as_refusal(branch.operation);
+        return;
+    }
+    // Within one run, a use that the log lacks has lost its BEGIN, and was never decided.
+    if (first == own || (!is_committed && first.stamp == own.stamp)) {
+        branch.may_roll_back = true;
+        if (!is_of_lost_group(transaction, state)) {
+            note_never_committed(transaction);
+        }
+        return;
+    }
+    const bool is_submitted = transaction.begin.mode == Mode::submit;
+    transaction.evidence = std::max(transaction.evidence, Evidence::earlier_use);
+    transaction.was_committed |= is_committed && is_submitted;
+    if (!std::holds_alternative<CallResult::Refused>(result.answer)) {
+        return;
+    }
+    if (branch.operation == Operation::abort && !is_committed) {
+        result.answer = after_refused_abort(branch, first, state);
+    } else if (branch.operation == Operation::prepare && is_submitted && first.stamp != own.stamp &&
+               !(branch.spec.step &&
+                 (branch.spec.step->uses & transaction.saga->plan.plain()) != 0)) {
+        // The payload is the same, so the branch has refused the epoch of another history.
+        result.answer = CallResult::Voted{Vote::yes, {}};
+    }
+}
+
+} // namespace concordat::core
