@@ -199,7 +199,7 @@ void Replica::serve(const core::ParticipantCall& call, std::function<void(core::
                 if (!wire::decode_answer(told.status, response.body)) {
                     throw Violation("an answer that the contract does not allow");
                 }
-                CallResult result{key, {}};
+                CallResult result{key, CallResult::NotKnown{}};
                 result.answer = http::answer_from(key.operation, response, &result.first_use);
                 answer(std::move(result));
             };

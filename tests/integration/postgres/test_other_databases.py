@@ -101,6 +101,6 @@ def test_a_lost_step_is_listed_and_not_refunded(bank):
     abort(bank)
     bank.wait(lambda: "no record of the step" in bank.ask().text or bank.books()["debit"], "the undo is tried")
     assert "concordat_saga_steps_needing_help 1" in call("GET", f"{bank.node.url}/metrics").text
-    concordat(bank.node, "txn", "settle", "pay", "--step", "debit", *CONFIRMED)
+    concordat(bank.node, "txn", "settle", "pay", "--step", "debit", "--reason", "lost")
     bank.wait(lambda: bank.ask().member("state") == "aborted", "the saga ends")
     assert bank.books() == {"debit": 0, "credit": 0}
