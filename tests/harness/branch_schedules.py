@@ -40,7 +40,7 @@ def some(guards):
     return guards if "CONCORDAT_SCHEDULES" in os.environ else random.Random(SEED).sample(guards, 3)
 
 
-def over_http(port):
+def over_http(port, headers=None):
     """The `send` of a service."""
 
     def send(operation, xid, branch, body):
@@ -48,7 +48,7 @@ def over_http(port):
         if operation == "status":
             answer = exchange(port, "GET", path, headers={"Concordat-Capability": body["capability"]})
         else:
-            answer = exchange(port, "POST", f"{path}/{'ballots/' * ('ballot' in body)}{operation}", body)
+            answer = exchange(port, "POST", f"{path}/{'ballots/' * ('ballot' in body)}{operation}", body, headers)
         return answer.body | {"status": answer.status}
 
     return send

@@ -36,8 +36,9 @@ def test_a_request_for_another_database_writes_nothing(play):
         answers = [store.send(one, xid, headers=named, payload={"do": [["insert", xid]]}) for one in operations]
         ballot = {"ballot": {"round": 1, "proposer": 1}, "capability": "4f2a"}
         batch = {"requests": [{"path": f"/v1/branches/{xid}/0/abort", "headers": {}, "body": "{}"}]}
-        for path, body in ((f"{xid}/0/ballots/promise", ballot), ("batch", batch)):
-            answers.append(call("POST", f"{store.url}/v1/branches/{path}", body, 60, named))
+        batch_path = ":batch" if store.name.startswith("cpp/") else "/batch"
+        for path, body in ((f"/{xid}/0/ballots/promise", ballot), (batch_path, batch)):
+            answers.append(call("POST", f"{store.url}/v1/branches{path}", body, 60, named))
         body = {"status": 421, "reason": f"the call is for database {OTHER}, and this is database {own}"}
         for answer in (*answers, ask(store, OTHER)):
             assert (answer.status, answer.json, answer.headers[HEADER.lower()]) == (421, body, own)

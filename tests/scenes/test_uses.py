@@ -22,7 +22,7 @@ def story_at(store, reserves=False):
             del body["capability"]
         if reserves:
             body["participant"] = f"{store.participant}-seats"
-        return store.until_answered(operation, xid, branch=branch, **body).json
+        return store.until_answered(operation, xid, branch=branch, headers={"Concordat-Results": "1"}, **body).json
 
     def work(statement):
         return {"reserve" if reserves else "do": [["sql", statement]]}

@@ -77,7 +77,8 @@ public:
     /// Starts its recovery.
     void start();
     /// `database` is wire::database_header, or empty.
-    void serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer, std::string database = {});
+    void serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer,
+               std::string database = {});
     void serve(const PeerCall& call, PeerAnswer answer);
     /// Stops the process for that long.
     void pause(Milliseconds duration);

@@ -19,26 +19,30 @@ std::string random_id() {
                        std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX - 1)(source));
 }
 
-// At REPEATABLE READ the insertion locks the empty table, so only one replica fills it.
-// concordat_identify() waits at a row of concordat_part instead, which not every database has.
+// At REPEATABLE READ the read locks the empty table. Replicas that all insert then deadlock, and
+// one wins. concordat_identify() waits at a row of concordat_part, which not every database has.
 Answers fill(SessionPool& pool, const std::string& id) {
+    const auto session = pool.acquire();
+    if (!session) {
+        return std::unexpected(session.error());
+    }
     Queries queries{{"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"},
                     {"START TRANSACTION"},
                     {"INSERT INTO concordat_part SET digest = UNHEX(SHA2('identity', 256)), "
                      "joined_at = UTC_TIMESTAMP(6) ON DUPLICATE KEY UPDATE digest = digest"},
                     {"DELETE FROM concordat_part WHERE digest = UNHEX(SHA2('identity', 256))"},
-                    {fmt::format("INSERT INTO concordat_identity (id) SELECT {} "
-                                 "FROM concordat_identity HAVING COUNT(*) = 0",
-                                 mysql::quoted(id))},
-                    {"COMMIT"},
-                    {read_ids}};
-    auto answers = pool.ask(queries);
-    if (!answers && lacks_table(answers.error())) {
+                    {fmt::format("{} LOCK IN SHARE MODE", read_ids)}};
+    auto locked = (*session)->ask(queries);
+    if (!locked && lacks_table(locked.error())) {
         std::erase_if(queries,
                       [](const Query& query) { return query.sql.contains("concordat_part"); });
-        answers = pool.ask(queries);
+        locked = (*session)->ask(queries);
     }
-    return answers;
+    if (!locked || !locked->back().rows.empty()) {
+        return locked;
+    }
+    return (*session)->ask(
+        {{"INSERT INTO concordat_identity SET id = " + mysql::quoted(id)}, {"COMMIT"}, {read_ids}});
 }
 
 } // namespace

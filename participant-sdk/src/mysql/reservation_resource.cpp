@@ -34,8 +34,7 @@ struct Reservation {
     AcceptorState acceptor{};
 };
 
-/// Begins a transaction that holds the branch's row.
-std::expected<Reservation, SqlError> lock_row(Session& session, const BranchKey& key) {
+std::expected<Reservation, SqlError> lock_and_read(Session& session, const BranchKey& key) {
     const auto read = session.ask(
         {{"START TRANSACTION"},
          {fmt::format("INSERT INTO concordat_reservation SET {}, changed_at = UTC_TIMESTAMP(6) "
@@ -53,6 +52,26 @@ std::expected<Reservation, SqlError> lock_row(Session& session, const BranchKey&
     const Cells cells = read->back().rows[0];
     Reservation row{facts_in(cells), cells[5] == "1", cells[6] == "1", cells[7]};
     row.acceptor = acceptor_of(row.facts, cells.subspan(8));
+    return row;
+}
+
+/// Begins a transaction that holds the branch's row. The procedures keep the use of a step in
+/// concordat_outcome, which a database that only this SDK serves need not have.
+std::expected<Reservation, SqlError> lock_row(Session& session, const BranchKey& key) {
+    auto row = lock_and_read(session, key);
+    if (!row || row->facts.state != State::committed || !row->facts.context.empty()) {
+        return row;
+    }
+    const auto step =
+        session.ask({{"SELECT outcome, reason, epoch, work, context FROM concordat_outcome WHERE " +
+                      sql_where(key)}});
+    if (!step) { // the error has ended the transaction
+        return lacks_table(step.error()) ? lock_and_read(session, key)
+                                         : std::unexpected(step.error());
+    }
+    if (!step->front().rows.empty()) {
+        row->acceptor.use = row->facts.use = facts_in(step->front().rows[0]).use;
+    }
     return row;
 }
 
