@@ -2951,7 +2951,7 @@ paths:
       - name: Concordat-Database
         in: header
         description: The ids of the service's database, separated by commas. From level 6, another database keeps the name (409)
-          if it is pinned or answers at the registered URL. A registration without ids clears an id that is not pinned.
+          if it is pinned or answers at the registered URL. A registration without ids at another URL clears an id that is not pinned.
         schema:
           type: string
       requestBody:

@@ -130,7 +130,7 @@ export const english = {
   wait_other_group: "Another group prepared the branch. Bring that group back, or restore its backup. Resolve only if both are lost.",
   wait_unknown_history: "The group may have lost or forgotten the outcome. The wait ends when the other participants answer the branch.",
   wait_unproven_abort: "The transaction may have committed in a lost or forgotten history. The wait ends when its participants answer.",
-  wait_unproven_undo: "The saga may have committed in a lost or forgotten history. The wait ends when its participants answer.",
+  wait_unproven_undo: "The saga may have committed in a lost or forgotten history. The wait ends when its participants answer. To settle, take this step back by hand: all others are then undone.",
   wait_other_database: "Another database answers at the participant's address. Bring the branch's own back. Resolve only if the other has taken over its data.",
   wait_second_database: "A service with another database asks for this name, and gets it when the present one stops. Stop that service, or pin the right database.",
   wait_awaited_service: "The service has not registered since the restore, and may still belong to the original group. Resume it only if that group is gone.",

@@ -61,6 +61,7 @@ private:
         SharedDefinition asked;
         std::vector<std::pair<RequestToken, PutParticipantRequest>> waiting;
         std::vector<DatabaseId> found;
+        bool names_holder = false; ///< the second call, after a refusal without ids
     };
     struct Refusals {
         Instant first;

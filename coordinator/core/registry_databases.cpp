@@ -23,6 +23,19 @@ bool has_id(const std::vector<DatabaseId>& ids, DatabaseId id) {
     return std::ranges::find(ids, id) != ids.end();
 }
 
+ParticipantCall probe_of(const ParticipantName& name, SharedDefinition target, DatabaseId named,
+                         Epoch epoch) {
+    ParticipantCall call;
+    call.key = {Xid{name.value()}, BranchNumber{UINT16_MAX}, Operation::learn,
+                database_probe_attempt};
+    call.participant = name;
+    call.target = std::move(target);
+    call.epoch = epoch;
+    call.timeout = probe_timeout;
+    call.database = named;
+    return call;
+}
+
 } // namespace
 
 void Registry::bind(BranchSpec& branch) const {
@@ -43,6 +56,9 @@ bool Registry::choose_database(RequestToken token, PutParticipantRequest& reques
     const std::vector<DatabaseId>& ids = request.databases;
     if (request.sets_pin) {
         refusals_.erase(request.name);
+        if (!wanted.pinned && !wanted.plain && before != nullptr && before->renews) {
+            wanted.database = before->database;
+        }
         if (state_.stamp().empty()) {
             turn_.reject(token, RejectCode::invalid_request,
                          "a pin needs level 6: run `concordat cluster raise-level` first");
@@ -58,8 +74,10 @@ bool Registry::choose_database(RequestToken token, PutParticipantRequest& reques
     }
     const DatabaseId held = before->database;
     const bool is_in_place = wanted.base_url == before->base_url;
-    const bool keeps_pin = before->pinned && (request.by_operator || is_in_place);
-    if (ids.empty() ? request.is_renewal || keeps_pin : has_id(ids, held)) {
+    // Without an id the name would go to the next database that asks for it.
+    const bool keeps_id =
+        is_in_place || (before->pinned ? request.by_operator : refusals_.contains(request.name));
+    if (ids.empty() ? request.is_renewal || keeps_id : has_id(ids, held)) {
         wanted.database = held;
         wanted.pinned = before->pinned;
         return true;
@@ -100,14 +118,7 @@ void Registry::ask_holder(RequestToken token, PutParticipantRequest&& request,
     }
     if (!probe.asked) {
         probe.asked = std::make_shared<const ParticipantDefinition>(holder);
-        ParticipantCall& call = unsent_.emplace_back();
-        call.key = {Xid{request.name.value()}, BranchNumber{UINT16_MAX}, Operation::learn,
-                    database_probe_attempt};
-        call.participant = request.name;
-        call.target = probe.asked;
-        call.epoch = state_.epoch();
-        call.timeout = probe_timeout;
-        call.database = impossible_database;
+        unsent_.push_back(probe_of(request.name, probe.asked, impossible_database, state_.epoch()));
     }
     probe.waiting.emplace_back(token, std::move(request));
 }
@@ -117,13 +128,24 @@ void Registry::take_calls(std::vector<ParticipantCall>& calls) {
 }
 
 void Registry::answered(const CallResult& result) {
-    const auto node = probes_.extract(ParticipantName{result.key.xid.value()});
+    auto node = probes_.extract(ParticipantName{result.key.xid.value()});
     if (node.empty()) {
         return; // an earlier leadership has sent it
     }
     Probe& probe = node.mapped();
-    if (const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer)) {
-        probe.found = unknown->stranger.value_or(probe.found);
+    const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
+    const DatabaseId held = probe.asked->database;
+    if (probe.names_holder && !is_from_stranger(result)) {
+        probe.found = {held};
+    } else if (unknown != nullptr && unknown->stranger) {
+        probe.found = *unknown->stranger;
+        // A proxy, or a program that serves the routes itself, may drop the header with the ids.
+        if (probe.found.empty() && held != DatabaseId{} &&
+            !std::exchange(probe.names_holder, true)) {
+            unsent_.push_back(probe_of(node.key(), probe.asked, held, state_.epoch()));
+            probes_.insert(std::move(node));
+            return;
+        }
     }
     for (auto& [token, request] : probe.waiting) {
         put(token, std::move(request), &probe);

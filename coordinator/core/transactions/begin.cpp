@@ -5,6 +5,7 @@
 #include "coordinator/core/memory_weights.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/uses.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 namespace concordat::core {
@@ -330,7 +331,6 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     begin.mode = request.mode;
     begin.joined = request.joined;
     begin.run = state_.stamp().run;
-    begin.nonce = may_be_repetition ? capabilities_.next_number() : 0;
     begin.timeout = request.timeout.value_or(options_.default_timeout);
     begin.digest = std::move(request.digest);
     begin.idempotency_key = std::move(request.idempotency_key);
@@ -353,6 +353,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     for (BranchSpec& branch : request.branches) {
         registry_.bind(branch);
     }
+    begin.nonce = may_be_repetition ? make_nonce(capabilities_.next_number(), request.branches) : 0;
     transaction.driver->begin(transaction, std::move(request.branches));
 
     Waiter waiter;

@@ -15,7 +15,7 @@ constexpr std::size_t most_resolutions = 16;
 constexpr std::size_t numbers_without_outcome = 8;
 constexpr Duration longest_question = std::chrono::seconds{3};
 
-/// A saga may have branches with both outcomes. Then only an undo speaks against one of them.
+/// A saga may have branches with both outcomes. Then it may abort.
 std::optional<Rejected> contradiction_of(Outcome wanted,
                                          const std::map<Outcome, BranchPlace>& witnesses) {
     const Outcome other = wanted == Outcome::aborted ? Outcome::committed : Outcome::aborted;
@@ -29,13 +29,27 @@ std::optional<Rejected> contradiction_of(Outcome wanted,
         return rejected(RejectCode::already_decided,
                         "step " + std::to_string(run.step) + " has an undo" + where);
     }
-    if (witnesses.contains(wanted)) {
+    if (wanted == Outcome::aborted && witnesses.contains(wanted)) {
         return std::nullopt;
     }
     return rejected(RejectCode::already_decided,
                     "branch " + std::to_string(place.branch.value()) + " is " +
                         std::string(name_of(other)) + where +
                         ". If it is a saga's step without hold, check the saga and use --force");
+}
+
+void unbind_missing_databases(VolatileTransaction& transaction) {
+    std::set<DatabaseId> missing;
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (branch.waits_for_database()) {
+            missing.insert(branch.spec.database);
+        }
+    }
+    for (VolatileBranch& branch : transaction.branches) {
+        if (missing.contains(branch.spec.database)) {
+            branch.spec.database = {};
+        }
+    }
 }
 
 } // namespace
@@ -100,7 +114,7 @@ void Resolutions::reroute(RequestToken token, ResolveRequest&& request, Volatile
     }
     registry_.audit(request.who, "resolve", live.xid.value(),
                     outcome + " at another database: " + request.why);
-    live.is_unbound = true;
+    unbind_missing_databases(live);
     if (possible == Outcome::aborted) {
         live.driver->abort(live, DecisionReason::operator_aborted, request.why);
     }
@@ -209,6 +223,11 @@ std::optional<Rejected> Resolutions::objection(const Job& job) const {
         return rejected(RejectCode::nothing_to_settle,
                         "no participant shows a commit, and a branch that never prepared cannot "
                         "commit. If you have checked that all have prepared, use --force");
+    }
+    if (wanted == Outcome::committed && !logged && live == nullptr) {
+        return rejected(RejectCode::nothing_to_settle,
+                        "a participant shows a commit, but so does a done step of a saga. If this "
+                        "is no saga, or all its steps are done or on hold, use --force");
     }
     return std::nullopt;
 }

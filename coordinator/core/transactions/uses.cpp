@@ -10,6 +10,19 @@ namespace {
 constexpr const char* used_by_other_request =
     "another request was submitted under this xid before: begin a new transaction";
 
+constexpr const char* used_at_other_databases =
+    "this xid was used before, when a participant had another database: compare the books";
+
+/// The lowest bits of a nonce count the bound branches, and the next ones are a hash of their ids.
+constexpr std::uint64_t count_mask = 0x3F;
+constexpr std::uint64_t databases_mask = 0xFF'FFFF;
+
+/// A database that has taken a name since lacks the earlier use, so its answers prove nothing.
+bool had_other_databases(const Use& first, const Use& own) noexcept {
+    const std::uint64_t difference = first.nonce ^ own.nonce;
+    return (difference & count_mask) == 0 && (difference & databases_mask) != 0;
+}
+
 /// FNV-1a. Participants store the result, so it must never change.
 std::uint64_t folded(std::uint64_t hash, std::string_view digest) noexcept {
     for (const char c : digest) {
@@ -40,14 +53,14 @@ bool is_tombstone(const CallResult::Answer& answer) {
            (refused != nullptr && refused->outcome == Outcome::aborted);
 }
 
-CallResult::Answer as_refusal(Operation operation) {
+CallResult::Answer as_refusal(Operation operation, const char* reason) {
     if (operation == Operation::abort) {
         return CallResult::Done{};
     }
     if (operation == Operation::prepare) {
-        return CallResult::Voted{Vote::no, used_by_other_request};
+        return CallResult::Voted{Vote::no, reason};
     }
-    return CallResult::Decided{Outcome::aborted, used_by_other_request};
+    return CallResult::Decided{Outcome::aborted, reason};
 }
 
 /// A branch that is prepared under another stamp has refused the abort.
@@ -55,8 +68,9 @@ CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
                                        const ReplicatedState& state) {
     const VolatileTransaction& transaction = *branch.transaction;
     // An earlier use of an interactive transaction may have had other branches.
-    branch.may_roll_back =
-        transaction.evidence == Evidence::never_committed && transaction.begin.mode == Mode::submit;
+    branch.may_roll_back = transaction.evidence == Evidence::never_committed &&
+                           transaction.begin.mode == Mode::submit &&
+                           (transaction.saga || !transaction.was_committed);
     const auto& decision = state.find(transaction.xid)->decision;
     branch.may_roll_back |= !transaction.saga && first.stamp.group == state.stamp().group &&
                             decision && decision->reason == DecisionReason::operator_aborted;
@@ -72,9 +86,20 @@ CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
 
 } // namespace
 
+std::uint64_t make_nonce(std::uint64_t random, const std::vector<BranchSpec>& branches) noexcept {
+    std::uint64_t count = 0;
+    std::uint64_t hash = 0;
+    for (const BranchSpec& branch : branches) {
+        count += branch.database == DatabaseId{} ? 0U : 1U;
+        hash = (hash ^ branch.database.value()) * 0x9e3779b97f4a7c15U;
+    }
+    return std::max(random & ~databases_mask, databases_mask + 1) | (hash >> 40U & ~count_mask) |
+           (count & count_mask);
+}
+
 void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call) {
     const VolatileTransaction& transaction = *branch.transaction;
-    call.database = transaction.is_unbound ? DatabaseId{} : branch.spec.database;
+    call.database = branch.spec.database;
     const Operation operation = branch.operation;
     if (operation == Operation::prepare || operation == Operation::commit_one_phase ||
         operation == Operation::seal || (operation == Operation::abort && !branch.may_roll_back)) {
@@ -100,7 +125,11 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
     const auto& [first, is_committed] = *result.first_use;
     const Use own = use_of(branch, state);
     if (first.digest != own.digest) {
-        result.answer = as_refusal(branch.operation);
+        result.answer = as_refusal(branch.operation, used_by_other_request);
+        return;
+    }
+    if (had_other_databases(first, own)) {
+        result.answer = as_refusal(branch.operation, used_at_other_databases);
         return;
     }
     // Within one run, a use that the log lacks has lost its BEGIN, and was never decided.

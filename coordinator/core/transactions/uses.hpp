@@ -5,6 +5,7 @@
 //
 //   the branch has the work of       the leader
 //   another request                  takes it for a refusal, and neither aborts nor undoes it
+//   a use at other databases         does the same
 //   this use                         knows that no earlier use has committed
 //   an earlier use                   counts it, and aborts or undoes only after such a proof
 //
@@ -15,6 +16,10 @@
 #include "coordinator/core/transactions/volatile_transaction.hpp"
 
 namespace concordat::core {
+
+/// Never 0. It also tells whether two uses were bound to the same databases.
+[[nodiscard]] std::uint64_t make_nonce(std::uint64_t random,
+                                       const std::vector<BranchSpec>& branches) noexcept;
 
 /// Sets the use and the database of a call that has its target.
 void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call);

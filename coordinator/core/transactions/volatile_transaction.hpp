@@ -148,7 +148,6 @@ struct VolatileTransaction {
     bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
     Evidence evidence = Evidence::none;
     bool was_committed = false; ///< an earlier use with the same request, at some branch
-    bool is_unbound = false;    ///< by an operator: whichever database answers gets the calls
     bool decision_proposed = false;
     bool end_proposed = false;
     bool in_order = false; ///< its branches are prepared one after another

@@ -42,12 +42,12 @@ WaitTexts texts_of(const core::ListedWait& wait) {
                 "participants answer.",
                 resolve};
     case Cause::unproven_undo:
-        return {
-            "unproven_undo",
-            "The saga may have committed in a lost or forgotten history. The wait ends when its "
-            "participants answer.",
-            "concordat txn settle " + wait.xid.value() + " --step " +
-                (wait.step.empty() ? "NAME" : wait.step) + " --force --reason TEXT"};
+        return {"unproven_undo",
+                "The saga may have committed in a lost or forgotten history. The wait ends when "
+                "its participants answer. To settle, take this step back by hand: all others are "
+                "then undone.",
+                "concordat txn settle " + wait.xid.value() + " --step " +
+                    (wait.step.empty() ? "NAME" : wait.step) + " --force --reason TEXT"};
     case Cause::awaited_service:
         return {"awaited_service",
                 "The service has not registered since the restore, and may still belong to the "

@@ -38,7 +38,8 @@ def test_an_operator_ends_a_step_on_hold_but_cannot_contradict_a_commit(bank):
     refused = concordat(bank.node, "txn", "resolve", "pay", "--abort", *CONFIRMED, check=False)
     assert refused.returncode != 0 and "committed at participant 'credit'" in refused.stderr
     assert bank.prepared() == ["debit"]
-    concordat(bank.node, "txn", "resolve", "pay", "--commit", *CONFIRMED)
+    assert "done step" in concordat(bank.node, "txn", "resolve", "pay", "--commit", *CONFIRMED, check=False).stderr
+    concordat(bank.node, "txn", "resolve", "pay", "--commit", "--force", *CONFIRMED)
     assert bank.settled_books() == PAID
 
 

@@ -10,7 +10,7 @@ SAGA = {"protocol": "saga", "steps": STEPS, "timeout": "3s"}
 
 
 def memory_of(node):
-    return float(re.search(r"^concordat_xid_memory_seconds (.*)", call("GET", f"{node.url}/metrics").text, re.M)[1])
+    return float(re.search(r"(?m)^concordat_xid_memory_seconds (.*)", call("GET", f"{node.url}/metrics").text)[1])
 
 
 def commit_and_forget(bank, body):
@@ -77,3 +77,35 @@ def test_a_restored_group_undoes_a_new_saga_while_a_participant_is_down(bank):
     bank.services["credit"].kill()
     assert bank.ask("PUT", SAGA | {"wait_for": "completion"}, Prefer="wait=30").member("state") == "aborted"
     assert bank.databases["debit"].execute("SELECT amount FROM ledger ORDER BY 1") == [(-10,), (10,)]
+
+
+def test_a_refusal_of_a_later_database_undoes_nothing(bank):
+    commit_and_forget(bank, SAGA)
+    bank.services["credit"].kill()
+    bank.serve("staging", named="credit")
+    bank.databases["staging"].execute("ALTER TABLE ledger ADD CHECK (amount < 0)")
+    bank.wait(lambda: bank.holder_of("credit") == bank.id_of("staging"), "staging takes the name")
+    assert "had another database" in bank.ask("PUT", SAGA | {"wait_for": "completion"}).text
+    assert bank.settled_books() == PAID | {"staging": 0}
+
+
+def test_a_repetition_raises_an_alarm_for_an_undo_that_it_cannot_see(bank):
+    body = SAGA | {"steps": [STEPS[0] | {"compensation": {"participant": "credit"}}, STEPS[1]]}
+    commit_and_forget(bank, body)
+    assert bank.ask("PUT", body).member("outcome") == "committed"
+    bank.wait(lambda: "undone the step in another database" in bank.node.log_tail(), "the leader logs the alarm")
+
+
+def test_a_program_that_aborts_after_a_refusal_undoes_its_lost_saga_with_an_alarm(bank):
+    bank.serve(*PAID)
+    bank.databases["credit"].execute("ALTER TABLE ledger ADD CHECK (amount < 0)")
+    for _ in range(2):
+        bank.lose_log()
+        start(bank.node)
+        bank.serve(*PAID)
+        bank.ask("PUT", {"protocol": "saga", "mode": "interactive"})
+        for step in STEPS:
+            bank.ask("POST", step, "/steps")
+    bank.ask("POST", {"wait_for": "completion"}, "/abort")
+    assert bank.settled_books() == {"debit": 0, "credit": 0}
+    bank.wait(lambda: "undoes an earlier use" in bank.node.log_tail(), "the leader logs the alarm")

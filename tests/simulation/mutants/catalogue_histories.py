@@ -94,6 +94,6 @@ HISTORIES = [
         "whichever database has the address answers a call",
         "histories",
         (*WRONG_BOOKS, "C8", "S1", "S2", "S3", "S4"),
-        (expression(USES, "transaction.is_unbound", "true"),),
+        (statement(USES, "call.database = branch.spec.database;", ""),),
     ),
 ]

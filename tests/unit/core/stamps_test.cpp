@@ -145,8 +145,9 @@ TEST_F(Stamps, list_a_stranger_while_it_asks_and_log_nothing) {
 }
 
 TEST_F(Stamps, resolve_nothing_against_a_participant_or_an_earlier_resolution) {
-    const auto resolve = [this](Outcome outcome, const CallResult::Answer& of_peer) {
-        ask(ResolveRequest{Xid{"x"}, outcome});
+    const auto resolve = [this](Outcome outcome, const CallResult::Answer& of_peer,
+                                bool force = false) {
+        ask(ResolveRequest{.xid = Xid{"x"}, .outcome = outcome, .force = force});
         while (!calls.empty()) {
             answer(CallResult::Done{}, of_peer);
         }
@@ -155,8 +156,12 @@ TEST_F(Stamps, resolve_nothing_against_a_participant_or_an_earlier_resolution) {
     inquire("x", foreign);
     EXPECT_EQ(std::get<Rejected>(resolve(Outcome::aborted, committed)).code,
               RejectCode::already_decided);
+    EXPECT_EQ(std::get<Rejected>(resolve(Outcome::committed, committed)).code,
+              RejectCode::nothing_to_settle)
+        << "it may be a step of a saga";
     EXPECT_EQ(core.state().find(Xid{"x"}), nullptr);
-    EXPECT_EQ(std::get<ResolveReply>(resolve(Outcome::committed, committed)).ended.size(), 1U);
+    EXPECT_EQ(std::get<ResolveReply>(resolve(Outcome::committed, committed, true)).ended.size(),
+              1U);
     EXPECT_EQ(state_of("x"), TransactionState::committed);
     EXPECT_EQ(std::get<Rejected>(resolve(Outcome::aborted, silence)).code,
               RejectCode::already_decided);

@@ -43,7 +43,7 @@ protected:
         ask(std::move(request));
         own = earlier = calls.front().use;
         earlier.stamp.run = RunId{1};
-        ++earlier.nonce;
+        earlier.nonce ^= 1ULL << 63U;
     }
     /// Answers the latest call of this branch number.
     void answer(std::uint16_t branch, CallResult::Answer what, std::optional<FirstUse> use = {}) {
@@ -180,6 +180,17 @@ TEST_F(Uses, a_database_keeps_its_name_while_it_answers_and_its_branches_afterwa
     EXPECT_EQ(latest(0)->database, production);
     answer(0, stranger(staging));
     EXPECT_EQ(waits(), std::vector{ListedWait::Cause::other_database});
+}
+
+TEST_F(Uses, a_holder_keeps_its_name_although_its_ids_are_left_out) {
+    PutParticipantRequest by_operator = registration("a", production);
+    by_operator.databases.clear();
+    ask(std::move(by_operator));
+    ask(registration("a", staging));
+    answer(probe, CallResult::Unknown{"421", {}, std::vector<DatabaseId>{}});
+    EXPECT_EQ(calls.back().database, production);
+    answer(probe, CallResult::Done{});
+    EXPECT_EQ(holder(), production);
 }
 
 TEST_F(Uses, a_registration_that_waits_for_a_probe_hears_of_a_lost_leadership) {

@@ -511,7 +511,11 @@ void SagaDriver::decide(VolatileTransaction& transaction, Outcome outcome) {
             decision.detail += refused->last_error.empty() ? "" : ": " + refused->last_error;
         }
     }
-    note_refusals(transaction, decision.reason);
+    if (outcome == Outcome::aborted) {
+        note_refusals(transaction, decision.reason);
+    } else {
+        warn_of_undos_elsewhere(transaction);
+    }
     // No leader need seal these again. The first is the one that `detail` speaks of.
     for (const StepState state : {StepState::refused, StepState::closed}) {
         for (const VolatileBranch& branch : transaction.branches) {

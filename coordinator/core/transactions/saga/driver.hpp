@@ -129,7 +129,9 @@ private:
     [[nodiscard]] bool may_have_past(const VolatileTransaction& transaction) const;
     /// The step has no effect, in no run.
     static void note_never_done(const VolatileBranch& branch);
-    static void note_refusals(VolatileTransaction& transaction, DecisionReason reason);
+    void note_refusals(VolatileTransaction& transaction, DecisionReason reason);
+    void warn_of_undos_elsewhere(VolatileTransaction& transaction);
+    void ask_to_compare_books(const VolatileBranch& branch, std::string doubt);
     /// True if it has ended an undo.
     bool leave_to_earlier_use(VolatileTransaction& transaction, const SagaProgress& now);
 

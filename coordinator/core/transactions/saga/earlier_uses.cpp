@@ -5,6 +5,8 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/uses.hpp"
 
+#include <utility>
+
 namespace concordat::core {
 
 bool SagaDriver::may_have_past(const VolatileTransaction& transaction) const {
@@ -22,17 +24,41 @@ void SagaDriver::note_never_done(const VolatileBranch& branch) {
     }
 }
 
-/// A program that aborts after a stored refusal has done so in its earlier use too. A plain service
-/// keeps no tombstones, so its refusal has to count as one.
+/// Two refusals make an earlier commit unlikely, but not impossible: that of a plain service, and
+/// one after which a program aborts. Without them no lost saga of these kinds could be undone.
 void SagaDriver::note_refusals(VolatileTransaction& transaction, DecisionReason reason) {
     if (reason != DecisionReason::client_aborted && reason != DecisionReason::participant_refused) {
         return;
     }
     for (const VolatileBranch& branch : transaction.branches) {
         if (branch.step == StepState::refused && (branch.shows_tombstone || branch.plain)) {
+            if (transaction.evidence == Evidence::earlier_use) {
+                ask_to_compare_books(
+                    branch,
+                    "this refusal undoes an earlier use of the xid, which may have committed");
+            }
             note_never_committed(transaction);
         }
     }
+}
+
+/// An undo in another database leaves no mark at its step.
+void SagaDriver::warn_of_undos_elsewhere(VolatileTransaction& transaction) {
+    for (const VolatileBranch& branch : transaction.branches) {
+        if (transaction.was_committed && !undoes(branch) && !branch.may_roll_back &&
+            branch.spec.step->undo && branch.spec.undo_database != branch.spec.database) {
+            ask_to_compare_books(
+                branch, "an earlier use of this xid may have undone the step in another database");
+        }
+    }
+}
+
+void SagaDriver::ask_to_compare_books(const VolatileBranch& branch, std::string doubt) {
+    VolatileTransaction& transaction = *branch.transaction;
+    doubt += ": compare the books";
+    live_.note(transaction, EventKind::alarm, &branch, doubt);
+    life_.raise({transaction.xid, action_of(transaction, step_of(branch)).spec.step->name,
+                 std::move(doubt)});
 }
 
 /// When all steps have answered, no proof can come any more. The repetition then ends, and leaves
@@ -47,11 +73,8 @@ bool SagaDriver::leave_to_earlier_use(VolatileTransaction& transaction, const Sa
             (plan.to_undo(now) & step_bit(step_of(branch))) == 0) {
             continue;
         }
-        const std::string detail = "an earlier use of this xid may have committed, so the step is "
-                                   "not undone: compare the books";
-        live_.note(transaction, EventKind::alarm, &branch, detail);
-        life_.raise(
-            {transaction.xid, action_of(transaction, step_of(branch)).spec.step->name, detail});
+        ask_to_compare_books(
+            branch, "an earlier use of this xid may have committed, so the step is not undone");
         if (branch.plain) {
             plain_.finish(branch);
         }
