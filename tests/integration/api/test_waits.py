@@ -155,7 +155,7 @@ def test_a_resolved_commit_is_not_the_answer_to_a_submission(group, own, make_pa
     for xid in ("order-1", "order-2"):  # the second leaves only the name of the first
         ask_as_stranger(own, xid, stock)
         concordat(own, "txn", "resolve", xid, "--commit", "--force", *CONSENT)
-        own.problem("PUT", "/v1/transactions/order-1", 409, "xid-reused", transaction(stock))
+        own.problem("PUT", "/v1/transactions/order-1", 422, "xid-reused", transaction(stock))
 
 
 def test_a_done_step_does_not_commit_a_saga_that_the_log_has_aborted(group, own, make_participant):
