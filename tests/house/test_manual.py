@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
-MANUAL_WORDS = 55_000
+MANUAL_WORDS = 47_500  # of prose
 NEWCOMER_WORDS = 2_500
 UNCOUNTED = ("docs/internals/", "docs/zh/")
 LANGUAGES = ("python", "java", "typescript", "go", "cpp")
@@ -31,9 +31,17 @@ def words(text: str) -> int:
     return len(text.split())
 
 
+def prose(text: str) -> str:
+    """Returns the text without code blocks, and without the bars and rules of tables."""
+    text = re.sub(r"^ *```.*?^ *```", "", text, flags=re.MULTILINE | re.DOTALL)
+    return re.sub(r"(?<!\S)\|[-:|]*(?!\S)", "", text)
+
+
 def manual_words(pages: Pages) -> int:
     return sum(
-        words(text) for path, text in pages.items() if path.startswith("docs/") and not path.startswith(UNCOUNTED)
+        words(prose(text))
+        for path, text in pages.items()
+        if path.startswith("docs/") and not path.startswith(UNCOUNTED)
     )
 
 
@@ -87,11 +95,11 @@ def test_the_counts_cover_what_users_read() -> None:
         "docs/start.md": "one",
         "docs/concepts.md": "one two",
         "docs/sdk/go.md": "install\n## A transaction\nsubmit\n### Errors\nretry\n## Sagas\nlater",
-        "docs/new/page.md": "| cell |",
+        "docs/new/page.md": "| cell |\n|---|\n```sh\nrun it\n```\nthen\n   ```\n   more\n   ```",
         "docs/internals/core.md": "uncounted",
         "docs/zh/start.md": "uncounted",
     }
-    assert manual_words(pages) == 17
+    assert manual_words(pages) == 16
     assert newcomer_words(pages, "go") == 11
 
 
