@@ -316,4 +316,11 @@ std::vector<CallAnswer> answers_from_batch(const std::vector<core::Operation>& o
     return out;
 }
 
+CallAnswer not_sent(core::Operation operation, const std::string& detail) {
+    if (operation == core::Operation::commit_one_phase) {
+        return core::CallResult::Later{std::nullopt, detail};
+    }
+    return core::CallResult::Unknown{detail};
+}
+
 } // namespace concordat::http

@@ -48,4 +48,9 @@ answers_from_batch(const std::vector<core::Operation>& operations,
                    const transport::Response& response,
                    std::span<std::optional<core::FirstUse>> first_uses = {});
 
+/// The participant has not seen the call. Only a one-phase commit must be told from an unknown
+/// effect: as long as nothing was sent its transaction can still be aborted. Elsewhere the detail
+/// is worth more to people.
+[[nodiscard]] CallAnswer not_sent(core::Operation operation, const std::string& detail);
+
 } // namespace concordat::http

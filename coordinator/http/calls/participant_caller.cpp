@@ -55,16 +55,6 @@ transport::ClientOptions client_options(const CallerOptions& options, bool keeps
     return out;
 }
 
-/// The participant has not seen the call. Only a one-phase commit must be told from an unknown
-/// effect: as long as nothing was sent its transaction can still be aborted. Elsewhere the detail
-/// is worth more to people.
-CallAnswer not_sent(core::Operation operation, const std::string& detail) {
-    if (operation == core::Operation::commit_one_phase) {
-        return core::CallResult::Later{std::nullopt, detail};
-    }
-    return core::CallResult::Unknown{detail};
-}
-
 /// What the participant did wrong, if it did.
 std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
                                              const transport::Client::Result& answer) {
