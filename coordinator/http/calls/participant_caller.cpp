@@ -1,5 +1,6 @@
 #include "coordinator/http/calls/participant_caller.hpp"
 
+#include "coordinator/core/transactions/resolutions.hpp"
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"
@@ -53,6 +54,13 @@ transport::ClientOptions client_options(const CallerOptions& options, bool keeps
         };
     }
     return out;
+}
+
+/// These calls are not repeated, and silence decides: a probe would give the name to another
+/// database, and a resolution would miss an outcome.
+bool passes_breaker(const core::ParticipantCall* call) {
+    const std::uint32_t attempt = call->key.attempt;
+    return attempt >= core::first_resolution_attempt && attempt <= core::database_probe_attempt;
 }
 
 /// What the participant did wrong, if it did.
@@ -278,8 +286,6 @@ void ParticipantCaller::send_group(CallGroup group) {
             call->tells_use = false;
         }
     }
-    // A probe that was held back would give the name to another database.
-    const bool is_probe = calls.front()->database == core::impossible_database;
     std::size_t sent = 0;
     while (sent < calls.size()) {
         const std::size_t count = sent < alone
@@ -288,7 +294,8 @@ void ParticipantCaller::send_group(CallGroup group) {
                                                    options_.max_batch_payload_bytes);
         const CallSpan part = calls.subspan(sent, count);
         sent += count;
-        if (!is_probe && !target->breaker.allow(CircuitBreaker::Clock::now())) {
+        if (std::ranges::none_of(part, passes_breaker) &&
+            !target->breaker.allow(CircuitBreaker::Clock::now())) {
             breaker_rejections_.fetch_add(part.size(), std::memory_order_relaxed);
             fail(part,
                  "held back, because calls failed again and again; the last one: " +

@@ -205,7 +205,8 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
     assert {one["cause"] for one in waits(own)} == {"awaited_service", "unproven_abort", "unproven_undo"}
     assert "1 transaction matches" in concordat(own, "txn", "resolve", "--all", "--dry-run").stderr
     for one in waits(own):
-        concordat(own, *one["command"].replace("--commit|", "").split()[1:])
+        done = concordat(own, *one["command"].replace("--commit|", "").split()[1:])
+        assert f"{mute.name} did not say" not in done.stderr  # its failed calls hold no question back
     assert waits(own) == []
 
 
