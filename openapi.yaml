@@ -8810,8 +8810,9 @@ components:
           description: The stored first use of a prepared or committed branch, in every 200 and 409 to a call with a use.
         state:
           type: string
-          description: The state of the branch. It comes only with `use`.
-          enum:
+          description: The state of the branch. It comes only with `use`. Today prepared or committed; later versions may
+            send others.
+          x-known-values:
           - prepared
           - committed
     BatchRequest:

@@ -43,8 +43,10 @@ const char* name_of(RejectCode code) {
                                             "cut_busy",
                                             "cut_broken",
                                             "misdirected",
+                                            "database_mismatch",
                                             "forbidden",
                                             "outcome_unknown"};
+    static_assert(std::size(names) == static_cast<std::size_t>(RejectCode::outcome_unknown) + 1);
     return names[static_cast<std::size_t>(code)];
 }
 
