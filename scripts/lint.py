@@ -76,6 +76,13 @@ def flags_for(file: Path, known: Mapping[Path, str]) -> str:
     return known.get(file) or known[max(known, key=lambda source: len(os.path.commonpath((source, file))))]
 
 
+def flags_of_group(files: Sequence[Path], known: Mapping[Path, str]) -> str:
+    """Those of the first file. Another may belong to a target with further libraries."""
+    first = flags_for(files[0], known)
+    folders = {found for file in files for found in re.findall(r" -isystem \S+", known.get(file, ""))}
+    return first + "".join(sorted(folder for folder in folders if folder not in first))
+
+
 def together(files: Sequence[Path]) -> list[list[Path]]:
     """Those of one folder, a few at a time. clang's analyser looks at nothing that is included."""
     folders: dict[Path, list[Path]] = {}
@@ -154,7 +161,7 @@ def lint_sources(files: Sequence[Path], options: Sequence[str]) -> bool:
     known = compile_flags()
     groups = together(chosen) if ANALYSER in options else [[file] for file in chosen]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        return all(list(pool.map(lambda group: lint_group(group, flags_for(group[0], known), options, looked_at), groups)))
+        return all(list(pool.map(lambda group: lint_group(group, flags_of_group(group, known), options, looked_at), groups)))
 
 
 def main() -> int:

@@ -59,7 +59,7 @@ Facts facts_in(Cells cells) {
             .epoch = number_in(cells[2]),
             .work = cells[3].value_or(""),
             .context = cells[4].value_or(""),
-            .use = cells[4] ? first_use_in(*cells[4]) : ""};
+            .use = cells[4].transform(first_use_in).value_or("")};
 }
 
 std::string sql_where(const BranchKey& key) {

@@ -285,7 +285,7 @@ REPEATING = [
     Mutant(
         "ending_not_remembered", "I8", "the outcome of a transaction is forgotten with its record",
         "world", ("I8",),
-        (statement(TABLE, "names_.remember(FinishedNames::Kind::xid, place->first.value(), record.begin.digest, ending);", ""),)),
+        (statement(TABLE, "names.remember(FinishedNames::Kind::xid, place->first.value(), record.begin.digest, ending);", ""),)),
     Mutant(
         "keys_not_restored", "C17", "idempotency keys are missing after a snapshot is restored",
         "core", ("I8",),

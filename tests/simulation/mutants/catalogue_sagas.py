@@ -26,9 +26,7 @@ SAGAS: list[Mutant] = [
     Mutant(
         "undo_without_seal", "S3", "steps that may have happened count as closed when a saga is aborted",
         "world", ("S",),
-        (statement(RUNNER, """
-            undo(transaction, plan.to_undo(now));
-            seal(transaction, to_seal | now.held);""", """
+        (statement(RUNNER, "seal(transaction, to_seal | now.held);", """
             const StepSet open = plan.open(now) | now.held;
             for_each(open, [&](std::size_t step) {
                 calls_.stop(action_of(transaction, step));
