@@ -70,7 +70,6 @@ OF_OTHER_TESTS = {
         ("prepare", "AND concordat_is_one_phase(call) AND known.state <> 'unknown'", "AND false"),
         ("prepare", "WHEN branch.context IS NULL THEN concordat_keep_use", "WHEN true THEN concordat_keep_use"),
         ("identity", "concordat_outcome ended WHERE", "concordat_outcome ended WHERE false AND"),
-        ("identity", "the_use) <> the_use THEN", "the_use) = '' THEN"),
         ("identity", "THEN earlier ELSE told", "THEN told ELSE told"),
         ("identity", "THEN earlier ELSE told", "THEN earlier ELSE earlier"),
         ("identity", "IF concordat_use_of(call) IS NULL OR", "IF"),
@@ -84,6 +83,7 @@ OF_OTHER_TESTS = {
         ("identity", "AND first_use <> its_use", ""),
     ],
     identity.test_a_use_lasts_as_long_as_its_outcome: [
+        ("identity", "the_use) <> the_use THEN", "the_use) = '' THEN"),
         ("identity", "(o.xid, o.branch) = (u.xid, u.branch)", "false"),
         ("identity", "(b.xid, b.branch) = (u.xid, u.branch)", "false"),
         ("identity", "SET context = NULL, payload = NULL", "SET context = NULL"),
