@@ -2,6 +2,8 @@
 
 #include "coordinator/http/calls/call_payloads.hpp"
 
+#include <utility>
+
 namespace concordat::http {
 namespace {
 
@@ -10,12 +12,15 @@ std::vector<std::string> stamped(const std::vector<std::string>& nodes, const co
     if (stamp.empty()) {
         return nodes;
     }
-    constexpr std::string_view prefix = "/v1/g/";
-    const std::string text = core::to_text(stamp);
+    thread_local core::Stamp latest; // it changes only when all nodes restart
+    thread_local std::string ending;
+    if (std::exchange(latest, stamp) != stamp) {
+        ending = "/v1/g/" + core::to_text(stamp);
+    }
     std::vector<std::string> urls(nodes.size());
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-        urls[i].reserve(nodes[i].size() + prefix.size() + text.size());
-        urls[i].append(nodes[i], 0, nodes[i].find_last_not_of('/') + 1).append(prefix).append(text);
+        urls[i].reserve(nodes[i].size() + ending.size());
+        urls[i].append(nodes[i], 0, nodes[i].find_last_not_of('/') + 1).append(ending);
     }
     return urls;
 }
@@ -50,11 +55,10 @@ wire::BranchRequest branch_request(const core::ParticipantCall& call,
     if (call.key.operation == core::Operation::prepare) {
         request.participants.reserve(call.peers.size());
         for (const core::Peer& peer : call.peers) {
-            request.participants.push_back({peer.branch.value(), peer.participant.value(),
-                                            peer.base_url,
-                                            call.tells_use && peer.database != core::DatabaseId{}
-                                                ? core::to_text(peer.database)
-                                                : std::string()});
+            request.participants.emplace_back(
+                peer.branch.value(), peer.participant.value(), peer.base_url,
+                call.tells_use && peer.database != core::DatabaseId{} ? core::to_text(peer.database)
+                                                                      : std::string());
         }
         request.quorum = call.quorum;
         request.coordinator_is_acceptor = call.coordinator_is_acceptor;

@@ -161,11 +161,11 @@ void append_duration(std::string& out, std::optional<core::Duration> duration) {
     append_field(out, duration ? std::to_string(duration->count()) : std::string());
 }
 
-/// `form` says which payloads are the same.
+/// `form` says which payloads are the same. `content` is a buffer.
 template <class Form>
-std::string digest_with(const core::BeginRequest& request, const Form& form) {
+std::string digest_with(const core::BeginRequest& request, std::string& content, const Form& form) {
     constexpr std::size_t usual_bytes = 128;
-    std::string content;
+    content.clear();
     content.reserve(usual_bytes);
     content += "concordat-begin-1;";
     constexpr std::string_view letters = "23s"; // by Protocol
@@ -301,9 +301,10 @@ Decoded<BallotBody> decode_accept(std::string_view body) {
 }
 
 core::Digest digest_of(const core::BeginRequest& request) {
-    return {digest_with(request,
+    std::string buffer;
+    return {digest_with(request, buffer,
                         [](const std::string& payload) -> const std::string& { return payload; }),
-            digest_with(request,
+            digest_with(request, buffer,
                         [](const std::string& payload) { return wire::canonical_value(payload); })};
 }
 

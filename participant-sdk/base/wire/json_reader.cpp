@@ -1,12 +1,11 @@
 #include "participant-sdk/base/wire/json_reader.hpp"
 
 #include "participant-sdk/base/wire/json_text.hpp"
+#include "participant-sdk/base/wire/plain_bytes.hpp"
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <charconv>
-#include <cstring>
 #include <system_error>
 
 namespace concordat::wire {
@@ -17,37 +16,6 @@ constexpr std::size_t usual_count = 8;
 
 bool is_digit(char c) noexcept {
     return c >= '0' && c <= '9';
-}
-
-/// Bytes that stand for themselves in a string: ASCII without control characters, '"' and '\\'.
-constexpr std::array<bool, 256> is_plain = [] {
-    std::array<bool, 256> table{};
-    std::fill(table.begin() + 0x20, table.begin() + 0x80, true);
-    table['"'] = table['\\'] = false;
-    return table;
-}();
-
-/// How many bytes at the beginning are such. It looks at eight at once.
-std::size_t count_plain(std::string_view text) noexcept {
-    constexpr std::uint64_t each = 0x0101010101010101;
-    std::size_t count = 0;
-    for (std::uint64_t word = 0; text.size() - count >= sizeof word; count += sizeof word) {
-        std::memcpy(&word, text.data() + count, sizeof word);
-        word = std::endian::native == std::endian::big ? std::byteswap(word) : word;
-        // A special byte has its highest bit set, or gets it by one of the subtractions. A borrow
-        // can mark later bytes by mistake, but never one before the first that is special.
-        const std::uint64_t special =
-            (word | (word - each * 0x20) | ((word ^ (each * '"')) - each) |
-             ((word ^ (each * '\\')) - each)) &
-            (each * 0x80);
-        if (special != 0) {
-            return count + static_cast<std::size_t>(std::countr_zero(special)) / 8;
-        }
-    }
-    while (count < text.size() && is_plain[static_cast<unsigned char>(text[count])]) {
-        ++count;
-    }
-    return count;
 }
 
 bool is_between(std::uint32_t code, std::uint32_t least, std::uint32_t most) noexcept {
@@ -313,7 +281,7 @@ bool JsonReader::read_name(std::string* decoded) {
 // escapes. Without `decoded` it is only checked.
 bool JsonReader::read_string(std::string* decoded) {
     const std::string_view rest{text_.data() + at_ + 1, text_.size() - at_ - 1};
-    const std::size_t count = count_plain(rest);
+    const std::size_t count = count_plain_up_to<0x7F>(rest);
     if (count == rest.size() || rest[count] != '"') {
         return read_any_string(decoded);
     }
@@ -328,7 +296,7 @@ bool JsonReader::read_any_string(std::string* decoded) {
     }
     std::size_t begin = ++at_;
     while (true) {
-        at_ += count_plain(text_.substr(at_));
+        at_ += count_plain_up_to<0x7F>(text_.substr(at_));
         const auto c = static_cast<unsigned char>(peek());
         if (const std::size_t length = c < 0x80 ? 0 : utf8_length(text_, at_); length != 0) {
             at_ += length;

@@ -1,5 +1,7 @@
 #include "participant-sdk/base/wire/json_text.hpp"
 
+#include "participant-sdk/base/wire/plain_bytes.hpp"
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -13,14 +15,6 @@ constexpr std::string_view hex_digits = "0123456789abcdef";
 bool is_continuation(char c) noexcept {
     return (static_cast<unsigned char>(c) & 0xC0U) == 0x80U;
 }
-
-/// ASCII that needs no escape.
-constexpr std::array<bool, 256> is_written_as_it_is = [] {
-    std::array<bool, 256> table{};
-    std::fill(table.begin() + 0x20, table.begin() + 0x7F, true);
-    table['"'] = table['\\'] = false;
-    return table;
-}();
 
 void append_escaped(std::string& out, char c) {
     switch (c) {
@@ -100,8 +94,8 @@ void append_json_string(std::string& out, std::string_view text) {
     const auto flush = [&] { out.append(text.substr(plain, at - plain)); };
     while (at < text.size()) {
         const auto value = static_cast<unsigned char>(text[at]);
-        if (is_written_as_it_is[value]) {
-            ++at;
+        if (const std::size_t count = count_plain_up_to<'~'>(text.substr(at)); count > 0) {
+            at += count;
         } else if (value >= 0x80) {
             const std::size_t length = utf8_length(text, at);
             if (length == 0) {
@@ -132,8 +126,7 @@ void ObjectWriter::key(std::string_view name) {
 }
 
 void ObjectWriter::text(std::string_view name, std::string_view value) {
-    if (std::ranges::all_of(
-            value, [](char c) { return is_written_as_it_is[static_cast<unsigned char>(c)]; })) {
+    if (count_plain_up_to<'~'>(value) == value.size()) {
         append_member(out_, name, value, true);
     } else {
         key(name);

@@ -35,7 +35,8 @@ void read_number(JsonReader& reader, Number& out) {
 
 void read_string(JsonReader& reader, std::string& out) {
     std::string decoded;
-    out = reader.string(decoded).value_or("");
+    out.clear();
+    out.append(reader.string(decoded).value_or("")); // cheaper than an assignment
 }
 
 void read_text(JsonReader& reader, std::string& out, std::size_t max_bytes) {
@@ -101,12 +102,16 @@ void read_list(JsonReader& reader, std::vector<Element>& out, std::size_t limit,
     });
 }
 
+std::unexpected<WireError> first_error(const JsonReader& reader) {
+    const Complaint& first = reader.complaints().front();
+    return std::unexpected(WireError{.pointer = first.where, .detail = first.detail});
+}
+
 // Moves from `value`.
 template <class Value>
 std::expected<Value, WireError> finished(JsonReader& reader, Value& value) {
     if (!reader.finish()) {
-        const Complaint& first = reader.complaints().front();
-        return std::unexpected(WireError{.pointer = first.where, .detail = first.detail});
+        return first_error(reader);
     }
     return std::move(value);
 }
@@ -403,15 +408,19 @@ std::optional<UndoOrder> decode_undo(std::string_view payload) {
 
 std::expected<BranchRequest, WireError> decode_request(std::string_view xid, std::uint16_t branch,
                                                        std::string_view body) {
+    std::expected<BranchRequest, WireError> request; // it is large, so it is read in place
     if (!is_xid(xid)) {
-        return std::unexpected(WireError{"", "the path does not name a transaction id"});
+        request = std::unexpected(WireError{"", "the path does not name a transaction id"});
+        return request;
     }
-    BranchRequest request;
-    request.xid = xid;
-    request.branch = branch;
+    request->xid = xid;
+    request->branch = branch;
     JsonReader reader(body);
-    read_request(reader, request, false);
-    return finished(reader, request);
+    read_request(reader, *request, false);
+    if (!reader.finish()) {
+        request = first_error(reader);
+    }
+    return request;
 }
 
 std::expected<std::vector<BranchRequest>, WireError> decode_request_batch(std::string_view body) {
