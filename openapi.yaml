@@ -1346,7 +1346,7 @@ paths:
                       age_ms: 75000
                       needs_attention: true
                       detail: Another group prepared the branch.
-                      command: concordat txn resolve order-17 --commit|--abort --reason TEXT --yes
+                      command: 'concordat txn resolve order-17 --abort --reason TEXT --yes # or --commit'
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -6839,6 +6839,10 @@ components:
         force:
           type: boolean
           description: Decide whatever the participants show. The log is never overruled. The audit trail records it.
+        all_registered:
+          type: boolean
+          description: The operator has checked that all services are registered. An abort that no participant shows needs this,
+            and an answer of each.
         reason:
           type: string
           minLength: 1

@@ -1,6 +1,7 @@
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/json_members.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
@@ -13,6 +14,24 @@ namespace {
 
 std::string path_of(const std::string& name) {
     return "/v1/participants/" + transport::percent_encode(name);
+}
+
+/// A pin leaves the settings that the command does not name as they are.
+std::expected<std::string, ExitCode> with_stored_settings(Session& session, const std::string& name,
+                                                          const std::string& body) {
+    const auto answer = session.send({.target = "/v1/participants"});
+    if (!answer) {
+        return std::unexpected(answer.error());
+    }
+    Json merged = Json::parse(body);
+    for (const Json& stored : items(parse(answer->body).value_or(Json::object()), "participants")) {
+        for (const char* key : {"tls_name", "call_timeout", "max_concurrent_calls"}) {
+            if (cell(stored, "name") == name && stored.contains(key)) {
+                merged.emplace(key, stored.at(key));
+            }
+        }
+    }
+    return merged.dump();
 }
 
 void add_set(CommandLine& line, CLI::App& group) {
@@ -60,10 +79,15 @@ void add_set(CommandLine& line, CLI::App& group) {
             }
             arguments->definition.plain = *functions;
         }
-        return show(session,
-                    {.method = "PUT",
-                     .target = path_of(arguments->name),
-                     .body = participant_body(arguments->definition)},
+        std::expected<std::string, ExitCode> body = participant_body(arguments->definition);
+        if (!arguments->definition.database.empty() && arguments->plain_file.empty() &&
+            !session.settings().curl) {
+            body = with_stored_settings(session, arguments->name, *body);
+        }
+        if (!body) {
+            return body.error();
+        }
+        return show(session, {.method = "PUT", .target = path_of(arguments->name), .body = *body},
                     print_participants);
     });
 }

@@ -25,6 +25,7 @@ struct ResolveArguments {
     bool commit = false;
     bool abort = false;
     bool force = false;
+    bool all_registered = false;
     bool dry_run = false;
     std::vector<std::string> branches;
     Consent consent;
@@ -106,9 +107,11 @@ ExitCode resolve_one(Session& session, const std::string& xid, const ResolveArgu
     const auto answer = session.send(
         {.method = "POST",
          .target = transaction_path(xid, "/resolve"),
-         .body = reason_body(arguments.consent.reason, {{"outcome", Json(outcome).dump()},
-                                                        {"branches", branches.dump()},
-                                                        {"force", Json(arguments.force).dump()}})});
+         .body = reason_body(arguments.consent.reason,
+                             {{"outcome", Json(outcome).dump()},
+                              {"branches", branches.dump()},
+                              {"all_registered", Json(arguments.all_registered).dump()},
+                              {"force", Json(arguments.force).dump()}})});
     if (!answer) {
         if (arguments.all) {
             fmt::print(stderr, "concordat: the request to resolve {} has failed\n", xid);
@@ -227,8 +230,10 @@ void add_wait_commands(CommandLine& line, CLI::App& group) {
         "resolve", "Decide a waiting transaction by hand. If there is a backup, restore it first");
     command.add_option("XID", arguments->xid)->check(not_empty);
     command.add_flag("--all", arguments->all, "All for which `txn waits` names this command");
-    command.add_flag("--commit", arguments->commit, "Commit, if a participant shows a commit");
+    command.add_flag("--commit", arguments->commit, "Commit");
     command.add_flag("--abort", arguments->abort, "Abort");
+    command.add_flag("--all-registered", arguments->all_registered,
+                     "You have checked that `participant list` shows all services");
     command
         .add_flag("--force", arguments->force,
                   "Whatever the participants show; check their data first")

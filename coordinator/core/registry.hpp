@@ -66,6 +66,7 @@ private:
     struct Refusals {
         Instant first;
         Instant last;
+        std::pair<DatabaseId, std::string> latest; ///< with its URL
     };
 
     /// `probe`: the one that the request has waited for, or null.

@@ -161,6 +161,7 @@ void Registry::refuse_database(RequestToken token, const PutParticipantRequest& 
             refused.first = turn_.now();
         }
         refused.last = turn_.now();
+        refused.latest = {request.definition.database, request.definition.base_url};
     }
     turn_.reject(token, RejectCode::database_mismatch,
                  "'" + request.name.value() + "' belongs to database " + to_text(holder.database) +
@@ -175,10 +176,12 @@ void Registry::refuse_database(RequestToken token, const PutParticipantRequest& 
 void Registry::list_waits(std::vector<ListedWait>& waits) const {
     for (const auto& [name, refused] : refusals_) {
         if (knows(name) && turn_.now() < refused.last + refused_is_gone_after) {
-            waits.push_back({.cause = ListedWait::Cause::second_database,
-                             .service = name,
-                             .database = latest(name)->database,
-                             .age = refused.last - refused.first});
+            waits.push_back(
+                {.cause = ListedWait::Cause::second_database,
+                 .service = name,
+                 .database = latest(name)->database,
+                 .age = refused.last - refused.first,
+                 .rivals = {{latest(name)->database, latest(name)->base_url}, refused.latest}});
         }
     }
 }

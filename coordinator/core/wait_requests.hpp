@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace concordat::core {
@@ -37,6 +38,9 @@ struct ListedWait {
     std::set<BranchPlace> branches{}; ///< those that have asked, or those that are silent
     Duration age{};                   ///< under this leader
     bool needs_attention = false;
+    bool commits = false; ///< other_database: the transaction can no longer abort
+    /// second_database: the holder and the one that is refused, with their URLs.
+    std::vector<std::pair<DatabaseId, std::string>> rivals{};
 };
 
 /// Only the leader knows the waits. The reply is a WaitsReply.
@@ -55,7 +59,8 @@ struct ResolveRequest {
     std::set<BranchPlace> branches{}; ///< besides those that have asked this leader
     std::string who{};
     std::string why{};
-    bool force = false; ///< decide although the participants' answers speak against it
+    bool force = false;          ///< decide although the participants' answers speak against it
+    bool all_registered = false; ///< the operator says that the group knows all participants
 };
 /// Released clients know no further reasons.
 [[nodiscard]] constexpr DecisionReason reason_of_resolution(Outcome outcome) noexcept {

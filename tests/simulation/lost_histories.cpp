@@ -61,7 +61,10 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     give_up_orders();
     heal_nodes();
     renew_participants();
-    if (!exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700)) {
+    peers_have_moved_ = disks_are_empty && timeline_.chance(300);
+    const bool repeats =
+        !exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700);
+    if (repeats) {
         ledger_.expect_repetitions();
         repeat_submissions(false);
     }
@@ -73,7 +76,7 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     }
     heal();
     timeline_.run_until(timeline_.now() + 5'000);
-    if (disks_are_empty) {
+    if (disks_are_empty || exempt::peers_of_two_uses.covers(repeats)) {
         registered_.clear();
         register_participants();
         timeline_.run_until(timeline_.now() + 1'000);
@@ -83,12 +86,23 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
 }
 
 /// The operator aborts all that is listed, and relies on the group to refuse where that is wrong.
+/// Then the operator commits.
 void World::resolve_waits() {
     timeline_.after(3'000, [this] { resolve_waits(); });
     inquire(some_voter(), core::ListWaitsRequest{}, [this](const core::Reply& reply) {
         if (const auto* waits = std::get_if<core::WaitsReply>(&reply)) {
             for (const core::ListedWait& wait : waits->items) {
-                tell_leader(core::ResolveRequest{wait.xid, core::Outcome::aborted});
+                core::ResolveRequest request{.xid = wait.xid,
+                                             .all_registered = are_all_registered()};
+                inquire(leader() != 0 ? leader() : some_voter(), request,
+                        [this, request](const core::Reply& answer) mutable {
+                            const auto* no = std::get_if<core::Rejected>(&answer);
+                            if (no != nullptr && no->code == core::RejectCode::already_decided) {
+                                request.outcome = core::Outcome::committed;
+                                request.force = true;
+                                tell_leader(request);
+                            }
+                        });
             }
         }
     });

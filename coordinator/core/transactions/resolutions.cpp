@@ -38,6 +38,23 @@ std::optional<Rejected> contradiction_of(Outcome wanted,
                         ". If it is a saga's step without hold, check the saga and use --force");
 }
 
+/// Whoever has not answered may have committed. A new group knows only services that have run
+/// since.
+std::optional<Rejected> unseen_commit(const std::set<ParticipantName>& silent, bool knows_all) {
+    if (!silent.empty()) {
+        return rejected(RejectCode::nothing_to_settle,
+                        "participant '" + silent.begin()->value() +
+                            "' does not answer, and may have committed. Start it, or check the "
+                            "data of all silent ones and use --force");
+    }
+    if (!knows_all) {
+        return rejected(RejectCode::nothing_to_settle,
+                        "a service that has not registered here may have committed. If "
+                        "`participant list` shows all services, add --all-registered");
+    }
+    return std::nullopt;
+}
+
 void unbind_missing_databases(VolatileTransaction& transaction) {
     std::set<DatabaseId> missing;
     for (const VolatileBranch& branch : transaction.branches) {
@@ -228,6 +245,12 @@ std::optional<Rejected> Resolutions::objection(const Job& job) const {
         return rejected(RejectCode::nothing_to_settle,
                         "a participant shows a commit, but so does a done step of a saga. If this "
                         "is no saga, or all its steps are done or on hold, use --force");
+    }
+    const TransactionRecord* record = state_.find(job.request.xid);
+    const bool is_repeated = record != nullptr && logged &&
+                             decision_of(*record).reason == DecisionReason::operator_aborted;
+    if (wanted == Outcome::aborted && !is_witnessed && !is_repeated) {
+        return unseen_commit(job.reply.silent, job.request.all_registered || live != nullptr);
     }
     return std::nullopt;
 }

@@ -56,7 +56,10 @@ std::optional<ListedWait> wait_for_database(const VolatileTransaction& transacti
             wait = ListedWait{.cause = ListedWait::Cause::other_database,
                               .xid = transaction.xid,
                               .database = branch.spec.database,
-                              .age = now - branch.since};
+                              .age = now - branch.since,
+                              .commits = transaction.decision_proposed
+                                             ? transaction.proposed_outcome == Outcome::committed
+                                             : transaction.precommit_proposed};
         }
         wait->branches.insert({branch.spec.participant, BranchNumber{branch.shown_as}});
     }

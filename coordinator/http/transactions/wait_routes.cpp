@@ -5,7 +5,9 @@
 #include "coordinator/http/reply_text.hpp"
 #include "coordinator/http/transactions/path_parameters.hpp"
 
+#include <algorithm>
 #include <array>
+#include <cctype>
 #include <set>
 #include <utility>
 
@@ -20,15 +22,41 @@ struct WaitTexts {
     std::string command;
 };
 
+/// Some shells know no comments at their prompt.
+std::string shell_safe(std::string url) {
+    std::ranges::replace_if(
+        url,
+        [](unsigned char c) {
+            return std::isalnum(c) == 0 &&
+                   !std::string_view(":/._-%[]").contains(static_cast<char>(c));
+        },
+        '_');
+    return url;
+}
+
+/// The name may have moved already, so the command prefers neither. The URLs stay in a comment.
+std::string pin_command(const core::ListedWait& wait) {
+    std::string command =
+        "concordat participant set " + wait.service.value() + " --database ID --url URL";
+    const char* lead = " # now ";
+    for (const auto& [database, url] : wait.rivals) {
+        command +=
+            std::exchange(lead, " and refused ") + core::to_text(database) + " " + shell_safe(url);
+    }
+    return command;
+}
+
 WaitTexts texts_of(const core::ListedWait& wait) {
     using Cause = core::ListedWait::Cause;
-    const std::string resolve =
-        "concordat txn resolve " + wait.xid.value() + " --commit|--abort --reason TEXT --yes";
+    const std::string finish = "concordat txn resolve " + wait.xid.value() +
+                               (wait.commits ? " --commit" : " --abort") + " --reason TEXT --yes";
+    const std::string resolve = finish + " # or --commit";
     switch (wait.cause) {
     case Cause::other_group:
         return {"other_group",
-                "Another group prepared the branch. Bring that group back, or restore its backup. "
-                "Resolve only if both are lost.",
+                "Another group prepared the branch. Start the transaction's other participants. If "
+                "the wait stays, bring that group back or restore its backup. Resolve only if both "
+                "are lost.",
                 resolve};
     case Cause::unknown_history:
         return {"unknown_history",
@@ -38,8 +66,7 @@ WaitTexts texts_of(const core::ListedWait& wait) {
     case Cause::unproven_abort:
         return {"unproven_abort",
                 "The transaction may have committed in a lost or forgotten history. The wait ends "
-                "when its "
-                "participants answer.",
+                "when its participants answer.",
                 resolve};
     case Cause::unproven_undo:
         return {"unproven_undo",
@@ -57,13 +84,12 @@ WaitTexts texts_of(const core::ListedWait& wait) {
         return {"other_database",
                 "Another database answers at the participant's address. Bring the branch's own "
                 "back. Resolve only if the other has taken over its data.",
-                resolve + " --force"};
+                finish};
     case Cause::second_database:
         return {"second_database",
                 "A service with another database asks for this name, and gets it when the present "
-                "one stops. Stop that service, or pin the right database.",
-                "concordat participant set " + wait.service.value() + " --url URL --database " +
-                    core::to_text(wait.database)};
+                "one stops. Pin the right database.",
+                pin_command(wait)};
     }
     return {};
 }
@@ -171,6 +197,8 @@ Decoded<core::ResolveRequest> decode_resolution(std::string_view body) {
                 reader.complain("must have at most " + std::to_string(most_named_branches) +
                                 " elements");
             }
+        } else if (key == "all_registered") {
+            out.all_registered = reader.boolean().value_or(false);
         } else if (key == "force") {
             out.force = reader.boolean().value_or(false);
         } else if (key == "reason") {

@@ -169,6 +169,29 @@ def test_a_done_step_does_not_commit_a_saga_that_the_log_has_aborted(group, own,
     assert "the log says" in concordat(own, "txn", "resolve", "trip-1", "--commit", *CONSENT, code=CONFLICT).stderr
 
 
+def test_an_abort_needs_an_answer_of_every_service(group, own, make_participant):
+    group.start()
+    stock = make_participant(group)
+    ask_as_stranger(own, "order-1", stock)
+    abort = ("txn", "resolve", "order-1", "--abort", *CONSENT)
+    assert "--all-registered" in concordat(own, *abort, code=CONFLICT).stderr
+    mute = make_participant(group)
+    mute.script("learn", answer(500))
+    assert f"'{mute.name}' does not answer" in concordat(own, *abort, "--all-registered", code=CONFLICT).stderr
+    assert "abort" not in [one.operation for one in stock.calls]
+
+
+def test_a_pin_keeps_the_other_settings(group, own):
+    group.start()
+    settings = {"base_url": "http://127.0.0.1:1", "call_timeout": "20s", "metadata": {"tenant": "X-Tenant"}}
+    own("PUT", "/v1/participants/stock", settings)
+    concordat(own, "participant", "set", "stock", "--url", settings["base_url"], "--database", "a" * 16)
+    assert own("GET", "/v1/participants/stock").json.items() >= (settings | {"pinned": True}).items()
+    path = "/v1/participants/stock"
+    own.problem("PUT", path, 409, "database-mismatch", settings, headers={"Concordat-Database": "b" * 16})
+    own.problem("PUT", path, 400, "invalid-request", settings, headers={"Concordat-Database": "staging"})
+
+
 def test_resolving_all_goes_on_after_a_refusal(group, own, make_participant):
     group.start()
     stock = make_participant(group)
@@ -177,7 +200,7 @@ def test_resolving_all_goes_on_after_a_refusal(group, own, make_participant):
     assert "order-2" in concordat(own, "txn", "resolve", "--all", "--dry-run").stdout
     assert stock.calls == []
     stock.script("learn", answer(200, outcome="committed"), answer(200))
-    done = concordat(own, "txn", "resolve", "--all", "--abort", *CONSENT, code=CONFLICT)
+    done = concordat(own, "txn", "resolve", "--all", "--abort", "--all-registered", *CONSENT, code=CONFLICT)
     assert "resolve order-1 has failed" in done.stderr
     assert [one.xid for one in stock.calls if one.operation == "abort"] == ["order-2"]
     assert [one["xid"] for one in waits(own)] == ["order-1"]
@@ -205,7 +228,7 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
     assert {one["cause"] for one in waits(own)} == {"awaited_service", "unproven_abort", "unproven_undo"}
     assert "1 transaction matches" in concordat(own, "txn", "resolve", "--all", "--dry-run").stderr
     for one in waits(own):
-        done = concordat(own, *one["command"].replace("--commit|", "").split()[1:])
+        done = concordat(own, *one["command"].partition("#")[0].split()[1:])
         assert f"{mute.name} did not say" not in done.stderr  # its failed calls hold no question back
     assert waits(own) == []
 

@@ -63,7 +63,9 @@ def test_print_needs_only_create_unless_all_is_asked_for(database):
     tables = schema("print", "--for", "mysql").stdout
     subprocess.run([*client, f"--user={user}", f"--password={PASSWORD}"], input=tables, text=True, check=True)
     run_whole(database, tables)
-    assert installed(database) == {f"concordat_{name}" for name in ("outcome", "branch", "reservation", "alarm", "identity")}
+    assert installed(database) == {
+        f"concordat_{name}" for name in ("outcome", "branch", "reservation", "alarm", "identity")
+    }
     rest = schema("print", "--for", "mysql", "--all", "--after", "4").stdout
     subprocess.run([*client, "--user=root"], input=rest, text=True, check=True)
     assert installed(database) == NAMES

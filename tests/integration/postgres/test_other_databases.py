@@ -47,7 +47,8 @@ def test_a_stranger_gives_no_outcome_to_a_ballot(bank):
 def test_a_second_deployment_does_not_get_the_name_of_a_running_one(bank):
     debit_in_an_open_saga(bank)
     bank.serve("staging", named="debit")
-    assert f"--database {bank.id_of('debit')}" in bank.expect_wait("second_database")["command"]
+    command = bank.expect_wait("second_database")["command"]
+    assert all(f"{bank.id_of(name)} {bank.url_of(name)}" in command for name in ("debit", "staging"))
     abort(bank)
     bank.wait(lambda: bank.ask().member("state") == "aborted", "the debit is undone")
     assert bank.settled_books() == NOTHING

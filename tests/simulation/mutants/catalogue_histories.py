@@ -39,6 +39,7 @@ HISTORIES = [
         "histories",
         WRONG_BOOKS,
         (expression(_TRANSACTIONS + "two_phase/driver.cpp", "needs_proof(transaction)", "false"),),
+        others_ignored=True,
     ),
     Mutant(
         "resolution_contradicts",
@@ -68,7 +69,7 @@ HISTORIES = [
         "digests_not_compared",
         "H7",
         "another request gets the steps of the first one",
-        "histories",
+        "world",
         ("S11",),
         (expression(USES, "first.digest != own.digest", "false"),),
     ),
