@@ -77,7 +77,11 @@ ModelledPostgres::OneResult ModelledPostgres::store_use(Backend& backend,
 // The transaction has touched the branch's row, and so holds it.
 ModelledPostgres::OneResult ModelledPostgres::update_branch_by_use(Transaction& transaction,
                                                                    const Statement& statement) {
-    auto& row = std::get<BranchRow>(*transaction.writes.at(row_of('b', statement)));
+    auto& written = transaction.writes.at(row_of('b', statement));
+    if (!written) {
+        throw Violation("an update of a branch that its transaction has deleted");
+    }
+    auto& row = std::get<BranchRow>(*written);
     const auto* stored = std::get_if<UseRow>(visible(transaction, row_of('u', statement)));
     const std::string first_use = stored != nullptr ? stored->first_use : "";
     if (!store::digests_differ(first_use, statement.text(5))) {

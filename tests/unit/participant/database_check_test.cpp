@@ -28,8 +28,10 @@ TEST_F(DatabaseCheckTest, a_miss_reads_again_once_a_second_and_never_for_a_probe
     store.ids = Ids{other, own};
     EXPECT_EQ(status_of(other), 421);
     now += std::chrono::seconds(1);
-    EXPECT_EQ(check.refusal_of(wire::probing_database_id).value().own_ids, own);
-    EXPECT_FALSE(check.refusal_of("<b>").value().answer.reason.contains("<b>"));
+    const auto probed = check.refusal_of(wire::probing_database_id);
+    EXPECT_TRUE(probed && probed->own_ids == own);
+    const auto malformed = check.refusal_of("<b>");
+    EXPECT_TRUE(malformed && !malformed->answer.reason.contains("<b>"));
     EXPECT_EQ(status_of(other), 200);
     EXPECT_EQ(store.reads_of_ids, (Ids{"", own}));
 }
