@@ -3007,7 +3007,7 @@ paths:
         '408':
           $ref: '#/components/responses/RequestTimeout'
         '409':
-          $ref: '#/components/responses/ParticipantInUse'
+          $ref: '#/components/responses/RegistrationRefused'
         '412':
           $ref: '#/components/responses/AlreadyExists'
         '413':
@@ -6102,7 +6102,7 @@ components:
                 effect: none
                 retryable: false
     ParticipantInUse:
-      description: Unfinished transactions name the participant, or its name belongs to another database.
+      description: Unfinished transactions name the participant.
       headers:
         Retry-After:
           $ref: '#/components/headers/RetryAfter'
@@ -6119,6 +6119,14 @@ components:
                 code: participant-in-use
                 effect: none
                 retryable: true
+    RegistrationRefused:
+      description: The name belongs to another database (database-mismatch), or unfinished transactions name the participant
+        (participant-in-use, with Retry-After).
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          examples:
             database:
               value:
                 type: urn:concordat:problem:database-mismatch
