@@ -234,7 +234,8 @@ def test_the_leader_notices_lost_commits_and_lists_exactly_those(bank, shell):
     assert sorted(line.split()[0] for line in listed.stdout.splitlines()[1:]) == sorted(lost.values())
     assert re.search(r"all commits since \d{4}-", listed.stderr)
     assert shell("concordat participant recheck inventory --show", status=1).stdout == listed.stdout
-    assert re.search(r"^inventory .* yes +4$", shell("concordat participant list --health").stdout, re.MULTILINE)
+    health = shell("concordat participant list --health").stdout
+    assert re.search(r"^inventory .* yes +4 +\w{16}$", health, re.MULTILINE)
 
     expected = bank.servers["orders"].execute("postgres", block(RESTORE, "jsonb_array_elements"))
     present = server.execute("postgres", "SELECT xid, branch::text FROM concordat_outcome WHERE outcome = 'committed'")

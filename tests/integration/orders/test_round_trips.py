@@ -10,7 +10,7 @@ from round_trips import RoundTrips
 from shop import Order, Shop
 from stack import Cluster, call, wait_until
 
-ENTER = ["BEGIN", "INSERT INTO concordat_branch", "COMMIT AND CHAIN", "INSERT INTO concordat_outcome"]
+ENTER = ["BEGIN", "INSERT INTO concordat_branch", "INSERT INTO concordat_use", "COMMIT AND CHAIN", "INSERT INTO concordat_outcome"]
 LEAVE = ["SET CONSTRAINTS ALL IMMEDIATE", "RESET ALL", "DISCARD SEQUENCES", "SELECT pg_advisory_unlock_all()",
          "PREPARE TRANSACTION"]
 BRANCHES = {
@@ -46,7 +46,7 @@ def place(heard: RoundTrips, shop: Shop, name: str) -> tuple[list[list[str]], li
     heard.prepared.clear()
     assert shop.submit(Order(name, "ada", "lamp", 1)) == "committed"
     shop.wait_until_settled()
-    others = ("SELECT current_setting", "SELECT p.gid", "NOTIFY", "DELETE")
+    others = ("SELECT current_setting", "SELECT p.gid", "SELECT CASE WHEN concordat_has_identity()", "NOTIFY", "DELETE")
     return ([trip for trip in heard.trips if not trip[0].startswith(others)],
             [text for text in heard.prepared if not text.startswith(others)])
 
