@@ -115,7 +115,12 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
     if (transaction.begin.nonce == 0) {
         return;
     }
-    branch.shows_tombstone = !result.first_use && is_tombstone(result.answer);
+    // A participant without `seal` gets an abort instead.
+    const bool is_sealed_by_abort = branch.operation == Operation::abort && branch.spec.step &&
+                                    !branch.spec.step->hold &&
+                                    std::holds_alternative<CallResult::Done>(result.answer);
+    branch.shows_tombstone =
+        !result.first_use && (is_tombstone(result.answer) || is_sealed_by_abort);
     if (branch.shows_tombstone && !transaction.saga) { // a step may have a later run
         note_never_committed(transaction);
     }

@@ -71,7 +71,7 @@ SAGAS: list[Mutant] = [
         (expression(PARTICIPANTS, "!for_good && branch.run < (is_being_settled(branch) ? last_run : conflict_runs)", "false"),)),
     Mutant(
         "run_of_a_deposed_leader_not_sealed", "S3", "a conflict heard while the abort is proposed closes the step",
-        "world", ("S",),
+        "restore", ("S",),
         (expression(ANSWERS, "may_run_again && transaction.decision_proposed", """
             may_run_again && transaction.decision_proposed &&
             (branch.step = StepState::refused, true)"""),)),

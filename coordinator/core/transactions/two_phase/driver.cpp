@@ -257,7 +257,13 @@ void TwoPhaseDriver::decide_by_refusal(VolatileTransaction& transaction) {
 void TwoPhaseDriver::decide(VolatileTransaction& transaction, Outcome outcome,
                             DecisionReason reason, std::string detail) {
     Decide decision{transaction.xid, outcome, reason, std::move(detail), {}, turn_.wall()};
+    // The lost group may have prepared branches that this use has not asked.
+    const bool frees_lost_branches = transaction.evidence == Evidence::never_committed &&
+                                     transaction.begin.mode == Mode::submit &&
+                                     transaction.branches.size() > 1 &&
+                                     state_.may_lack_history(turn_.wall());
     for (VolatileBranch& branch : transaction.branches) {
+        branch.may_be_prepared |= frees_lost_branches;
         // No PREPARE may leave from now on: who was never asked needs no abort.
         calls_.stop(branch);
         if (!needs_delivery(branch, outcome)) {
