@@ -54,6 +54,12 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
         }
         return;
     }
+    // The abort of a repetition says nothing about the use that has prepared the branch.
+    if (!request.stamp.empty() && request.stamp.run != transaction->begin.run &&
+        !transaction->precommit_proposed) {
+        serve(token, inquiry);
+        return;
+    }
     if (!wire::are_equal_secrets(transaction->begin.capability, request.capability)) {
         turn_.reject(token, RejectCode::transaction_not_found,
                      "no such transaction for this capability", xid);
