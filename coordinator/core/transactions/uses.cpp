@@ -161,6 +161,11 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
     }
     if (branch.operation == Operation::abort && !is_committed) {
         result.answer = after_refused_abort(branch, first, state);
+    } else if (branch.operation == Operation::commit_one_phase && !transaction.saga) {
+        // A reservation has refused the epoch. Once it is reserved, its recovery confirms it.
+        result.answer = is_committed
+                            ? CallResult::Answer{CallResult::Decided{Outcome::committed, {}}}
+                            : CallResult::Later{{}, "an earlier use of this xid has reserved it"};
     } else if (branch.operation == Operation::prepare && is_submitted && first.stamp != own.stamp &&
                !(branch.spec.step &&
                  (branch.spec.step->uses & transaction.saga->plan.plain()) != 0)) {
