@@ -62,9 +62,7 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     heal_nodes();
     renew_participants();
     peers_have_moved_ = disks_are_empty && timeline_.chance(300);
-    const bool repeats =
-        !exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700);
-    if (repeats) {
+    if (!exempt::repetition_after_restore.covers(!all_have_ids) && timeline_.chance(700)) {
         ledger_.expect_repetitions();
         repeat_submissions(false);
     }
@@ -76,12 +74,10 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     }
     heal();
     timeline_.run_until(timeline_.now() + 5'000);
-    if (disks_are_empty || exempt::peers_of_two_uses.covers(repeats)) {
-        registered_.clear();
-        register_participants();
-        timeline_.run_until(timeline_.now() + 1'000);
-        resolve_waits();
-    }
+    registered_.clear();
+    register_participants();
+    timeline_.run_until(timeline_.now() + 1'000);
+    resolve_waits();
     come_to_rest();
 }
 
@@ -106,6 +102,22 @@ void World::resolve_waits() {
             }
         }
     });
+}
+
+/// Only listed branches of an earlier run, whose xid the log has aborted since.
+void World::resolve_aborted_repetitions() {
+    inquire(leader() != 0 ? leader() : some_voter(), core::ListWaitsRequest{},
+            [this](const core::Reply& reply) {
+                if (const auto* waits = std::get_if<core::WaitsReply>(&reply)) {
+                    for (const core::ListedWait& wait : waits->items) {
+                        if (wait.cause == core::ListedWait::Cause::unknown_history &&
+                            ledger_.decision_of(wait.xid.value()) == core::Outcome::aborted) {
+                            tell_leader(
+                                core::ResolveRequest{.xid = wait.xid, .all_registered = true});
+                        }
+                    }
+                }
+            });
 }
 
 void World::repeat_lost_commits() {

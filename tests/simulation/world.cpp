@@ -208,6 +208,9 @@ void World::come_to_rest() {
             throw Violation("I5: not at rest long after the faults have healed: " + why +
                             describe());
         }
+        if (exempt::peers_of_two_uses.covers(timeline_.now() == deadline - longest_recovery / 2)) {
+            resolve_aborted_repetitions();
+        }
         timeline_.run_until(timeline_.now() + 250);
     }
     std::map<std::string, std::int64_t> balances;

@@ -124,7 +124,13 @@ void Transactions::serve(RequestToken token, const InquiryRequest& request) {
                 outcome_of_run(*record, step_run_of(*request.branch),
                                is_finished(record->state) ? nullptr : live_.find(request.xid));
         }
-        if (holds_for(*record, outcome, request.stamp) || !leaves_to_peers(token, request)) {
+        // A restart of all nodes has lost a BEGIN, and the repetition has a proof. After a restore
+        // the xid may belong to another request, so only an abort that compares the uses ends it.
+        const bool is_proven = record->evidence == Evidence::never_committed &&
+                               record->begin.mode == Mode::submit && request.branch &&
+                               !is_foreign_branch && !state_.may_lack_history(turn_.wall());
+        if (is_proven || holds_for(*record, outcome, request.stamp) ||
+            !leaves_to_peers(token, request)) {
             waits_.erase(request.xid);
             turn_.reply(token, InquiryReply{request.xid, outcome});
         }

@@ -148,11 +148,12 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
     const bool is_submitted = transaction.begin.mode == Mode::submit;
     transaction.evidence = std::max(transaction.evidence, Evidence::earlier_use);
     transaction.was_committed |= is_committed && is_submitted;
-    // Only a restored group surely has the higher epoch. Otherwise the branch may keep its first
-    // capability, and no ballot of this use could end it after PRECOMMIT.
+    // Unless this epoch is higher, the branch keeps its first capability. No ballot of this use
+    // could then end it after PRECOMMIT. The epochs of two groups are often equal.
     if (transaction.begin.protocol == Protocol::three_phase &&
         branch.operation == Operation::prepare && !is_committed && !transaction.was_committed &&
-        (!state.is_restored() || std::holds_alternative<CallResult::Refused>(result.answer))) {
+        (first.stamp.group != own.stamp.group ||
+         std::holds_alternative<CallResult::Refused>(result.answer))) {
         result.answer = CallResult::Voted{
             Vote::no, "an earlier use of this xid is still in doubt, and may commit"};
     }

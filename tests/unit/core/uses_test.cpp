@@ -132,7 +132,7 @@ TEST_F(Uses, a_branch_with_another_stamp_rolls_back_only_after_a_proof) {
 TEST_F(Uses, a_ballot_of_an_earlier_use_does_not_hear_the_abort_of_a_later_one) {
     submit(Protocol::three_phase);
     const std::string capability = calls.front().capability;
-    answer(0, CallResult::Voted{Vote::yes, {}}, FirstUse{earlier});
+    answer(0, CallResult::Refused{"a later epoch"}, FirstUse{earlier});
     ASSERT_EQ(state(), TransactionState::aborting);
     ask(PromiseRequest{pay, Ballot{1, 1}, capability, {}, earlier.stamp});
     EXPECT_EQ(std::get<Rejected>(replies.back().second).code, RejectCode::transaction_not_found);
