@@ -4,6 +4,7 @@
 #include "coordinator/app/input_watch.hpp"
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/node.hpp"
+#include "coordinator/app/restore.hpp"
 #include "coordinator/app/version.hpp"
 #include "coordinator/core/assertion_report.hpp"
 #include "coordinator/log/log_inspect.hpp"
@@ -294,7 +295,7 @@ int save_or_restore(const concordat::app::Configuration& configuration, const Fl
     const bool saves = !flags.saved_to.empty();
     const auto done = saves ? log::save_state(configuration.log,
                                               configuration.transactions.retention, flags.saved_to)
-                            : log::restore_state(configuration.log, flags.restored_from);
+                            : concordat::app::restore_node(configuration, flags.restored_from);
     if (!done) {
         fmt::print(stderr, "concordatd: {}\n", done.error());
         return refused_data;
@@ -327,6 +328,11 @@ int start(Flags& flags) {
         !wrong.empty()) {
         warnings.push_back(std::move(wrong));
     }
+    if (configuration->members.empty() && !configuration->log.peer_listen_address.empty()) {
+        warnings.emplace_back("node.members: is missing, though log.peer_listen is set. A node "
+                              "with an empty data directory then founds a group alone. List the "
+                              "members, or remove log.peer_listen");
+    }
     if (flags.check_config) {
         for (const std::string& warning : warnings) {
             fmt::print(stderr, "concordatd: warning: {}\n", warning);
@@ -335,6 +341,7 @@ int start(Flags& flags) {
         return 0;
     }
     configuration->api.serves_only_local_names = flags.dev;
+    configuration->transactions.founds_with_stamps = !flags.dev;
     daemon::set_up_log(configuration->log_level, configuration->log_format);
     concordat::core::report_assertions_to([](const char* text) noexcept {
         daemon::log_event(daemon::Severity::error, "bug", {{"message", text}});

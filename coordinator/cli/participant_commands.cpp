@@ -1,6 +1,7 @@
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/json_members.hpp"
 #include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
@@ -13,6 +14,24 @@ namespace {
 
 std::string path_of(const std::string& name) {
     return "/v1/participants/" + transport::percent_encode(name);
+}
+
+/// A pin leaves the settings that the command does not name as they are.
+std::expected<std::string, ExitCode> with_stored_settings(Session& session, const std::string& name,
+                                                          const std::string& body) {
+    const auto answer = session.send({.target = "/v1/participants"});
+    if (!answer) {
+        return std::unexpected(answer.error());
+    }
+    Json merged = Json::parse(body);
+    for (const Json& stored : items(parse(answer->body).value_or(Json::object()), "participants")) {
+        for (const char* key : {"tls_name", "call_timeout", "max_concurrent_calls"}) {
+            if (cell(stored, "name") == name && stored.contains(key)) {
+                merged.emplace(key, stored.at(key));
+            }
+        }
+    }
+    return merged.dump();
 }
 
 void add_set(CommandLine& line, CLI::App& group) {
@@ -38,6 +57,10 @@ void add_set(CommandLine& line, CLI::App& group) {
                     "KEY=HEADER: it gets that metadata of a transaction in that header; repeat")
         ->take_all()
         ->allow_extra_args(false);
+    command
+        .add_option("--database", arguments->definition.database,
+                    "Pin the name to the database with this id; any removes the pin")
+        ->check(not_empty);
     command.add_option("--plain", arguments->plain_file,
                        "JSON file with the functions of a plain service; - is standard input");
     line.on(command, [arguments](Session& session) {
@@ -56,10 +79,15 @@ void add_set(CommandLine& line, CLI::App& group) {
             }
             arguments->definition.plain = *functions;
         }
-        return show(session,
-                    {.method = "PUT",
-                     .target = path_of(arguments->name),
-                     .body = participant_body(arguments->definition)},
+        std::expected<std::string, ExitCode> body = participant_body(arguments->definition);
+        if (!arguments->definition.database.empty() && arguments->plain_file.empty() &&
+            !session.settings().curl) {
+            body = with_stored_settings(session, arguments->name, *body);
+        }
+        if (!body) {
+            return body.error();
+        }
+        return show(session, {.method = "PUT", .target = path_of(arguments->name), .body = *body},
                     print_participants);
     });
 }
@@ -151,7 +179,8 @@ void add_participant_commands(CommandLine& line) {
     add_remove(line, group);
     add_pause_switch(line, group, "pause",
                      "Refuse new transactions with it, and let its steps of sagas wait");
-    add_pause_switch(line, group, "resume", "End a pause");
+    add_pause_switch(line, group, "resume",
+                     "End a pause, or a restored group's wait for the service");
     add_participant_recheck(line, group);
     add_secret(line, group);
     add_participant_check(line, group);

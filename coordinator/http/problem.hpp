@@ -46,6 +46,8 @@ enum class ProblemCode : std::uint8_t {
     participant_behind,
     cut_busy,
     cut_broken,
+    misdirected,
+    database_mismatch,
     transfer_refused,
     member_refused,
     xid_closed,

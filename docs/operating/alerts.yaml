@@ -32,10 +32,10 @@ groups:
           summary: A branch at a service has had no outcome for five minutes, and keeps its locks
       - alert: ConcordatTransactionsNeedAttention
         expr: max by (job, group) (concordat_transactions_needing_attention) > 0
-        for: 5m
+        for: 0m
         labels: {severity: warning}
         annotations:
-          summary: Transactions have been unfinished for longer than they should be
+          summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits
       - alert: ConcordatSagaNeedsHelp
         expr: max by (job, group) (concordat_saga_steps_needing_help) > 0
         for: 1m
@@ -112,6 +112,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A node's disk has less than 500 MB left; without room it takes no new work
+      - alert: ConcordatShortMemory
+        expr: min by (job, group) (concordat_xid_memory_seconds) < 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The group forgets xids within a day
       - alert: ConcordatClocksApart
         expr: max by (job, group) (abs(concordat_clock_seconds - timestamp(concordat_clock_seconds))) > 5
         for: 5m

@@ -13,11 +13,13 @@ concordat_add_library(
         ledger.cpp
         lock_ledger.cpp
         locker.cpp
+        lost_histories.cpp
         modelled_execution.cpp
         modelled_postgres.cpp
         modelled_reservations.cpp
         modelled_session.cpp
         modelled_statements.cpp
+        modelled_uses.cpp
         network.cpp
         node.cpp
         participant.cpp

@@ -43,7 +43,9 @@ void World::place_order() {
     Order order = make_order(name);
     add_locks(order.begin);
     const bool is_saga = order.begin.protocol == core::Protocol::saga;
-    if (timeline_.chance(600)) {
+    if (exempt::repetition_elsewhere.covers(stranger_ != nullptr)) {
+        order.begin.idempotency_key = name;
+    } else if (timeline_.chance(600)) {
         order.xid = core::Xid{name};
         order.begin.xid = order.xid;
     } else {
@@ -62,7 +64,7 @@ void World::place_order() {
 
 /// Some transactions wait for locks, and some join those that a client has.
 void World::add_locks(core::BeginRequest& begin) {
-    if (!timeline_.chance(250)) {
+    if (exempt::unnoticed_loss.covers(only_commits_) || !timeline_.chance(250)) {
         return;
     }
     for (const char* name : {"stock", "prices", "customer"}) {
@@ -89,7 +91,7 @@ World::Order World::make_order(const std::string& name) {
         timeline_.chance(500) ? core::Protocol::three_phase : core::Protocol::two_phase;
     order.begin.timeout = std::chrono::milliseconds{timeline_.between(500, 8'000)};
     order.begin.wait_for = static_cast<core::WaitFor>(timeline_.pick(3));
-    if (timeline_.chance(plain_ ? 900 : 250)) {
+    if (!exempt::unnoticed_loss.covers(only_commits_) && timeline_.chance(plain_ ? 900 : 250)) {
         make_saga(order.begin);
         if (plain_) {
             make_plain(order.begin);
@@ -254,7 +256,11 @@ void World::repeat_something() {
     pending.kind = PendingRequest::Kind::repetition;
     pending.name = name;
     pending.xid = order.xid->value();
-    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), order.begin);
+    core::BeginRequest again = order.begin;
+    if (ledger_.sagas().must_stay(pending.xid) && timeline_.chance(300)) {
+        again.digest = "another body";
+    }
+    ask(leader() != 0 ? leader() : some_voter(), std::move(pending), std::move(again));
 }
 
 // ---------------------------------------------------------------- questions of participants
@@ -272,8 +278,12 @@ std::vector<std::string> World::coordinators() const {
 void World::ask_coordinator(const std::string& url, core::ClientRequest request,
                             std::function<void(const core::Reply&)> answer) {
     auto id = static_cast<log::Peer>(std::stoul(url.substr(node_url.size())));
-    if (exempt::foreign_group.covers(gone_.contains(id))) {
-        id = some_voter(); // an address outlives the node that it was given to
+    if (id == 0 || (gone_.contains(id) && exempt::without_stamps.covers(!url.contains("/v1/g/")))) {
+        id = some_voter();
+    } else if (gone_.contains(id)) { // another group has got its address
+        timeline_.after(delay(), [answer = std::move(answer),
+                                  reply = other_group_.ask(std::move(request))] { answer(reply); });
+        return;
     }
     if (id != leader()) {
         timeline_.count(Fault::inquiry_to_follower);

@@ -24,6 +24,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -56,9 +57,14 @@ struct BranchRow {
 struct AccountRow {
     std::int64_t amount = 0;
 };
-using Row = std::variant<OutcomeRow, BranchRow, AccountRow>;
+struct UseRow {
+    std::string first_use;
+    std::int64_t stored_at = 0;
+};
+using Row = std::variant<OutcomeRow, BranchRow, AccountRow, UseRow>;
 
-/// A row, or a lock: 'o' (outcome), 'b' (branch) or 'a' (account) before the key, 'L' before a gid.
+/// A row, or a lock: 'o' (outcome), 'b' (branch), 'u' (use) or 'a' (account) before the key, 'L'
+/// before a gid.
 using RowName = std::string;
 [[nodiscard]] RowName row_name(char table, const std::string& xid, const std::string& branch);
 
@@ -116,6 +122,10 @@ public:
 
     ModelledPostgres(Timeline& timeline, Fibers& fibers, DatabaseObserver& observer)
         : timeline_(timeline), fibers_(fibers), observer_(observer) {}
+
+    /// The one row of concordat_identity. Crashes keep it.
+    void set_id(std::string id) { id_ = std::move(id); }
+    [[nodiscard]] const std::string& id() const noexcept { return id_; }
 
     // For sessions.
 
@@ -213,6 +223,13 @@ private:
     void note_reservation(const Transaction& transaction, const RowName& name,
                           const BranchRow& before, const BranchRow& after);
 
+    // Ids and first uses (modelled_uses.cpp).
+    [[nodiscard]] OneResult execute_use(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult store_use(Backend& backend, const Statement& statement);
+    [[nodiscard]] OneResult update_branch_by_use(Transaction& transaction,
+                                                 const Statement& statement);
+    [[nodiscard]] OneResult forget_uses(Transaction& transaction, const Statement& statement);
+
     // Transactions (modelled_postgres.cpp).
     void begin(Backend& backend, TransactionIsolation isolation, bool is_implicit);
     [[nodiscard]] OneResult commit(Backend& backend);
@@ -246,6 +263,7 @@ private:
     Timeline& timeline_;
     Fibers& fibers_;
     DatabaseObserver& observer_;
+    std::string id_ = "0000000000000001";
     bool is_up_ = true;
     std::uint64_t last_transaction_ = 0;
     std::uint64_t last_change_ = 0;

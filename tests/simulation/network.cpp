@@ -187,7 +187,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
         }
     };
     const auto serve = [this, call, pass_on] {
-        participants_.at(call.participant.value())->serve(call, pass_on);
+        reach(call.participant.value()).serve(call, pass_on);
     };
     timeline_.after(delay(), serve);
     if (!is_repeated) {
@@ -203,11 +203,11 @@ void World::call(log::Peer from, core::ParticipantCall call) {
 }
 
 void World::send(const std::string& to, std::function<void(Participant&)> action) {
-    if (is_lost()) {
+    if (peers_have_moved_ || is_lost()) {
         return;
     }
     timeline_.after(delay(), [this, to, action = std::move(action)] {
-        Participant& participant = *participants_.at(to);
+        Participant& participant = reach(to);
         if (participant.is_up()) {
             action(participant);
         }

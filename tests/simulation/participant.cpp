@@ -1,6 +1,7 @@
 #include "tests/simulation/participant.hpp"
 
 #include "coordinator/http/calls/call_answers.hpp"
+#include "coordinator/http/calls/call_requests.hpp"
 #include "coordinator/http/transactions/transaction_replies.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
@@ -56,6 +57,10 @@ core::Duration age_in(const participant::OutboundCall& call) {
     return {};
 }
 
+core::Stamp stamp_in(std::string_view url) {
+    return core::parse_stamp(url.substr(url.rfind('/') + 1)).value_or(core::Stamp{});
+}
+
 // What a node answers to a question of a participant.
 participant::OutboundReply rendered(const core::Reply& reply) {
     transport::Response response;
@@ -67,6 +72,8 @@ participant::OutboundReply rendered(const core::Reply& reply) {
     } else if (const auto* no = std::get_if<core::Rejected>(&reply);
                no != nullptr && no->code == core::RejectCode::transaction_not_found) {
         response.status = 404;
+    } else if (no != nullptr && no->code == core::RejectCode::misdirected) {
+        response.status = 421;
     }
     return {response.status, response.body};
 }
@@ -94,6 +101,7 @@ Participant::Participant(ParticipantHost& host, std::string name)
       style_(knows_sagas_ && host.timeline().chance(500)
                  ? static_cast<BranchStyle>(host.timeline().pick(3))
                  : BranchStyle::prepared) {
+    database_.set_id(core::to_text(core::DatabaseId{1 + host.timeline().pick(UINT32_MAX)}));
     start();
     make_trouble();
 }
@@ -103,24 +111,43 @@ Participant::~Participant() {
     fibers_.drain();
 }
 
+core::PutParticipantRequest Participant::registration() const {
+    core::PutParticipantRequest request{
+        core::ParticipantName{name_}, {"http://" + name_, "", std::chrono::seconds{1}, 8}, name_};
+    if (const auto id = core::parse_database_id(database_.id()); id && knows_sagas_) {
+        request.databases = {*id};
+    }
+    return request;
+}
+
 // ---------------------------------------------------------------- requests
 
 void Participant::serve(const core::ParticipantCall& call,
                         std::function<void(core::CallResult)> answer) {
     host_.timeline().trace(static_cast<std::uint64_t>(call.key.operation) * 256 +
                            call.key.branch.value());
-    if (call.key.operation == core::Operation::seal && !knows_sagas_) {
+    const std::string database =
+        call.database == core::DatabaseId{} ? "" : core::to_text(call.database);
+    if (call.ballot) {
+        const transport::OutboundRequest request = http::ballot_request(call);
+        serve(
+            PeerCall{"POST", request.target, {}, request.body, database},
+            [key = call.key, answer = std::move(answer)](const participant::OutboundReply& reply) {
+                answer({key, http::answer_to_ballot(reply.status, reply.body)});
+            });
+    } else if (call.key.operation == core::Operation::seal && !knows_sagas_) {
         transport::Response response;
         response.status = 404;
         answer({call.key, http::answer_from(call.key.operation, response)});
     } else if (const ReplicaPtr replica = some_replica()) {
-        replica->serve(call, std::move(answer));
+        replica->serve(call, std::move(answer), database);
     } else {
         // A leader closes a step that it never reached, although an earlier use of the xid may
-        // have done it. That breaks S3 without an alarm, so here the call
+        // have done it. Without ids that breaks S3 without an alarm, so here the call
         // counts as sent. The transcript saga_reused_never_reached shows the other case.
         const bool may_be_known = exempt::refused_connection.covers(
-            host_.ledger().sagas().is_used_again(call.key.xid.value()));
+            host_.ledger().sagas().is_used_again(call.key.xid.value()) &&
+            !host_.ledger().sagas().has_ids(call.key.xid.value()));
         answer({call.key, core::CallResult::Unknown{"connection refused"}, may_be_known});
     }
 }
@@ -144,6 +171,8 @@ void Participant::ask(const participant::OutboundCall& call, PeerAnswer answer) 
     for (const auto& [name, value] : call.headers) {
         if (name == wire::capability_header) {
             request.capability = value;
+        } else if (name == wire::database_header) {
+            request.database = value;
         }
     }
     host_.send(
@@ -163,6 +192,7 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     if (target.starts_with(inquiry)) {
         core::InquiryRequest request{core::Xid{std::string(target.substr(inquiry.size()))}};
         request.age = age_in(call);
+        request.stamp = stamp_in(call.base_url);
         for (const auto& [name, value] : call.headers) {
             if (const auto branch = wire::decode_branch_name(value);
                 branch && name == wire::branch_header) {
@@ -194,13 +224,14 @@ void Participant::ask_coordinator(const participant::OutboundCall& call, PeerAns
     if (accepts) {
         host_.ask_coordinator(call.base_url,
                               core::AcceptRequest{xid, body->ballot, body->value,
-                                                  std::move(body->capability), age_in(call)},
+                                                  std::move(body->capability), age_in(call),
+                                                  stamp_in(call.base_url)},
                               hear);
     } else {
-        host_.ask_coordinator(
-            call.base_url,
-            core::PromiseRequest{xid, body->ballot, std::move(body->capability), age_in(call)},
-            hear);
+        host_.ask_coordinator(call.base_url,
+                              core::PromiseRequest{xid, body->ballot, std::move(body->capability),
+                                                   age_in(call), stamp_in(call.base_url)},
+                              hear);
     }
 }
 
@@ -233,6 +264,14 @@ void Participant::start() {
     for (std::size_t number = 0; number < replicas_.size(); ++number) {
         start_replica(number);
         replicas_[number]->pause(0);
+    }
+}
+
+void Participant::pause(Milliseconds duration) {
+    for (const ReplicaPtr& replica : replicas_) {
+        if (replica) {
+            replica->pause(duration);
+        }
     }
 }
 

@@ -20,12 +20,12 @@ constexpr std::size_t most_requests = 12; ///< at once; beyond, all workers are 
 constexpr std::size_t accounts = 5;
 constexpr std::uint64_t looks_between_forgetting = 8;
 
-RecoveryOptions recovery_options(const ReplicaHost& host) {
+RecoveryOptions recovery_options() {
     RecoveryOptions options;
     options.interval = std::chrono::milliseconds{600};
     options.grace = std::chrono::milliseconds{500};
     options.call_timeout = std::chrono::milliseconds{400};
-    options.coordinators = host.coordinators();
+    options.coordinators = {"http://node0"}; // a balancer in front of the current members
     return options;
 }
 
@@ -104,8 +104,13 @@ Replica::Replica(ReplicaHost& host)
     : host_(host),
       resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
+      database_check_(*resource_,
+                      [this] {
+                          return std::chrono::steady_clock::time_point(
+                              std::chrono::milliseconds(host_.timeline().now()));
+                      }),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
-      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(host),
+      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
 
 std::shared_ptr<Resource> Replica::open_resource() {
@@ -168,28 +173,35 @@ void Replica::run(std::function<std::function<void()>()> work, std::function<voi
 
 // ---------------------------------------------------------------- requests
 
-void Replica::serve(const core::ParticipantCall& call,
-                    std::function<void(core::CallResult)> answer) {
+void Replica::serve(const core::ParticipantCall& call, std::function<void(core::CallResult)> answer,
+                    std::string database) {
     const std::string body = wire::encode(http::branch_request(call, host_.coordinators()));
     if (call.key.operation == core::Operation::commit_one_phase) {
         host_.commits_in_one_phase(call.key.xid.value());
     }
     run(
-        [this, key = call.key, body, answer, epoch = call.epoch,
+        [this, key = call.key, body, answer, epoch = call.epoch, database = std::move(database),
          before = host_.bound_to(call.key.xid.value())]() -> std::function<void()> {
-            const wire::BranchAnswer told = deliver(key.xid.value(), key.branch.value(), body);
+            const auto refusal = database_check_.refusal_of(database);
+            const wire::BranchAnswer told =
+                refusal ? refusal->answer : deliver(key.xid.value(), key.branch.value(), body);
             if (told.vote && key.operation == core::Operation::prepare) {
                 host_.obeyed(key.xid.value(), *told.vote, epoch, before);
             }
             if (told.vote) {
                 host_.voted(key.xid.value(), *told.vote);
             }
-            return [key, told, answer] {
-                const auto heard = wire::decode_answer(told.status, wire::encode(told));
-                if (!heard) {
+            return [key, told, answer, id = host_.database().id()] {
+                transport::Response response;
+                response.status = told.status;
+                response.body = wire::encode(told);
+                response.headers.add(wire::database_header, id);
+                if (!wire::decode_answer(told.status, response.body)) {
                     throw Violation("an answer that the contract does not allow");
                 }
-                answer({key, http::answer_from(key.operation, *heard)});
+                CallResult result{key, CallResult::NotKnown{}};
+                result.answer = http::answer_from(key.operation, response, &result.first_use);
+                answer(std::move(result));
             };
         },
         [key = call.key, answer] { answer({key, CallResult::Unknown{"connection reset"}}); });
@@ -259,6 +271,9 @@ participant::OutboundReply Replica::answer_peer(const PeerCall& call) {
     const auto route = participant::branch_route(call.target);
     if (!route || route->method != call.method || !route->key) {
         return {404, {}};
+    }
+    if (const auto refusal = database_check_.refusal_of(call.database)) {
+        return {refusal->answer.status, wire::encode(refusal->answer)};
     }
     const std::string& xid = route->key->xid.value();
     const std::uint16_t branch = route->key->branch;

@@ -1,5 +1,6 @@
 #include "tests/simulation/world.hpp"
 
+#include "tests/simulation/exemptions.hpp"
 #include "tests/simulation/whole_state.hpp"
 
 #include <spdlog/spdlog.h>
@@ -85,6 +86,19 @@ Figures World::run(Course course) {
     case Course::cuts_restored:
         go_with_cuts(course);
         break;
+    case Course::empty_group:
+    case Course::old_disks:
+        lose_history_unnoticed(course == Course::empty_group);
+        break;
+    case Course::repeated_commits:
+        repeat_lost_commits();
+        break;
+    case Course::moved_participants:
+        move_participants();
+        break;
+    case Course::second_database:
+        share_an_address();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
@@ -101,7 +115,10 @@ Figures World::run(Course course) {
 }
 
 void World::go_through_trouble() {
+    founds_with_stamps_ = timeline_.chance(750);
+    timeline_.after(timeline_.pick(length_.cycles * length_.trouble), [this] { raise_level(); });
     bring_up();
+    renew_participants();
     if (plain_) {
         go_without_trouble();
     }
@@ -157,7 +174,9 @@ void World::lose_all_and_restore() {
     if (plain_) {
         plain_->keep_answers(); // exempt::restored_plain_calls
     }
+    founds_with_stamps_ = timeline_.chance(750);
     bring_up();
+    renew_participants();
     faults_on_ = true;
     place_orders();
     ask_for_locks();
@@ -189,11 +208,14 @@ void World::come_to_rest() {
             throw Violation("I5: not at rest long after the faults have healed: " + why +
                             describe());
         }
+        if (exempt::peers_of_two_uses.covers(timeline_.now() == deadline - longest_recovery / 2)) {
+            resolve_aborted_repetitions();
+        }
         timeline_.run_until(timeline_.now() + 250);
     }
     std::map<std::string, std::int64_t> balances;
     for (const auto& [name, participant] : participants_) {
-        balances[name] = participant->balance();
+        balances[participant->name()] += participant->balance();
     }
     for (const auto& [name, amount] : ledger_.sagas().booked()) {
         balances.try_emplace(name, amount); // plain services keep no other books
@@ -231,6 +253,7 @@ void World::watch_deadlines() {
                 [this, id, xid](const core::Reply& reply) {
                     const auto* read = std::get_if<core::TransactionReply>(&reply);
                     if (read != nullptr && read->view.state == core::TransactionState::active &&
+                        !exempt::unproven_abort.covers(ledger_.has_begun_again(xid.value())) &&
                         deadlines_.is_overdue(node(id), xid, timeline_.now())) {
                         throw Violation("overdue: " + xid.value() +
                                         " is undecided long after its deadline or an abort");
@@ -251,7 +274,6 @@ bool World::are_all_registered() const {
            std::size(participant_names) + (plain_ ? std::size(plain_names) : 0);
 }
 
-/// Once for each: see exempt::moved_participant.
 void World::register_participants() {
     std::vector<std::string> names(std::begin(participant_names), std::end(participant_names));
     if (plain_) {
@@ -266,12 +288,10 @@ void World::register_participants() {
         pending.kind = PendingRequest::Kind::registration;
         pending.name = name;
         ask(serving, std::move(pending),
-            core::PutParticipantRequest{
-                core::ParticipantName{name},
-                participants_.contains(name)
-                    ? core::ParticipantDefinition{"http://" + name, "", std::chrono::seconds{1}, 8}
-                    : plain_definition(name),
-                "simulation"});
+            participants_.contains(name)
+                ? participants_.at(name)->registration()
+                : core::PutParticipantRequest{core::ParticipantName{name}, plain_definition(name),
+                                              "simulation"});
     }
 }
 

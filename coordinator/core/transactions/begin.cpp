@@ -5,6 +5,7 @@
 #include "coordinator/core/memory_weights.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
+#include "coordinator/core/transactions/uses.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 namespace concordat::core {
@@ -81,14 +82,14 @@ bool Transactions::answer_known_key(RequestToken token, const BeginRequest& requ
         attach_begin(token, request, *xid, same, RejectCode::idempotency_key_reused);
         return true;
     }
-    const auto remembered = state_.transactions().names().find(
+    const auto remembered = state_.transactions().find_name(
         FinishedNames::Kind::idempotency_key, request.idempotency_key, request.digest);
     if (!remembered) {
         return false;
     }
     const bool is_new_xid =
-        request.xid && !state_.transactions().names().find(FinishedNames::Kind::xid,
-                                                           request.xid->value(), request.digest);
+        request.xid && !state_.transactions().find_name(FinishedNames::Kind::xid,
+                                                        request.xid->value(), request.digest);
     if (!remembered->same_request || is_new_xid) {
         turn_.reject(token, RejectCode::idempotency_key_reused,
                      "used before with another request body");
@@ -112,7 +113,7 @@ std::optional<Xid> Transactions::remembered_xid(const Xid& key_xid, const Digest
         return key_xid;
     }
     for (const std::string_view name : {std::string_view(key_xid.value()), parts.request}) {
-        if (state_.transactions().names().find(FinishedNames::Kind::xid, name, digest)) {
+        if (state_.transactions().find_name(FinishedNames::Kind::xid, name, digest)) {
             return Xid{std::string(name)};
         }
     }
@@ -127,15 +128,17 @@ bool Transactions::answer_known_xid(RequestToken token, const BeginRequest& requ
     const VolatileTransaction* live = live_.find(xid);
     const TransactionRecord* record = state_.find(xid);
     if (live != nullptr || record != nullptr) {
-        // A tombstone has no digest: whatever was meant by this xid is aborted.
+        // A tombstone has no digest: whatever was meant by this xid is aborted. A resolved commit
+        // has none either, but nobody knows which request it has committed.
         const Digest& digest = record != nullptr ? record->begin.digest : live->begin.digest;
-        const bool tombstone = record != nullptr && digest.empty();
+        const bool tombstone =
+            record != nullptr && digest.empty() && record->state != TransactionState::committed;
         attach_begin(token, request, xid, tombstone || digest == request.digest,
                      RejectCode::xid_reused);
         return true;
     }
-    if (const auto remembered = state_.transactions().names().find(FinishedNames::Kind::xid,
-                                                                   xid.value(), request.digest)) {
+    if (const auto remembered = state_.transactions().find_name(FinishedNames::Kind::xid,
+                                                                xid.value(), request.digest)) {
         if (remembered->same_request) {
             answer_from_memory(token, request, xid, remembered->ending);
         } else {
@@ -195,6 +198,9 @@ void Transactions::attach_begin(RequestToken token, const BeginRequest& request,
 std::optional<Rejected> Transactions::check_begin(const BeginRequest& request) {
     if (request.xid && !parse_xid(request.xid->value())) {
         return rejected(RejectCode::invalid_request, "xid must match [A-Za-z0-9._-]{1,64}");
+    }
+    if (request.xid && resolutions_.is_running(*request.xid)) {
+        return overloaded(Limit::ballot, "an operator is resolving this xid");
     }
     const Duration timeout = request.timeout.value_or(options_.default_timeout);
     if (timeout <= Duration::zero() || timeout > options_.max_timeout) {
@@ -316,6 +322,7 @@ std::optional<Rejected> Transactions::check_branch(const BranchSpec& branch) con
 }
 
 void Transactions::create(RequestToken token, BeginRequest&& request) {
+    const bool may_be_repetition = request.xid && !state_.stamp().empty();
     VolatileTransaction& transaction =
         live_.insert(request.xid ? std::move(*request.xid) : next_server_xid());
     Begin& begin = transaction.begin;
@@ -323,6 +330,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     begin.protocol = request.protocol;
     begin.mode = request.mode;
     begin.joined = request.joined;
+    begin.run = state_.stamp().run;
     begin.timeout = request.timeout.value_or(options_.default_timeout);
     begin.digest = std::move(request.digest);
     begin.idempotency_key = std::move(request.idempotency_key);
@@ -342,6 +350,10 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
         transaction.stage = Stage::queued;
         budget_.add(weight::of_locks(transaction.locks));
     }
+    for (BranchSpec& branch : request.branches) {
+        registry_.bind(branch);
+    }
+    begin.nonce = may_be_repetition ? make_nonce(capabilities_.next_number(), request.branches) : 0;
     transaction.driver->begin(transaction, std::move(request.branches));
 
     Waiter waiter;

@@ -8,6 +8,7 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/timer_queue.hpp"
 #include "coordinator/core/transactions/call_scheduler.hpp"
+#include "coordinator/core/transactions/quorum/leader_ballot.hpp"
 #include "coordinator/core/transactions/saga/saga.hpp"
 #include "coordinator/core/transactions/two_phase/vote_state.hpp"
 #include "coordinator/core/turn.hpp"
@@ -31,6 +32,7 @@ enum class Stage : std::uint8_t {
     open,          ///< interactive: branches may still be enlisted
     preparing,     ///< votes are collected
     one_phase,     ///< the single participant decides by itself
+    sealing,       ///< it is to abort, and a lost group may have committed it
     precommitting, ///< quorum 3PC: accepts are collected
     stepping,      ///< saga: step after step is done
     delivering,    ///< decided; acknowledgements are collected
@@ -116,6 +118,9 @@ struct VolatileBranch : QueuedCall {
     bool may_have_arrived = false;  ///< a call that begins the work, since the last run was refused
     bool was_unsent = false;        ///< the last call: see CallResult::was_sent
     bool has_other_outcome = false; ///< than the decision, and the alarm is raised
+    bool may_roll_back = false;     ///< an abort need not compare stamps: see uses.hpp
+    bool shows_tombstone = false;   ///< the latest answer
+    bool meets_stranger = false;    ///< another database has refused the latest call
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
@@ -124,6 +129,10 @@ struct VolatileBranch : QueuedCall {
     TimerHandle retry = 0;
     std::string last_error;
     std::unique_ptr<PlainCalls> plain; ///< sagas, if the participant is a plain service
+
+    [[nodiscard]] bool waits_for_database() const noexcept {
+        return meets_stranger && (retry != 0 || in_flight || queued);
+    }
 };
 
 struct VolatileTransaction {
@@ -136,6 +145,9 @@ struct VolatileTransaction {
     bool one_phase_sent = false;     ///< the participant may have committed by itself
     bool precommit_proposed = false; ///< from now on no unilateral abort
     bool superseded = false;         ///< quorum 3PC: a participant promised more than ballot 0
+    bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
+    Evidence evidence = Evidence::none;
+    bool was_committed = false; ///< an earlier use with the same request, at some branch
     bool decision_proposed = false;
     bool end_proposed = false;
     bool in_order = false; ///< its branches are prepared one after another
@@ -158,8 +170,9 @@ struct VolatileTransaction {
     std::size_t result_bytes = 0;  ///< sagas: part of kept_bytes
     std::vector<VolatileBranch> branches;
     std::unique_ptr<Saga> saga; ///< sagas only
-    /// One-phase: an abort that waits until the branch is sealed.
+    /// An abort that waits until a branch is sealed.
     std::unique_ptr<TurnedBack> wanted_abort;
+    std::unique_ptr<LeaderBallot> ballot; ///< quorum 3PC, once ballot 0 is outbid
     std::vector<Waiter> waiters;
     std::vector<CompactEvent> events;
     std::vector<std::string> details;

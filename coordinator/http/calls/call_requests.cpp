@@ -2,7 +2,42 @@
 
 #include "coordinator/http/calls/call_payloads.hpp"
 
+#include <utility>
+
 namespace concordat::http {
+namespace {
+
+/// Participants of all versions store these URLs, and append their own path.
+std::vector<std::string> stamped(const std::vector<std::string>& nodes, const core::Stamp& stamp) {
+    if (stamp.empty()) {
+        return nodes;
+    }
+    thread_local core::Stamp latest; // it changes only when all nodes restart
+    thread_local std::string ending;
+    if (std::exchange(latest, stamp) != stamp) {
+        ending = "/v1/g/" + core::to_text(stamp);
+    }
+    std::vector<std::string> urls(nodes.size());
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+        urls[i].reserve(nodes[i].size() + ending.size());
+        urls[i].append(nodes[i], 0, nodes[i].find_last_not_of('/') + 1).append(ending);
+    }
+    return urls;
+}
+
+} // namespace
+
+transport::OutboundRequest ballot_request(const core::ParticipantCall& call) {
+    const wire::BallotRequest body{call.key.xid.value(), call.key.branch.value(),
+                                   call.ballot.value_or(Ballot{}), call.value, call.capability};
+    transport::OutboundRequest request;
+    request.target = "/v1/branches/" + body.xid + "/" + std::to_string(body.branch) +
+                     (call.value ? "/ballots/accept" : "/ballots/promise");
+    request.body = wire::encode(body);
+    request.timeout = std::chrono::ceil<std::chrono::milliseconds>(call.timeout);
+    return request;
+}
+
 wire::BranchRequest branch_request(const core::ParticipantCall& call,
                                    const std::vector<std::string>& coordinators) {
     wire::BranchRequest request;
@@ -20,14 +55,24 @@ wire::BranchRequest branch_request(const core::ParticipantCall& call,
     if (call.key.operation == core::Operation::prepare) {
         request.participants.reserve(call.peers.size());
         for (const core::Peer& peer : call.peers) {
-            request.participants.push_back(
-                {peer.branch.value(), peer.participant.value(), peer.base_url});
+            request.participants.emplace_back(
+                peer.branch.value(), peer.participant.value(), peer.base_url,
+                call.tells_use && peer.database != core::DatabaseId{} ? core::to_text(peer.database)
+                                                                      : std::string());
         }
         request.quorum = call.quorum;
         request.coordinator_is_acceptor = call.coordinator_is_acceptor;
         request.joined = call.joined;
         request.capability = call.capability;
-        request.coordinators = coordinators;
+        request.coordinators = stamped(coordinators, call.use.stamp);
+    }
+    // An xid of the leader has no other use. Without URLs, the use still brings the stamp.
+    if (call.tells_use && (call.use.nonce != 0 || coordinators.empty())) {
+        request.use = core::to_text(call.use);
+    }
+    if (const auto* undo = std::get_if<core::UndoInput>(&call.input);
+        undo != nullptr && undo->step_age) {
+        request.step_age = std::chrono::ceil<std::chrono::seconds>(*undo->step_age);
     }
     request.reason = call.reason;
     return request;

@@ -27,6 +27,7 @@ core::TransactionRecord extract(wire::TransactionRecord& record, Checked& check)
     if (record.has_decision()) {
         result.decision = extract(*record.mutable_decision(), check);
     }
+    result.evidence = check.word<core::Evidence>(record.evidence());
     result.begun_index = core::LogIndex{record.begun_index()};
     result.changed_index = core::LogIndex{record.changed_index()};
     if (record.has_precommitted_at_ms()) {
@@ -67,6 +68,7 @@ void put(const core::TransactionRecord& record, wire::TransactionRecord& out) {
     if (record.decision) {
         put(*record.decision, *out.mutable_decision());
     }
+    out.set_evidence(static_cast<std::uint32_t>(record.evidence));
     out.set_begun_index(record.begun_index.value());
     out.set_changed_index(record.changed_index.value());
     if (record.precommitted_at) {
@@ -167,6 +169,11 @@ public:
             });
         case wire::Snapshot::kNamesFieldNumber:
             return parse(names_, bytes, [this] { content_.names.push_back(get(names_, check_)); });
+        case wire::Snapshot::kPlainNamesFieldNumber:
+            return parse(names_, bytes,
+                         [this] { content_.plain_names.push_back(get(names_, check_)); });
+        case wire::Snapshot::kLimitsFieldNumber:
+            return parse(limits_, bytes, [this] { content_.limits = get(limits_); });
         case wire::Snapshot::kSessionsFieldNumber:
             return parse(session_, bytes, [this] {
                 content_.sessions.push_back(
@@ -207,6 +214,15 @@ public:
             break;
         case wire::Snapshot::kGroupFieldNumber:
             content_.group = core::GroupId{value};
+            break;
+        case wire::Snapshot::kStampGroupFieldNumber:
+            content_.stamp.group = core::GroupId{value};
+            break;
+        case wire::Snapshot::kStampRunFieldNumber:
+            content_.stamp.run = core::RunId{value};
+            break;
+        case wire::Snapshot::kRestoredAtMsFieldNumber:
+            content_.restored_at = wall_time(static_cast<std::int64_t>(value));
             break;
         case wire::Snapshot::kLastClaimFieldNumber:
             content_.last_claim = value;
@@ -255,6 +271,7 @@ private:
     wire::IdempotencyRecord idempotency_;
     wire::AuditRecord audit_;
     wire::FinishedNames names_;
+    wire::RetentionLimits limits_;
     wire::OpenSession session_;
     wire::ClaimRecord claim_;
     wire::EndedNames ended_names_;
@@ -283,6 +300,23 @@ void put_locks(const core::SnapshotContent& content, wire::Snapshot& part,
     });
 }
 
+void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
+    part.set_applied_index(content.applied_index.value());
+    part.set_epoch(content.epoch.value());
+    part.set_leader(content.leader.value());
+    part.set_closed_below(content.closed_below.value());
+    part.set_restored(content.restored);
+    part.set_group(content.group.value());
+    part.set_last_claim(content.last_claim);
+    part.set_last_token(content.last_token);
+    part.set_stamp_group(content.stamp.group.value());
+    part.set_stamp_run(content.stamp.run.value());
+    part.set_restored_at_ms(to_milliseconds(content.restored_at));
+    if (content.limits) {
+        put(*content.limits, *part.mutable_limits());
+    }
+}
+
 /// Calls `take` with partial messages whose encodings, one after the other, are the snapshot's.
 template <class Take>
 void for_each_part(const core::SnapshotContent& content, const TermStarts& terms,
@@ -297,14 +331,7 @@ void for_each_part(const core::SnapshotContent& content, const TermStarts& terms
         part.mutable_terms()->add_indexes(start.index);
     }
     hand_over();
-    part.set_applied_index(content.applied_index.value());
-    part.set_epoch(content.epoch.value());
-    part.set_leader(content.leader.value());
-    part.set_closed_below(content.closed_below.value());
-    part.set_restored(content.restored);
-    part.set_group(content.group.value());
-    part.set_last_claim(content.last_claim);
-    part.set_last_token(content.last_token);
+    put_numbers(content, part);
     hand_over();
     const auto put_transaction = [&](const auto& record) {
         put(*record, *part.add_transactions());
@@ -342,6 +369,10 @@ void for_each_part(const core::SnapshotContent& content, const TermStarts& terms
     }
     for (const auto& page : content.names) {
         put(*page, *part.add_names());
+        hand_over();
+    }
+    for (const auto& page : content.plain_names) {
+        put(*page, *part.add_plain_names());
         hand_over();
     }
     content.aborts.for_each([&](const auto& record) {

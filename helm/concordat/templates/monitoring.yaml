@@ -43,10 +43,10 @@ spec:
             runbook_url: {{ $runbook }}#concordatbranchindoubt
         - alert: ConcordatTransactionsNeedAttention
           expr: max by (job, group) (concordat_transactions_needing_attention{{ $job }}) > 0
-          for: 5m
+          for: 0m
           labels: {severity: warning}
           annotations:
-            summary: Transactions have been unfinished for longer than they should be
+            summary: Transactions or waits last too long; see concordat txn list --in-doubt and concordat txn waits
             runbook_url: {{ $runbook }}#concordattransactionsneedattention
         - alert: ConcordatSagaNeedsHelp
           expr: max by (job, group) (concordat_saga_steps_needing_help{{ $job }}) > 0
@@ -140,6 +140,13 @@ spec:
           annotations:
             summary: A node's disk has less than 500 MB left; without room it takes no new work
             runbook_url: {{ $runbook }}#concordatdiskfull
+        - alert: ConcordatShortMemory
+          expr: min by (job, group) (concordat_xid_memory_seconds{{ $job }}) < 86400
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: The group forgets xids within a day
+            runbook_url: {{ $runbook }}#concordatshortmemory
         - alert: ConcordatClocksApart
           expr: max by (job, group) (abs(concordat_clock_seconds{{ $job }} - timestamp(concordat_clock_seconds{{ $job }}))) > 5
           for: 5m

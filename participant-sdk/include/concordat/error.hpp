@@ -78,6 +78,8 @@ enum class ErrorCode : std::uint8_t {
     cut_busy,
     participant_behind,
     participant_paused,
+    misdirected,
+    database_mismatch,
 };
 
 /// What a program can do about an error.
@@ -94,7 +96,7 @@ enum class ErrorKind : std::uint8_t {
 namespace vocabulary {
 
 template <>
-inline constexpr Spellings<46> spellings<ErrorCode>{"invalid-request",
+inline constexpr Spellings<48> spellings<ErrorCode>{"invalid-request",
                                                     "unauthenticated",
                                                     "forbidden",
                                                     "route-not-found",
@@ -139,7 +141,9 @@ inline constexpr Spellings<46> spellings<ErrorCode>{"invalid-request",
                                                     "cut-broken",
                                                     "cut-busy",
                                                     "participant-behind",
-                                                    "participant-paused"};
+                                                    "participant-paused",
+                                                    "misdirected",
+                                                    "database-mismatch"};
 template <>
 inline constexpr Spellings<7> spellings<ErrorKind>{
     "invalid", "forbidden", "not_found", "conflict", "unavailable", "stopped", "other"};

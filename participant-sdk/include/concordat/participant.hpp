@@ -55,7 +55,7 @@ struct RecoveryOptions {
     std::chrono::milliseconds call_timeout{1000};
     std::chrono::milliseconds alarm_age{60000};
     std::size_t batch = 256; ///< branches per look; looks follow at once while there are more
-    /// Where to inquire when the PREPARE named no coordinators.
+    /// Where to inquire if the PREPARE named no nodes, and after those that it named with a stamp.
     std::vector<std::string> coordinators{};
     /// Sent with inquiries as `Authorization: Bearer`; empty = none.
     std::string bearer_token{};
@@ -151,6 +151,9 @@ public:
     [[nodiscard]] std::string metrics() const;
     /// Empty when ready for work.
     [[nodiscard]] std::string problem();
+    /// Reads the ids of the database for a ParticipantRegistration; empty if the store has none.
+    /// Error: the database has never answered. Do not register then.
+    [[nodiscard]] std::expected<std::vector<std::string>, std::string> database_ids();
 
 private:
     class Impl;

@@ -120,14 +120,19 @@ constexpr std::size_t branches = 2;
 class Leader {
 public:
     Leader() : core_(options()) {
-        core_.became_leader(true);
+        core_.became_leader({.draws_group_id = true, .draws_stamp = true});
         go_on({});
         for (const char* name : {"orders", "inventory"}) {
             core_.request(core::RequestToken{},
                           core::PutParticipantRequest{
                               core::ParticipantName{name},
                               {"http://127.0.0.1:8080", "", std::chrono::seconds{10}, 1'000'000},
-                              "test"});
+                              "test",
+                              false,
+                              true,
+                              false,
+                              false,
+                              {core::DatabaseId{7}}});
         }
         go_on({});
     }

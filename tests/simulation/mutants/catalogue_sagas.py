@@ -26,9 +26,7 @@ SAGAS: list[Mutant] = [
     Mutant(
         "undo_without_seal", "S3", "steps that may have happened count as closed when a saga is aborted",
         "world", ("S",),
-        (statement(RUNNER, """
-            undo(transaction, plan.to_undo(now));
-            seal(transaction, to_seal | now.held);""", """
+        (statement(RUNNER, "seal(transaction, to_seal | now.held);", """
             const StepSet open = plan.open(now) | now.held;
             for_each(open, [&](std::size_t step) {
                 calls_.stop(action_of(transaction, step));
@@ -73,7 +71,7 @@ SAGAS: list[Mutant] = [
         (expression(PARTICIPANTS, "!for_good && branch.run < (is_being_settled(branch) ? last_run : conflict_runs)", "false"),)),
     Mutant(
         "run_of_a_deposed_leader_not_sealed", "S3", "a conflict heard while the abort is proposed closes the step",
-        "world", ("S",),
+        "restore", ("S",),
         (expression(ANSWERS, "may_run_again && transaction.decision_proposed", """
             may_run_again && transaction.decision_proposed &&
             (branch.step = StepState::refused, true)"""),)),

@@ -22,7 +22,8 @@ std::vector<Peer> peers_of(const VolatileBranch& branch, const ReplicatedState& 
         if (&other != &branch) {
             const ParticipantDefinition* known = state.find_participant(other.spec.participant);
             peers.push_back({other.branch, other.spec.participant,
-                             known == nullptr ? std::string{} : known->base_url});
+                             known == nullptr ? std::string{} : known->base_url,
+                             other.spec.database});
         }
     }
     return peers;
@@ -51,6 +52,10 @@ void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
     const bool is_settled = branch.transaction->decision_proposed;
     if (kind_of_refusal(result.answer) == RefusalKind::conflict) {
         branch.lane->contended_until = turn_.now() + contention_lasts;
+    }
+    if (!is_settled && branch.transaction->stage == Stage::sealing) {
+        proof_answered(branch, result);
+        return;
     }
     switch (branch.operation) {
     case Operation::prepare:

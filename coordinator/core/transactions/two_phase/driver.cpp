@@ -196,7 +196,14 @@ bool TwoPhaseDriver::may_abort(const VolatileTransaction& transaction) const {
 
 void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
                            std::string detail) {
-    if (may_abort(transaction)) {
+    const bool is_operator = reason == DecisionReason::operator_aborted;
+    const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision_proposed;
+    if ((may_abort(transaction) || is_sealing) && follows_earlier_commit(transaction)) {
+        return;
+    }
+    if (may_abort(transaction) && !is_operator && needs_proof(transaction)) {
+        seek_proof(transaction, reason, std::move(detail));
+    } else if (may_abort(transaction) || (is_sealing && is_operator)) {
         decide(transaction, Outcome::aborted, reason, std::move(detail));
     } else if (transaction.stage == Stage::one_phase && !transaction.decision_proposed &&
                !transaction.wanted_abort) {
@@ -250,7 +257,13 @@ void TwoPhaseDriver::decide_by_refusal(VolatileTransaction& transaction) {
 void TwoPhaseDriver::decide(VolatileTransaction& transaction, Outcome outcome,
                             DecisionReason reason, std::string detail) {
     Decide decision{transaction.xid, outcome, reason, std::move(detail), {}, turn_.wall()};
+    // The lost group may have prepared branches that this use has not asked.
+    const bool frees_lost_branches = transaction.evidence == Evidence::never_committed &&
+                                     transaction.begin.mode == Mode::submit &&
+                                     transaction.branches.size() > 1 &&
+                                     state_.may_lack_history(turn_.wall());
     for (VolatileBranch& branch : transaction.branches) {
+        branch.may_be_prepared |= frees_lost_branches;
         // No PREPARE may leave from now on: who was never asked needs no abort.
         calls_.stop(branch);
         if (!needs_delivery(branch, outcome)) {

@@ -1,4 +1,5 @@
 // Finds the outcomes of branches in doubt: from coordinators, from the other participants, or by a ballot.
+const { databaseHeader } = require("../participant/identity.cjs");
 const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.cjs");
 
 /** @import { HttpResponse } from "../shared/http_calls.cjs" */
@@ -15,6 +16,9 @@ const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.
  */
 /** @typedef {Pick<ParticipantOptions, "token" | "tls"> & { coordinators: string[], grace: number }} Settings */
 /** @typedef {{ outcome: string, by: "coordinator" | "peers" | "ballot" }} Decision */
+
+const REGISTRATION = { timeout: 5000 }; // the node may first ask the holder of the name for 3 s
+const STAMP_PATH = /\/v1\/g\/[^/]+$/;
 
 /** @param {unknown} outcome @returns {outcome is string} */
 const isOutcome = (outcome) => outcome === "committed" || outcome === "aborted";
@@ -42,7 +46,8 @@ class Inquiry {
   request = async (method, url, headers, body) => {
     const { host } = new URL(url);
     if (this.#silent.has(host)) return noResponse(`${host} does not answer`);
-    const response = await request(method, url, { headers, body, tls: this.#settings.tls });
+    const options = { headers, body, tls: this.#settings.tls, ...(method === "PUT" && REGISTRATION) };
+    const response = await request(method, url, options);
     if (response.status === 0) this.#silent.add(host);
     return response;
   };
@@ -61,9 +66,17 @@ class Inquiry {
     return decision(await this.#queryCoordinators(doubt, { "Concordat-Peers": "undecided" }), "coordinator");
   }
 
-  /** @param {Doubt} doubt */
+  /**
+   * The group may have moved to the configured nodes. Only a stamp keeps another group there from answering.
+   * @param {Doubt} doubt
+   */
   #coordinatorsOf({ context }) {
-    return context?.coordinators?.length ? baseUrls(context.coordinators) : this.#settings.coordinators;
+    const configured = this.#settings.coordinators;
+    if (!context?.coordinators?.length)
+      return context?.use ? configured.map((node) => `${node}/v1/g/${context.use.split(".")[0]}`) : configured;
+    const stored = baseUrls(context.coordinators);
+    const stamp = stored[0]?.match(STAMP_PATH)?.[0];
+    return stamp ? [...new Set([...stored, ...configured.map((node) => node + stamp)])] : stored;
   }
 
   /** The age keeps the group from presuming the abort of a transaction that it has forgotten. @param {Doubt} doubt */
@@ -92,10 +105,10 @@ class Inquiry {
   /** @param {Doubt} doubt @returns {Promise<(string | undefined)[]>} */
   #queryPeers({ xid, context }) {
     const headers = { "Concordat-Capability": context?.capability ?? "" };
-    const stateOf = async (/** @type {{ base_url: string, branch: number }} */ peer) => {
+    const stateOf = async (/** @type {{ base_url: string, branch: number, database?: string }} */ peer) => {
       if (!peer.base_url) return undefined; // a step on hold has a peer without an address
       const url = `${peer.base_url.replace(/\/+$/, "")}/v1/branches/${xid}/${peer.branch}`;
-      return (await this.request("GET", url, headers)).body.state;
+      return (await this.request("GET", url, { ...headers, ...databaseHeader(peer.database) })).body.state;
     };
     return Promise.all((context?.participants ?? []).map(stateOf));
   }
@@ -115,9 +128,12 @@ class Inquiry {
     return round.outcome;
   }
 
-  /** @param {Doubt} doubt @param {{ acceptor: number, base_url?: string, path: string, body: string }} message */
-  async #deliver(doubt, { acceptor, base_url: peer, path, body }) {
-    const headers = peer ? {} : this.#groupHeaders(doubt); // other participants never see the token
+  /**
+   * @param {Doubt} doubt
+   * @param {{ acceptor: number, base_url?: string, database?: string, path: string, body: string }} message
+   */
+  async #deliver(doubt, { acceptor, base_url: peer, database, path, body }) {
+    const headers = peer ? databaseHeader(database) : this.#groupHeaders(doubt); // other participants never see the token
     for (const base of peer ? [peer] : this.#coordinatorsOf(doubt)) {
       const response = await this.request("POST", base + path, headers, body);
       if (response.status === 200) return { acceptor, answer: response.body };

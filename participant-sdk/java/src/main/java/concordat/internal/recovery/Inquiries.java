@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Functions;
+import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Json;
@@ -20,6 +21,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /**
  * Finds the outcomes of branches in doubt during one poll of recovery: from a coordinator, from
@@ -33,6 +36,7 @@ final class Inquiries {
     private static final String UNKNOWN = "unknown";
 
     private static final String SILENT = "silent";
+    private static final Pattern STAMP_PATH = Pattern.compile("/v1/g/[^/]+$");
 
     /** `operation` is commit or abort. `source` is a label of concordat_branch_recovered_total. */
     record Decision(String operation, String source) {}
@@ -57,12 +61,13 @@ final class Inquiries {
      * otherwise wait for it one after the other.
      */
     Response request(String base, Supplier<Response> send) {
-        if (silentHosts.contains(base)) {
-            return Response.none(base + " does not answer", false);
+        String host = STAMP_PATH.matcher(base).replaceFirst("");
+        if (silentHosts.contains(host)) {
+            return Response.none(host + " does not answer", false);
         }
         Response response = send.get();
         if (response.status() == 0) {
-            silentHosts.add(base);
+            silentHosts.add(host);
         }
         return response;
     }
@@ -102,24 +107,41 @@ final class Inquiries {
                 : Optional.empty();
     }
 
+    private static Map<String, String> databaseOf(JsonNode peer) {
+        return Identity.headerOf(peer.path("database").asText(""));
+    }
+
     private String stateAt(JsonNode peer, Call call) {
         String base = peer.path("base_url").asText().replaceFirst("/+$", "");
         if (base.isEmpty()) { // a step on hold has a peer without an address
             return "";
         }
         String url = base + "/v1/branches/" + call.xid() + "/" + peer.path("branch").asInt();
-        Map<String, String> headers =
-                Map.of("Concordat-Capability", call.body().path("capability").asText());
+        Map<String, String> headers = new HashMap<>(databaseOf(peer));
+        headers.put("Concordat-Capability", call.body().path("capability").asText());
         return request(base, () -> requests.participant("GET", url, headers, null))
                 .body()
                 .path("state")
                 .asText();
     }
 
+    /**
+     * The group may have moved to the configured nodes. Only a stamp keeps another group there from
+     * answering.
+     */
     private List<String> coordinatorsOf(Call call) {
         List<String> named = new ArrayList<>();
         call.body().path("coordinators").forEach(one -> named.add(one.asText()));
-        return named.isEmpty() ? settings.coordinators() : named;
+        if (named.isEmpty()) {
+            String use = call.body().path("use").asText("");
+            String path = use.isEmpty() ? "" : "/v1/g/" + use.split("[.]", 2)[0];
+            return settings.coordinators().stream().map(node -> node + path).toList();
+        }
+        Matcher stamp = STAMP_PATH.matcher(named.get(0));
+        if (stamp.find()) {
+            settings.coordinators().forEach(node -> named.add(node + stamp.group()));
+        }
+        return named.stream().distinct().toList();
     }
 
     /** The age keeps the group from presuming the abort of a transaction that it has forgotten. */
@@ -202,7 +224,8 @@ final class Inquiries {
                             base,
                             () ->
                                     isForPeer
-                                            ? requests.participant("POST", url, Map.of(), body)
+                                            ? requests.participant(
+                                                    "POST", url, databaseOf(message), body)
                                             : requests.coordinator("POST", url, age, body));
             if (response.status() == 200) {
                 return Optional.of(response.body());

@@ -1,0 +1,178 @@
+#include "coordinator/core/transactions/uses.hpp"
+
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <algorithm>
+
+namespace concordat::core {
+namespace {
+
+constexpr const char* used_by_other_request =
+    "another request was submitted under this xid before: begin a new transaction";
+
+constexpr const char* used_at_other_databases =
+    "this xid was used before, when a participant had another database: compare the books";
+
+/// The lowest bits of a nonce count the bound branches, and the next ones are a hash of their ids.
+constexpr std::uint64_t count_mask = 0x3F;
+constexpr std::uint64_t databases_mask = 0xFF'FFFF;
+
+/// A database that has taken a name since lacks the earlier use, so its answers prove nothing.
+bool had_other_databases(const Use& first, const Use& own) noexcept {
+    const std::uint64_t difference = first.nonce ^ own.nonce;
+    return (difference & count_mask) == 0 && (difference & databases_mask) != 0;
+}
+
+/// FNV-1a. Participants store the result, so it must never change.
+std::uint64_t folded(std::uint64_t hash, std::string_view digest) noexcept {
+    for (const char c : digest) {
+        hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3U;
+    }
+    return hash;
+}
+
+Use use_of(const VolatileBranch& branch, const ReplicatedState& state) {
+    const Begin& begin = branch.transaction->begin;
+    Use use{{state.stamp().group, begin.run}, begin.nonce};
+    if (begin.nonce != 0) {
+        const Digest& digest = begin.digest;
+        use.digest = folded(0xcbf29ce484222325U, digest.value.empty() ? digest.text : digest.value);
+        if (branch.spec.step) { // the request of an interactive saga does not cover its steps
+            use.digest = folded(use.digest, branch.spec.step->digest);
+        }
+    }
+    return use;
+}
+
+bool is_tombstone(const CallResult::Answer& answer) {
+    const auto* voted = std::get_if<CallResult::Voted>(&answer);
+    const auto* decided = std::get_if<CallResult::Decided>(&answer);
+    const auto* refused = std::get_if<CallResult::Refused>(&answer);
+    return (voted != nullptr && voted->vote == Vote::no) ||
+           (decided != nullptr && decided->outcome == Outcome::aborted) ||
+           (refused != nullptr && refused->outcome == Outcome::aborted);
+}
+
+CallResult::Answer as_refusal(Operation operation, const char* reason) {
+    if (operation == Operation::abort) {
+        return CallResult::Done{};
+    }
+    if (operation == Operation::prepare) {
+        return CallResult::Voted{Vote::no, reason};
+    }
+    return CallResult::Decided{Outcome::aborted, reason};
+}
+
+/// A branch that is prepared under another stamp has refused the abort.
+CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
+                                       const ReplicatedState& state) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    // An earlier use of an interactive transaction may have had other branches.
+    branch.may_roll_back = transaction.evidence == Evidence::never_committed &&
+                           transaction.begin.mode == Mode::submit &&
+                           (transaction.saga || !transaction.was_committed);
+    const auto& decision = state.find(transaction.xid)->decision;
+    branch.may_roll_back |= !transaction.saga && first.stamp.group == state.stamp().group &&
+                            decision && decision->reason == DecisionReason::operator_aborted;
+    const bool may_get_proof =
+        transaction.saga && (transaction.saga->plan.open(progress_of(transaction)) &
+                             ~transaction.saga->plan.on_hold()) != 0;
+    if (branch.may_roll_back || may_get_proof) {
+        return CallResult::Later{{},
+                                 "the branch is prepared under the stamp " + to_text(first.stamp)};
+    }
+    return CallResult::Done{}; // it asks its peers, and is listed as a wait if they do not know
+}
+
+} // namespace
+
+std::uint64_t make_nonce(std::uint64_t random, const std::vector<BranchSpec>& branches) noexcept {
+    std::uint64_t count = 0;
+    std::uint64_t hash = 0;
+    for (const BranchSpec& branch : branches) {
+        count += branch.database == DatabaseId{} ? 0U : 1U;
+        hash = (hash ^ branch.database.value()) * 0x9e3779b97f4a7c15U;
+    }
+    return std::max(random & ~databases_mask, databases_mask + 1) | (hash >> 40U & ~count_mask) |
+           (count & count_mask);
+}
+
+void name_use(const VolatileBranch& branch, const ReplicatedState& state, ParticipantCall& call) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    call.database = branch.spec.database;
+    const Operation operation = branch.operation;
+    if (operation == Operation::prepare || operation == Operation::commit_one_phase ||
+        operation == Operation::seal || (operation == Operation::abort && !branch.may_roll_back)) {
+        call.use = use_of(branch, state);
+        // Only a participant with an id is known to accept the member.
+        call.tells_use = !call.use.stamp.empty() && !(transaction.saga && undoes(branch)) &&
+                         (call.database != DatabaseId{} || call.target->database != DatabaseId{});
+    }
+}
+
+void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedState& state) {
+    VolatileTransaction& transaction = *branch.transaction;
+    if (transaction.begin.nonce == 0) {
+        return;
+    }
+    // A participant without `seal` gets an abort instead.
+    const bool is_sealed_by_abort = branch.operation == Operation::abort && branch.spec.step &&
+                                    !branch.spec.step->hold &&
+                                    std::holds_alternative<CallResult::Done>(result.answer);
+    branch.shows_tombstone =
+        !result.first_use && (is_tombstone(result.answer) || is_sealed_by_abort);
+    if (branch.shows_tombstone && !transaction.saga) { // a step may have a later run
+        note_never_committed(transaction);
+    }
+    if (!result.first_use) {
+        return;
+    }
+    const auto& [first, is_committed] = *result.first_use;
+    const Use own = use_of(branch, state);
+    if (first.digest != own.digest) {
+        result.answer = as_refusal(branch.operation, used_by_other_request);
+        return;
+    }
+    if (had_other_databases(first, own)) {
+        result.answer = as_refusal(branch.operation, used_at_other_databases);
+        return;
+    }
+    // Within one run, a use that the log lacks has lost its BEGIN, and was never decided.
+    if (first == own || (!is_committed && first.stamp == own.stamp)) {
+        branch.may_roll_back = true;
+        if (!is_of_lost_group(transaction, state)) {
+            note_never_committed(transaction);
+        }
+        return;
+    }
+    const bool is_submitted = transaction.begin.mode == Mode::submit;
+    transaction.evidence = std::max(transaction.evidence, Evidence::earlier_use);
+    transaction.was_committed |= is_committed && is_submitted;
+    // Unless this epoch is higher, the branch keeps its first capability. No ballot of this use
+    // could then end it after PRECOMMIT. The epochs of two groups are often equal.
+    if (transaction.begin.protocol == Protocol::three_phase &&
+        branch.operation == Operation::prepare && !is_committed && !transaction.was_committed &&
+        (first.stamp.group != own.stamp.group ||
+         std::holds_alternative<CallResult::Refused>(result.answer))) {
+        result.answer = CallResult::Voted{
+            Vote::no, "an earlier use of this xid is still in doubt, and may commit"};
+    }
+    if (!std::holds_alternative<CallResult::Refused>(result.answer)) {
+        return;
+    }
+    if (branch.operation == Operation::abort && !is_committed) {
+        result.answer = after_refused_abort(branch, first, state);
+    } else if (branch.operation == Operation::commit_one_phase && !transaction.saga) {
+        // A reservation has refused the epoch. Once it is reserved, its recovery confirms it.
+        result.answer = is_committed
+                            ? CallResult::Answer{CallResult::Decided{Outcome::committed, {}}}
+                            : CallResult::Later{{}, "an earlier use of this xid has reserved it"};
+    } else if (branch.operation == Operation::prepare && is_submitted && first.stamp != own.stamp &&
+               !(branch.spec.step &&
+                 (branch.spec.step->uses & transaction.saga->plan.plain()) != 0)) {
+        // The payload is the same, so the branch has refused the epoch of another history.
+        result.answer = CallResult::Voted{Vote::yes, {}};
+    }
+}
+
+} // namespace concordat::core
