@@ -3,6 +3,7 @@
 //
 //   the stamp of another group, or an awaited service    421
 //   known, unless it is aborted under another stamp      its outcome, or "undecided"
+//   aborted with a proof, and no recent restore          aborted
 //   the current stamp, and no recent restore             aborted, after a tombstone
 //   otherwise                                            404, until no peer has an outcome
 
