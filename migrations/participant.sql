@@ -2503,5 +2503,610 @@ $migration$;
 INSERT INTO concordat_schema_version (version, name) VALUES (25, 'uses');
 END IF;
 
+IF 26 <> ALL (installed) THEN EXECUTE $migration$
+-- Adds five tables, and locks none. Each role that writes concordat_inbox may use them.
+DO $tables$
+DECLARE
+    callers_path text := current_setting('search_path');
+    revision     integer := 22;
+BEGIN
+PERFORM pg_advisory_xact_lock(hashtextextended('concordat schema', 0));
+PERFORM set_config('search_path', relnamespace::regnamespace || ', pg_temp', true)
+   FROM pg_class WHERE oid = 'concordat_outcome'::regclass;
+IF to_regprocedure('concordat_revision()') IS NOT NULL THEN
+    revision := concordat_revision();
+END IF;
+IF revision < 25 THEN
+    RAISE object_not_in_prerequisite_state USING
+        MESSAGE = format('Concordat''s functions have revision %s, and this script needs 25', revision),
+        HINT = 'Run the migrations in order.';
+ELSIF revision = 25 THEN
+
+-- The ids that a consumer has processed, each with the place of its record. A repeat at another place adds a row.
+CREATE TABLE concordat_inbox_id (
+    identity      uuid NOT NULL, -- a digest of topic, source and id; or of the place
+    record_offset bigint NOT NULL,
+    time_ms       bigint NOT NULL,
+    partition     integer NOT NULL,
+    day           date NOT NULL, -- of processing, or of the time stamp if that is later
+    repeats       bigint NOT NULL DEFAULT 0,
+    consumer      text NOT NULL,
+    topic         text NOT NULL,
+    PRIMARY KEY (identity, consumer)
+);
+CREATE INDEX concordat_inbox_id_by_day ON concordat_inbox_id (day);
+
+-- The offsets of expired ids, one bit each. A block has 2,048 offsets, and can have several rows.
+CREATE TABLE concordat_inbox_offsets (
+    consumer  text NOT NULL,
+    topic     text NOT NULL,
+    partition integer NOT NULL,
+    block     bigint NOT NULL,
+    number    uuid NOT NULL DEFAULT gen_random_uuid(),
+    oldest_ms bigint NOT NULL, -- the time stamps tell a recreated topic apart
+    newest_ms bigint NOT NULL,
+    is_mixed  boolean NOT NULL, -- the topic was recreated between two of these records
+    bits      bit(2048) NOT NULL,
+    PRIMARY KEY (consumer, topic, partition, block, number)
+);
+
+-- How far consumers up to 0.5.0 have come. They did not store which offsets they left out.
+CREATE TABLE concordat_inbox_legacy (
+    consumer       text NOT NULL,
+    topic          text NOT NULL,
+    partition      integer NOT NULL,
+    next_offset    bigint NOT NULL DEFAULT 0,
+    until_ms       bigint NOT NULL DEFAULT 0, -- none of their records is newer
+    noticed        date NOT NULL DEFAULT '1970-01-01',
+    processed_from bigint, -- an operator's answer for unknown records up to settled_ms
+    settled_ms     bigint NOT NULL DEFAULT 0,
+    PRIMARY KEY (consumer, topic, partition)
+);
+
+-- Where a consumer reads. It begins a new run whenever it does not continue from a checkpoint.
+CREATE TABLE concordat_inbox_cursor (
+    consumer      text NOT NULL,
+    topic         text NOT NULL,
+    partition     integer NOT NULL,
+    moved_at      timestamptz, -- equals the position's updated_at, until a consumer up to 0.5.0 moves the position
+    run           bigint NOT NULL DEFAULT 0,
+    previous_run  bigint NOT NULL DEFAULT 0,
+    lowest_offset bigint, -- of all runs
+    first_offset  bigint,
+    next_offset   bigint,
+    parked_below  bigint NOT NULL DEFAULT 0, -- no parked record has this offset or a higher one
+    retry_from    bigint, -- an operator asks the consumer to go back
+    PRIMARY KEY (consumer, topic, partition)
+) WITH (fillfactor = 50);
+
+-- Records whose handler kept failing. They do not count as processed.
+CREATE TABLE concordat_inbox_parked (
+    consumer      text NOT NULL,
+    topic         text NOT NULL,
+    partition     integer NOT NULL,
+    record_offset bigint NOT NULL,
+    time_ms       bigint NOT NULL,
+    id            bytea,
+    key           bytea,
+    payload       bytea,
+    reason        bytea NOT NULL, -- UTF-8, whatever the database's encoding
+    parked_at     timestamptz NOT NULL DEFAULT now(),
+    PRIMARY KEY (consumer, topic, partition, record_offset, time_ms)
+);
+
+DECLARE
+    writer text;
+BEGIN
+    FOR writer IN
+        SELECT CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
+          FROM pg_class c CROSS JOIN LATERAL aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) a
+         WHERE c.oid = 'concordat_inbox'::regclass AND a.privilege_type = 'INSERT'
+           AND pg_get_userbyid(a.grantee) <> current_user
+    LOOP
+        EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON concordat_inbox_id, concordat_inbox_offsets, concordat_inbox_legacy, '
+                       'concordat_inbox_cursor, concordat_inbox_parked TO %s', writer);
+    END LOOP;
+END;
+
+CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 26';
+
+END IF;
+PERFORM set_config('search_path', callers_path, true);
+END $tables$;
+$migration$;
+INSERT INTO concordat_schema_version (version, name) VALUES (26, 'inbox_tables');
+END IF;
+
+IF 27 <> ALL (installed) THEN EXECUTE $migration$
+-- Generated by scripts/generate-sql from migrations/functions. Do not edit.
+DO $functions$
+DECLARE
+    callers_path text := current_setting('search_path');
+    revision     integer := 22;
+BEGIN
+PERFORM pg_advisory_xact_lock(hashtextextended('concordat schema', 0));
+PERFORM set_config('search_path', relnamespace::regnamespace || ', pg_temp', true)
+   FROM pg_class WHERE oid = 'concordat_outcome'::regclass;
+IF to_regprocedure('concordat_revision()') IS NOT NULL THEN
+    revision := concordat_revision();
+END IF;
+IF revision < 26 THEN
+    RAISE object_not_in_prerequisite_state USING
+        MESSAGE = format('Concordat''s functions have revision %s, and this script needs 26', revision),
+        HINT = 'Run the migrations in order.';
+ELSIF revision = 26 THEN
+
+CREATE OR REPLACE FUNCTION concordat_receive(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea DEFAULT NULL, source bytea DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8, origin_topic text DEFAULT NULL, origin_partition integer DEFAULT NULL, origin_offset bigint DEFAULT NULL, origin_ms bigint DEFAULT NULL, legacy_id bytea DEFAULT NULL, legacy_source bytea DEFAULT NULL, moves boolean DEFAULT true) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    today    date := (now() AT TIME ZONE 'UTC')::date;
+    keep     integer := coalesce(keep_days, 8);
+    entry    concordat_inbox_id;
+    old_row  concordat_inbox := concordat_inbox_legacy_row($1, $2, $3, $4, $5, coalesce(legacy_id, id), coalesce(legacy_source, source), created_ms);
+    -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+    is_lossy boolean := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
+    -- Of parallel handlers, one moves the position. The others do not wait for it.
+    is_mover boolean := moves AND pg_try_advisory_xact_lock(hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0));
+    legacy   concordat_inbox_legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
+    verdict  text;
+    is_seen  boolean;
+BEGIN
+    IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
+        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic);
+    ELSE
+        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2);
+    END IF;
+    entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
+                                               entry.partition, entry.record_offset, entry.time_ms, id, source);
+    entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
+                      ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
+    -- No id expires within a day of its time stamp.
+    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR is_lossy THEN
+        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
+    END IF;
+    IF verdict = 'unknown' THEN
+        RETURN 2;
+    END IF;
+    is_seen := verdict IS NOT NULL;
+    IF verdict IS DISTINCT FROM 'expired' THEN
+        IF NOT concordat_inbox_enter(entry) THEN
+            is_seen := true;
+        END IF;
+        IF NOT concordat_inbox_enter_legacy(old_row) THEN
+            is_seen := is_seen OR NOT is_lossy;
+        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy THEN
+            is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
+        END IF;
+    END IF;
+    IF is_mover THEN
+        WITH mark AS (UPDATE concordat_inbox_cursor c SET moved_at = now()
+                       WHERE (c.consumer, c.topic, c.partition) = ($1, $2, $3) AND c.moved_at IS DISTINCT FROM now())
+        UPDATE concordat_inbox_position p
+           SET next_offset = CASE WHEN $5 > concordat_inbox_until_ms(p.newest_ms, p.updated_at) THEN $4 + 1 -- a recreated topic
+                                  ELSE greatest(p.next_offset, $4 + 1) END,
+               newest_ms = greatest(p.newest_ms, $5), skipped = p.skipped + is_seen::integer, updated_at = now()
+         WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
+    END IF;
+    RETURN is_seen::integer;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_may_receive() RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
+BEGIN
+    RETURN has_table_privilege('concordat_inbox_id', 'INSERT') AND has_table_privilege('concordat_inbox_id', 'UPDATE')
+       AND has_table_privilege('concordat_inbox_cursor', 'UPDATE') AND has_table_privilege('concordat_inbox_legacy', 'UPDATE')
+       AND has_table_privilege('concordat_inbox_offsets', 'SELECT');
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_identity(topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea) RETURNS uuid
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    source := coalesce(source, '');
+    RETURN left(encode(sha256(
+        CASE WHEN id <> '' THEN convert_to(format('%s %s %s', octet_length(topic), length(source), topic), 'UTF8') || source || id
+             ELSE convert_to(format('%s %s/%s/%s', topic, $2, record_offset, time_ms), 'UTF8') END), 'hex'), 32)::uuid;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_enter(entry concordat_inbox_id) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO concordat_inbox_id VALUES (entry.*) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        RETURN true;
+    END IF;
+    IF EXISTS (SELECT FROM concordat_inbox_id i WHERE (i.identity, i.consumer, i.topic, i.partition, i.record_offset, i.time_ms)
+                   = (entry.identity, entry.consumer, entry.topic, entry.partition, entry.record_offset, entry.time_ms)) THEN
+        RETURN false;
+    END IF;
+    -- The repeat has another place. Its id stays until that place has its bit.
+    UPDATE concordat_inbox_id i SET day = greatest(i.day, entry.day + 1), repeats = i.repeats + 1
+     WHERE (i.identity, i.consumer) = (entry.identity, entry.consumer);
+    IF NOT FOUND THEN
+        RAISE serialization_failure USING MESSAGE = 'the id of this record has just expired, or a trigger keeps it out of concordat_inbox_id';
+    END IF;
+    entry.identity := concordat_inbox_identity(entry.topic, entry.partition, entry.record_offset, entry.time_ms, NULL, NULL);
+    INSERT INTO concordat_inbox_id VALUES (entry.*) ON CONFLICT DO NOTHING;
+    RETURN false;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_recall(entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy, the_offset bigint, the_ms bigint, keep_days integer) RETURNS text
+LANGUAGE plpgsql STABLE AS $$ -- STABLE gives all statements one snapshot, so maintenance cannot move an id between them
+DECLARE
+    is_legacy boolean := the_offset < legacy.next_offset AND the_ms <= legacy.until_ms;
+    bit       record;
+BEGIN
+    SELECT bool_or(entry.time_ms BETWEEN o.oldest_ms AND o.newest_ms AND NOT o.is_mixed) AS is_ours,
+           bool_or(entry.time_ms BETWEEN o.oldest_ms AND o.newest_ms) AS may_be_ours INTO bit
+      FROM concordat_inbox_offsets o
+     WHERE (o.consumer, o.topic, o.partition, o.block) = (entry.consumer, entry.topic, entry.partition, entry.record_offset >> 11)
+       AND get_bit(o.bits, (entry.record_offset & 2047)::integer) = 1;
+    IF bit.is_ours THEN
+        RETURN 'expired';
+    END IF;
+    IF EXISTS (SELECT FROM concordat_inbox_id i WHERE i.identity IN (entry.identity, old_row.identity) AND i.consumer = entry.consumer
+                  AND (i.identity = entry.identity OR (i.partition, i.record_offset) = (legacy.partition, the_offset))) THEN
+        RETURN 'processed';
+    END IF;
+    IF NOT is_legacy AND bit.may_be_ours IS NULL THEN
+        RETURN NULL;
+    END IF;
+    IF concordat_inbox_had(old_row) THEN
+        IF NOT is_lossy THEN
+            RETURN 'processed';
+        END IF;
+    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days) THEN
+        RETURN NULL;
+    END IF;
+    -- Another record had this offset. If this one is older than the position, the topic can be a copy with other offsets.
+    IF NOT is_legacy AND NOT bit.may_be_ours AND NOT EXISTS (
+            SELECT FROM concordat_inbox_position p WHERE (p.consumer, p.topic, p.partition) = (legacy.consumer, legacy.topic, legacy.partition)
+               AND the_offset < p.next_offset AND the_ms <= concordat_inbox_until_ms(p.newest_ms, p.updated_at)) THEN
+        RETURN NULL;
+    END IF;
+    RETURN CASE WHEN legacy.processed_from IS NULL OR the_ms > legacy.settled_ms THEN 'unknown'
+                WHEN the_offset >= legacy.processed_from THEN 'expired' END;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_expire(keep interval DEFAULT '8 days', at_most bigint DEFAULT NULL) RETURNS bigint
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    first_kept date := (now() AT TIME ZONE 'UTC')::date - greatest(coalesce(keep, '8 days'), '1 day');
+    expired    bigint;
+BEGIN
+    IF NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
+        RETURN 0;
+    END IF;
+    WITH gone AS (
+        DELETE FROM concordat_inbox_id i WHERE i.day < first_kept AND (i.identity, i.consumer) IN (
+            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept ORDER BY day LIMIT at_most)
+        RETURNING i.*),
+    kept AS (
+        INSERT INTO concordat_inbox_offsets (consumer, topic, partition, block, oldest_ms, newest_ms, is_mixed, bits)
+        SELECT consumer, topic, partition, record_offset >> 11, min(time_ms), max(time_ms),
+               count(DISTINCT record_offset) < count(DISTINCT (record_offset, time_ms)),
+               bit_or(B'1'::bit(2048) >> (record_offset & 2047)::integer)
+          FROM gone GROUP BY consumer, topic, partition, record_offset >> 11, day)
+    SELECT count(*) INTO expired FROM gone;
+    RETURN expired;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_maintain(keep interval DEFAULT '8 days') RETURNS void
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '100ms' AS $$
+DECLARE
+    today  date := (now() AT TIME ZONE 'UTC')::date;
+    wanted date;
+    name   text;
+BEGIN
+    IF NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
+        RETURN; -- another caller is at it
+    END IF;
+    BEGIN
+        PERFORM concordat_inbox_expire(keep);
+    EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
+        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM;
+    END;
+    FOR name IN
+        SELECT c.relname FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid
+         WHERE i.inhparent = 'concordat_inbox'::regclass AND c.relname ~ '^concordat_inbox_[0-9]{8}$'
+           AND to_date(right(c.relname, 8), 'YYYYMMDD') < today - keep
+    LOOP
+        BEGIN
+            EXECUTE format('TRUNCATE %I', name); -- asks for no lock on concordat_inbox, and gives the disk back
+            BEGIN
+                EXECUTE format('DROP TABLE %I', name);
+            EXCEPTION WHEN lock_not_available THEN
+                EXIT;
+            END;
+        EXCEPTION WHEN lock_not_available THEN
+            CONTINUE;
+        END;
+    END LOOP;
+    -- Of days that had no partition. Ids without a day have the first one of 1970, and stay.
+    DELETE FROM concordat_inbox_default WHERE day > DATE '1970-01-01' AND day < today - keep;
+    FOR wanted IN SELECT today + n FROM generate_series(-1, 3) AS n LOOP
+        name := 'concordat_inbox_' || to_char(wanted, 'YYYYMMDD');
+        IF to_regclass(name) IS NULL AND NOT EXISTS (SELECT FROM concordat_inbox_default WHERE day = wanted) THEN
+            BEGIN
+                EXECUTE format('CREATE TABLE %I (LIKE concordat_inbox INCLUDING ALL)', name);
+                EXECUTE format('ALTER TABLE concordat_inbox ATTACH PARTITION %I FOR VALUES FROM (%L) TO (%L)',
+                               name, wanted, wanted + 1);
+            EXCEPTION WHEN lock_not_available THEN
+                EXIT;
+            END;
+        END IF;
+    END LOOP;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_resume(the_consumer text, the_topic text, the_partition integer, the_offset bigint, checkpoint text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    known   concordat_inbox_cursor := concordat_inbox_read_checkpoint($1, checkpoint);
+    stored  concordat_inbox_cursor;
+    reached bigint;
+    start   bigint := the_offset;
+    reason  text := 'same';
+    is_new  boolean := true;
+BEGIN
+    IF known.next_offset = the_offset AND EXISTS ( -- an idle consumer writes nothing
+            SELECT FROM concordat_inbox_cursor WHERE (consumer, topic, partition, run) = ($1, $2, $3, known.run)
+               AND next_offset >= the_offset AND retry_from IS NULL) THEN
+        RETURN concat_ws(' ', reason, start, checkpoint);
+    END IF;
+    reached := (SELECT next_offset FROM concordat_inbox_position WHERE (consumer, topic, partition) = ($1, $2, $3));
+    IF the_offset IS NULL AND reached IS NULL THEN
+        RETURN NULL;
+    END IF;
+    stored := concordat_inbox_lock_cursor($1, $2, $3);
+    IF the_offset IS NULL THEN
+        start := coalesce(stored.next_offset, reached);
+    ELSIF known.next_offset IS DISTINCT FROM the_offset THEN
+        reason := CASE WHEN the_offset > greatest(reached, stored.next_offset) THEN 'skipped' ELSE reason END;
+    ELSIF stored.run < known.run THEN
+        reason := 'lost';
+        start := least(the_offset, coalesce(stored.next_offset, reached),
+                       CASE WHEN stored.run = known.previous_run THEN known.first_offset ELSE known.lowest_offset END);
+    ELSIF stored.next_offset < the_offset THEN
+        reason := 'lost';
+        start := stored.next_offset;
+    ELSE
+        is_new := false;
+    END IF;
+    IF stored.retry_from < start THEN
+        reason := CASE WHEN reason = 'lost' THEN reason ELSE 'retry' END;
+        start := stored.retry_from;
+        is_new := true;
+    END IF;
+    IF stored.retry_from IS NOT NULL THEN
+        UPDATE concordat_inbox_cursor SET retry_from = NULL WHERE (consumer, topic, partition) = ($1, $2, $3);
+    END IF;
+    RETURN concat_ws(' ', reason, start, concordat_inbox_move_cursor(stored, is_new, start, start));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_advance(the_consumer text, the_topic text, the_partition integer, from_offset bigint, to_offset bigint, checkpoint text) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    known  concordat_inbox_cursor := concordat_inbox_read_checkpoint($1, checkpoint);
+    stored concordat_inbox_cursor := concordat_inbox_lock_cursor($1, $2, $3);
+BEGIN
+    IF stored.run < known.run OR stored.next_offset < known.next_offset THEN
+        RAISE SQLSTATE 'IN410' USING MESSAGE = 'the database lacks earlier records of the partition';
+    END IF;
+    IF current_setting('synchronous_commit') = 'off' THEN
+        PERFORM set_config('synchronous_commit', 'on', true);
+    END IF;
+    IF from_offset < stored.parked_below THEN
+        DELETE FROM concordat_inbox_parked WHERE (consumer, topic, partition) = ($1, $2, $3) AND record_offset BETWEEN from_offset AND to_offset;
+    END IF;
+    RETURN concordat_inbox_move_cursor(stored, coalesce(from_offset < known.next_offset, true), from_offset, to_offset + 1);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_park(the_consumer text, the_topic text, the_partition integer, the_offset bigint, the_ms bigint, the_id bytea, the_key bytea, the_payload bytea, the_reason bytea) RETURNS integer
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    INSERT INTO concordat_inbox_parked VALUES ($1, $2, $3, $4, $5, $6, $7, $8, substr(coalesce($9, ''), 1, 2000)) ON CONFLICT DO NOTHING;
+    UPDATE concordat_inbox_cursor SET parked_below = greatest(parked_below, the_offset + 1) WHERE (consumer, topic, partition) = ($1, $2, $3);
+    RETURN 1;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_lock_cursor(the_consumer text, the_topic text, the_partition integer) RETURNS concordat_inbox_cursor
+LANGUAGE plpgsql AS $$
+DECLARE
+    stored concordat_inbox_cursor;
+BEGIN
+    SELECT * INTO stored FROM concordat_inbox_cursor WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
+    IF NOT FOUND THEN
+        INSERT INTO concordat_inbox_cursor AS c VALUES ($1, $2, $3)
+        ON CONFLICT (consumer, topic, partition) DO UPDATE SET run = c.run RETURNING * INTO STRICT stored;
+    END IF;
+    RETURN stored;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_move_cursor(stored concordat_inbox_cursor, is_new_run boolean, start bigint, reached bigint) RETURNS text
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF is_new_run THEN
+        stored.previous_run := stored.run;
+        stored.run := greatest(stored.run + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint);
+        stored.first_offset := start;
+        stored.next_offset := start;
+    END IF;
+    stored.first_offset := least(stored.first_offset, start);
+    stored.lowest_offset := least(stored.lowest_offset, start);
+    UPDATE concordat_inbox_cursor SET run = stored.run, previous_run = stored.previous_run, lowest_offset = stored.lowest_offset,
+           first_offset = stored.first_offset, next_offset = greatest(stored.next_offset, reached)
+     WHERE (consumer, topic, partition) = (stored.consumer, stored.topic, stored.partition);
+    RETURN concat_ws(':', 'concordat2', left(encode(sha256(convert_to(stored.consumer, 'UTF8')), 'hex'), 16),
+                     stored.run, stored.previous_run, stored.lowest_offset, stored.first_offset, reached);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_read_checkpoint(the_consumer text, checkpoint text) RETURNS concordat_inbox_cursor
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    fields text[] := string_to_array(checkpoint, ':');
+    known  concordat_inbox_cursor;
+BEGIN
+    IF checkpoint ~ '^concordat2:[0-9a-f]+(?::[0-9]+){5}$' AND checkpoint !~ '[0-9]{19}'
+       AND fields[2] = left(encode(sha256(convert_to(the_consumer, 'UTF8')), 'hex'), 16) THEN
+        known.run := fields[3];
+        known.previous_run := fields[4];
+        known.lowest_offset := fields[5];
+        known.first_offset := fields[6];
+        known.next_offset := fields[7];
+    END IF;
+    RETURN known;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_seen(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL, source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    verdict integer;
+BEGIN
+    IF NOT concordat_may_receive() THEN
+        IF current_setting('concordat.warned_of_inbox', true) IS DISTINCT FROM 'yes' THEN
+            PERFORM set_config('concordat.warned_of_inbox', 'yes', false);
+            RAISE WARNING 'the inbox knows an id only within its day: the role lacks rights on the tables of migration 000026';
+        END IF;
+        RETURN concordat_inbox_seen_by_day(
+            concordat_inbox_legacy_row($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms), $2, $3, $4, $5, keep_days);
+    END IF;
+    verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
+    IF verdict = 2 THEN
+        RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3
+            USING HINT = 'Run `concordat inbox settle`.';
+    END IF;
+    RETURN verdict <> 0;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_seen_by_day(old_row concordat_inbox, the_topic text, the_partition integer, the_offset bigint, the_ms bigint, keep_days integer) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    is_behind boolean;
+    is_newer  boolean;
+    is_seen   boolean := true;
+BEGIN
+    INSERT INTO concordat_inbox_position AS p VALUES (old_row.consumer, $2, $3, 0, 0)
+    ON CONFLICT (consumer, topic, partition) DO UPDATE SET skipped = p.skipped
+    RETURNING the_offset < next_offset, the_ms > concordat_inbox_until_ms(newest_ms, updated_at) INTO is_behind, is_newer;
+    IF is_newer OR NOT is_behind OR NOT concordat_inbox_lost_day(old_row.day, coalesce(keep_days, 8)) THEN
+        is_seen := NOT concordat_inbox_enter_legacy(old_row);
+    END IF;
+    UPDATE concordat_inbox_position SET next_offset = CASE WHEN is_behind AND NOT is_newer THEN next_offset ELSE the_offset + 1 END,
+           newest_ms = greatest(newest_ms, the_ms), skipped = skipped + is_seen::integer, updated_at = now()
+     WHERE (consumer, topic, partition) = (old_row.consumer, $2, $3);
+    RETURN is_seen;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_until_ms(newest_ms bigint, updated_at timestamptz) RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT greatest(newest_ms, (date_part('epoch', updated_at) * 1000)::bigint)
+$$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_read_legacy(the_consumer text, the_topic text, the_partition integer, is_mover boolean) RETURNS concordat_inbox_legacy
+LANGUAGE plpgsql AS $$
+DECLARE
+    state  record;
+    legacy concordat_inbox_legacy;
+BEGIN
+    IF is_mover THEN
+        PERFORM FROM concordat_inbox_position WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
+        IF NOT FOUND THEN
+            INSERT INTO concordat_inbox_position AS p VALUES ($1, $2, $3, 0, 0)
+            ON CONFLICT (consumer, topic, partition) DO UPDATE SET skipped = p.skipped;
+        END IF;
+    END IF;
+    SELECT p.next_offset, p.newest_ms, p.updated_at,
+           (SELECT c.moved_at FROM concordat_inbox_cursor c WHERE (c.consumer, c.topic, c.partition) = ($1, $2, $3)),
+           (SELECT l FROM concordat_inbox_legacy l WHERE (l.consumer, l.topic, l.partition) = ($1, $2, $3)) AS stored
+      INTO state FROM concordat_inbox_position p WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
+    legacy := coalesce(state.stored, ROW($1, $2, $3, 0, 0, '1970-01-01', NULL, 0)::concordat_inbox_legacy);
+    IF state.updated_at IS NOT DISTINCT FROM state.moved_at THEN
+        RETURN legacy;
+    END IF;
+    IF state.next_offset > 0 THEN
+        legacy.next_offset := state.next_offset;
+        legacy.until_ms := concordat_inbox_until_ms(state.newest_ms, state.updated_at);
+        legacy.noticed := (now() AT TIME ZONE 'UTC')::date;
+        IF concordat_inbox_until_ms(0, state.updated_at) > legacy.settled_ms THEN
+            legacy.processed_from := NULL;
+        END IF;
+    END IF;
+    IF is_mover THEN
+        INSERT INTO concordat_inbox_cursor VALUES ($1, $2, $3, state.updated_at)
+        ON CONFLICT (consumer, topic, partition) DO UPDATE SET moved_at = state.updated_at;
+        INSERT INTO concordat_inbox_legacy VALUES (legacy.*) ON CONFLICT (consumer, topic, partition) DO UPDATE
+           SET next_offset = legacy.next_offset, until_ms = legacy.until_ms, noticed = legacy.noticed, processed_from = legacy.processed_from;
+    END IF;
+    RETURN legacy;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_legacy_row(consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea, created_ms bigint) RETURNS concordat_inbox
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN ROW(DATE '1970-01-01' + least(greatest(coalesce(created_ms, time_ms), 0) / 86400000, 2000000000)::integer, consumer,
+               CASE WHEN coalesce(id, '') = '' THEN format('%s/%s/%s', left(topic, 160), $3, record_offset)
+                    WHEN length(id) <= 200 AND encode(id, 'hex') ~ '^(?:[2-6].|7[^f])*$' THEN convert_from(id, 'UTF8') -- printable ASCII
+                    ELSE 'sha256:' || encode(sha256(id), 'hex') END,
+               concordat_inbox_identity($2, $3, $4, $5, id, source));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_enter_legacy(old_row concordat_inbox) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    other uuid;
+BEGIN
+    FOR attempt IN 1..2 LOOP
+        INSERT INTO concordat_inbox VALUES (old_row.*) ON CONFLICT DO NOTHING;
+        IF FOUND THEN
+            RETURN true;
+        END IF;
+        SELECT i.identity INTO other FROM concordat_inbox i
+         WHERE (i.day, i.consumer, i.message_id) = (old_row.day, old_row.consumer, old_row.message_id);
+        IF NOT FOUND THEN
+            RAISE serialization_failure USING MESSAGE = 'another transaction is acting on this record',
+                                              HINT = 'If this lasts, look for triggers and policies on concordat_inbox.';
+        END IF;
+        EXIT WHEN coalesce(other = old_row.identity, attempt = 1);
+        old_row.message_id := 'identity:' || old_row.identity::text; -- two sources gave one id to different messages
+        IF attempt = 2 THEN
+            RETURN true; -- that text is the id of a third message
+        END IF;
+    END LOOP;
+    RETURN false;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_had(old_row concordat_inbox) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN EXISTS (SELECT FROM concordat_inbox i WHERE (i.day, i.consumer) = (old_row.day, old_row.consumer)
+                      AND i.message_id IN (old_row.message_id, 'identity:' || old_row.identity::text)
+                      AND coalesce(i.identity = old_row.identity, true));
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_had_on_other_day(old_row concordat_inbox, first_day date, last_day date) RETURNS boolean
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    days date[] := ARRAY(SELECT first_day + n FROM generate_series(0, last_day - first_day) n WHERE first_day + n <> old_row.day);
+BEGIN
+    RETURN EXISTS (SELECT FROM concordat_inbox i WHERE i.day = ANY (days) AND i.consumer = old_row.consumer
+                      AND i.message_id IN (old_row.message_id, 'identity:' || old_row.identity::text) AND i.identity = old_row.identity);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_lost_day(day date, keep_days integer) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    age integer := (now() AT TIME ZONE 'UTC')::date - day;
+BEGIN
+    RETURN day > DATE '1970-01-01' AND (age > keep_days OR age > 0 AND to_regclass('concordat_inbox_' || to_char(day, 'YYYYMMDD')) IS NULL);
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 27';
+
+END IF;
+PERFORM set_config('search_path', callers_path, true);
+END $functions$;
+$migration$;
+INSERT INTO concordat_schema_version (version, name) VALUES (27, 'inbox');
+END IF;
+
 PERFORM set_config('lock_timeout', lock_timeout, true);
 END $concordat$;

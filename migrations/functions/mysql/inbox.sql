@@ -1,63 +1,161 @@
--- The inbox: a consumer acts on each record of Kafka once. Ids are forgotten after some days, positions never.
+-- The inbox: a consumer acts on each record of Kafka once. docs/internals/inbox.md explains the tables.
 --
---   the record                                        concordat_seen()
---   has a stored id                                   seen
---   is behind the position, and its day is forgotten  seen
---   any other                                         stores id and position; not seen
+--   the record                                           concordat_receive()
+--   has a stored id                                      1: a repeat
+--   has the offset and time of an expired id             1: a repeat
+--   may have been processed, but no table can prove it   2: unknown, until an operator settles it
+--   any other                                            0: new. Act on it in this transaction
+--
+-- All reads take locks, because a plain read would fix the snapshot of the effect.
 
--- The first call in the transaction of the effects. Returns 1 if the consumer has acted on the record before, otherwise
--- 0. `time_ms` is the record's time stamp. The other arguments after it may be NULL: `the_id` is the header `id` or
--- `ce_id`, `the_source` the header `ce_source`, `created_ms` the header `outbox-created-at` (0 where the topic has
--- LogAppendTime), and `keep_days` is 8 by default.
-CREATE PROCEDURE concordat_seen(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, time_ms bigint,
-                                  the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int) SQL SECURITY INVOKER
-BEGIN
-    DECLARE written date DEFAULT DATE '1970-01-01' + INTERVAL LEAST(GREATEST(COALESCE(created_ms, time_ms), 0) DIV 86400000, 2932896) DAY;
-    DECLARE place blob DEFAULT CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset);
-    DECLARE parts longblob DEFAULT IF(LENGTH(the_id) > 0, -- the lengths keep the parts apart
-        CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic, COALESCE(the_source, ''), the_id),
-        CONCAT(the_topic, ' ', the_part, '/', the_offset, '/', time_ms));
-    DECLARE is_seen, is_newer boolean;
-    DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE; -- INSERT IGNORE would hide other errors too
-    INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
-        ON DUPLICATE KEY UPDATE part = part;
-    SELECT time_ms > GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000),
-           the_offset < next_offset AND written > DATE '1970-01-01'
-               AND (written < kept_since OR written < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY)
-      INTO is_newer, is_seen
-      FROM concordat_inbox_position WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
-    SET is_seen = is_seen AND NOT is_newer; -- a newer record at an old offset belongs to a new topic with the same name
-    IF NOT is_seen THEN
-        INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = UNHEX(LEFT(SHA2(parts, 256), 32)),
-            message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200), place);
+-- The first call in the transaction of the effect. docs/guides/events.md has the arguments; those after `the_ms` may be
+-- NULL. `legacy_id` and `legacy_source` are what a library up to 0.5.0 made of bytes that are not text.
+CREATE PROCEDURE concordat_receive(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                   the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
+                                   origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
+                                   legacy_id mediumblob, legacy_source mediumblob) SQL SECURITY INVOKER
+receive: BEGIN
+    DECLARE written date DEFAULT DATE '1970-01-01' + INTERVAL LEAST(GREATEST(COALESCE(created_ms, the_ms), 0) DIV 86400000, 2932896) DAY;
+    DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY;
+    DECLARE moment datetime(6) DEFAULT UTC_TIMESTAMP(6);
+    DECLARE the_identity, old_identity binary(16);
+    DECLARE legacy_next, legacy_ms, position_next, position_ms, settled_from bigint;
+    DECLARE legacy_day, position_kept date;
+    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row boolean DEFAULT FALSE;
+    DECLARE the_bit int DEFAULT 0;
+    CALL concordat_inbox_identity(the_topic, the_part, the_offset, the_ms, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source), old_identity);
+    SET the_identity = old_identity;
+    IF COALESCE(origin_topic, legacy_id, legacy_source) IS NOT NULL AND LENGTH(the_id) > 0 THEN
+        CALL concordat_inbox_identity(COALESCE(origin_topic, the_topic), 0, 0, 0, the_id, the_source, the_identity);
+        -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+        SET is_lossy = LOCATE(x'efbfbd', CONCAT(COALESCE(legacy_id, x''), COALESCE(legacy_source, x''))) > 0;
     END IF;
-    UPDATE concordat_inbox_position SET next_offset = IF(is_newer, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
-           newest_ms = GREATEST(newest_ms, time_ms), skipped = skipped + is_seen, updated_at = UTC_TIMESTAMP(6)
-     WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
-    SELECT is_seen + 0 AS seen;
+    IF origin_topic IS NULL OR origin_part IS NULL OR origin_offset IS NULL OR origin_ms IS NULL THEN
+        SET origin_topic = the_topic, origin_part = the_part, origin_offset = the_offset, origin_ms = the_ms;
+    ELSEIF COALESCE(LENGTH(the_id), 0) = 0 THEN
+        CALL concordat_inbox_identity(origin_topic, origin_part, origin_offset, origin_ms, NULL, NULL, the_identity);
+    END IF;
+    CALL concordat_inbox_read_legacy(the_consumer, the_topic, the_part, the_offset, the_ms,
+                                     legacy_next, legacy_ms, legacy_day, settled_from, position_next, position_ms, position_kept);
+    -- No id expires within a day of its time stamp.
+    SET is_old = origin_ms < UNIX_TIMESTAMP() * 1000 - 3600000, is_legacy = the_offset < legacy_next AND the_ms <= legacy_ms;
+    IF is_old THEN
+        CALL concordat_inbox_read_bit(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
+    END IF;
+    -- If another record had this offset and this one is older than the position, the topic can be a copy with other offsets.
+    IF the_bit = 2 OR the_bit < 3 AND is_legacy OR the_bit = 1 AND COALESCE(the_offset < position_next AND the_ms <= position_ms, TRUE) THEN
+        SELECT COUNT(*) INTO is_seen FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer LOCK IN SHARE MODE;
+        CALL concordat_inbox_had(the_consumer, old_identity, written, written, NULL, has_old_row);
+        IF NOT is_seen AND IF(has_old_row, is_lossy,
+                              the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept)) THEN
+            IF settled_from IS NULL THEN
+                SELECT 2 AS verdict;
+                LEAVE receive;
+            END IF;
+            SET the_bit = IF(the_offset >= settled_from, 3, 0);
+        END IF;
+    END IF;
+    IF the_bit < 3 THEN
+        CALL concordat_inbox_enter(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_identity, is_seen);
+        IF is_old AND NOT is_seen THEN -- maintenance may have replaced the id since the first look
+            CALL concordat_inbox_read_bit(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
+        END IF;
+        BEGIN
+            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = is_seen OR NOT is_lossy; -- INSERT IGNORE would hide other errors too
+            INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity,
+                message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset));
+        END;
+        IF legacy_day >= first_kept AND NOT is_seen AND NOT is_lossy THEN
+            CALL concordat_inbox_had(the_consumer, old_identity, first_kept, legacy_day, written, is_seen);
+        END IF;
+    END IF;
+    SET is_seen = is_seen OR the_bit = 3;
+    IF position_next IS NOT NULL THEN -- a newer record at an old offset belongs to a recreated topic
+        UPDATE concordat_inbox_position SET next_offset = IF(the_ms > position_ms, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
+               newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen, updated_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+        UPDATE concordat_inbox_cursor SET moved_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+    END IF;
+    SELECT is_seen + 0 AS verdict;
 END;
 
--- Forgets the ids that are older than `keep_days` (NULL: 8), and returns their number. Ids without a day stay. It
--- commits after every 1000 rows, so it fails inside a transaction. READ COMMITTED keeps it from locking gaps, which
--- would stop consumers.
+-- Lengths keep the parts apart.
+CREATE PROCEDURE concordat_inbox_identity(the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint, the_id mediumblob,
+                                          the_source mediumblob, OUT the_identity binary(16)) SQL SECURITY INVOKER
+BEGIN
+    SET the_identity = UNHEX(LEFT(SHA2(IF(LENGTH(the_id) > 0,
+        CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic, COALESCE(the_source, ''), the_id),
+        CONCAT(the_topic, ' ', the_part, '/', the_offset, '/', the_ms)), 256), 32));
+END;
+
+-- Stores the id. It waits for a transaction that has stored the same id.
+CREATE PROCEDURE concordat_inbox_enter(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                       the_identity binary(16), OUT is_seen boolean) SQL SECURITY INVOKER
+BEGIN
+    DECLARE the_day date DEFAULT IF(the_ms > 0, GREATEST(UTC_DATE(), DATE '1970-01-01' + INTERVAL LEAST(the_ms DIV 86400000, 2932000) DAY),
+                                    DATE '9999-01-01'); -- without a time stamp, an offset proves nothing
+    INSERT INTO concordat_inbox_id SET identity = the_identity, consumer = the_consumer, topic = the_topic, part = the_part,
+        record_offset = the_offset, time_ms = the_ms, day = the_day ON DUPLICATE KEY UPDATE repeats = repeats + 1;
+    SET is_seen = ROW_COUNT() = 2;
+    IF is_seen THEN -- if the repeat has another place, its id stays until that place has its bit
+        UPDATE concordat_inbox_id SET day = GREATEST(day, the_day + INTERVAL 1 DAY), repeats = repeats + 1
+         WHERE identity = the_identity AND consumer = the_consumer
+           AND (topic, part, record_offset, time_ms) <> (the_topic, the_part, the_offset, the_ms);
+        IF ROW_COUNT() > 0 THEN
+            CALL concordat_inbox_identity(the_topic, the_part, the_offset, the_ms, NULL, NULL, the_identity);
+            INSERT INTO concordat_inbox_id SET identity = the_identity, consumer = the_consumer, topic = the_topic, part = the_part,
+                record_offset = the_offset, time_ms = the_ms, day = the_day ON DUPLICATE KEY UPDATE repeats = repeats + 1;
+        END IF;
+    END IF;
+END;
+
+-- Whose expired id had this offset. 0: nobody's, 1: another record's, 2: perhaps this record's, 3: this record's.
+CREATE PROCEDURE concordat_inbox_read_bit(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                          OUT the_bit int) SQL SECURITY INVOKER
+BEGIN
+    DECLARE word varbinary(4) DEFAULT CONCAT(' ', (the_offset >> 6) & 31, ':');
+    SELECT COALESCE(MAX(IF(the_ms BETWEEN oldest_ms AND newest_ms, 3 - is_mixed, 1)), 0) INTO the_bit FROM concordat_inbox_offsets
+     WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND block = the_offset >> 11
+       AND IF(LOCATE(word, bits) > 0, (CAST(CONV(LEFT(SUBSTRING_INDEX(bits, word, -1), 16), 16, 10) AS UNSIGNED) >> (the_offset & 63)) & 1, 0)
+      LOCK IN SHARE MODE;
+END;
+
+-- Replaces ids that are older than `keep_days` (NULL: 8) by their bits, the oldest first. Returns the number of ids that
+-- have expired. It commits after each block, so it fails inside a transaction. READ COMMITTED keeps it from locking
+-- gaps, which would stop consumers.
 CREATE PROCEDURE concordat_inbox_maintain(keep_days int) SQL SECURITY INVOKER
 BEGIN
-    DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY;
-    DECLARE deleted, forgotten bigint DEFAULT 0;
-    batches: LOOP
+    DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL GREATEST(COALESCE(keep_days, 8), 1) DAY;
+    DECLARE the_day date;
+    DECLARE the_consumer, the_topic varbinary(249);
+    DECLARE the_part, low, expired, forgotten bigint DEFAULT 0;
+    CALL concordat_inbox_forget_days(first_kept, forgotten);
+    blocks: LOOP
         SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
         BEGIN
+            DECLARE CONTINUE HANDLER FOR NOT FOUND SET the_day = NULL;
             DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
             START TRANSACTION;
-            UPDATE concordat_inbox_position SET kept_since = first_kept WHERE kept_since < first_kept;
-            DELETE FROM concordat_inbox WHERE day > DATE '1970-01-01' AND day < first_kept ORDER BY day LIMIT 1000;
-            SET deleted = ROW_COUNT();
+            SELECT day, consumer, topic, part, record_offset - CAST(record_offset & 2047 AS SIGNED) INTO the_day, the_consumer, the_topic, the_part, low
+              FROM concordat_inbox_id WHERE day < first_kept ORDER BY day, consumer, topic, part, record_offset LIMIT 1;
+            INSERT INTO concordat_inbox_offsets (consumer, topic, part, block, day, oldest_ms, newest_ms, is_mixed, bits)
+            SELECT * FROM (
+                SELECT the_consumer, the_topic, the_part, low >> 11, the_day, MIN(oldest), MAX(newest), MAX(mixed),
+                       GROUP_CONCAT(' ', word, ':', LPAD(HEX(ones), 16, '0') SEPARATOR '') AS words
+                  FROM (SELECT (record_offset >> 6) & 31 AS word, BIT_OR(1 << (record_offset & 63)) AS ones, MIN(time_ms) AS oldest,
+                               MAX(time_ms) AS newest, COUNT(DISTINCT record_offset) < COUNT(DISTINCT record_offset, time_ms) AS mixed
+                          FROM concordat_inbox_id WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
+                           AND record_offset BETWEEN low AND low + 2047 GROUP BY word) w) b
+             WHERE words IS NOT NULL
+                ON DUPLICATE KEY UPDATE day = the_day; -- an interrupted call has stored these bits
+            COMMIT AND CHAIN NO RELEASE; -- so that no consumer waits for the bits while the deletion waits for a consumer
+            DELETE FROM concordat_inbox_id WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
+               AND record_offset BETWEEN low AND low + 2047;
+            SET expired = expired + ROW_COUNT();
             COMMIT AND NO CHAIN NO RELEASE;
         END;
-        SET forgotten = forgotten + deleted;
-        IF deleted < 1000 THEN
-            LEAVE batches;
+        IF the_day IS NULL THEN
+            LEAVE blocks;
         END IF;
     END LOOP;
-    SELECT forgotten;
+    SELECT GREATEST(expired, forgotten) AS forgotten; -- most ids are in both tables
 END;

@@ -1,64 +1,184 @@
--- The inbox: a consumer acts on each record of Kafka once. Ids are forgotten after some days, positions never.
+-- The inbox: a consumer acts on each record of Kafka once. docs/internals/inbox.md explains the tables.
 --
---   the record                                        concordat_seen()
---   has a stored id                                   seen
---   is behind the position, and its day is forgotten  seen
---   any other                                         stores id and position; not seen
+--   the record                                           concordat_receive()
+--   has a stored id                                      1: a repeat
+--   has the offset and time of an expired id             1: a repeat
+--   may have been processed, but no table can prove it   2: unknown, until an operator settles it
+--   any other                                            0: new. Act on it in this transaction
 
--- True: this consumer has acted on the record before, so skip it. False: act on it in this transaction. `time_ms` is
--- the record's time stamp; `id` its header `id` or `ce_id`, `source` its header `ce_source`. `created_ms` is the header
--- `outbox-created-at`, or 0 where the topic has LogAppendTime. `keep_days` is what concordat_inbox_maintain() keeps.
-CREATE OR REPLACE FUNCTION concordat_seen(
-    consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id text DEFAULT NULL,
-    source text DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8) RETURNS boolean
+-- The first call in the transaction of the effect. docs/guides/events.md has the arguments. `legacy_id` and
+-- `legacy_source` are what a library up to 0.5.0 made of bytes that are not text. A batch may leave `moves` off, except
+-- for the first, the newest and the last record of each partition.
+CREATE OR REPLACE FUNCTION concordat_receive(
+    consumer text, topic text, partition integer, record_offset bigint, time_ms bigint, id bytea DEFAULT NULL,
+    source bytea DEFAULT NULL, created_ms bigint DEFAULT NULL, keep_days integer DEFAULT 8,
+    origin_topic text DEFAULT NULL, origin_partition integer DEFAULT NULL, origin_offset bigint DEFAULT NULL,
+    origin_ms bigint DEFAULT NULL, legacy_id bytea DEFAULT NULL, legacy_source bytea DEFAULT NULL,
+    moves boolean DEFAULT true) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
-#variable_conflict use_column
-<<here>>
 DECLARE
     today    date := (now() AT TIME ZONE 'UTC')::date;
-    written  date := DATE '1970-01-01' + (coalesce(created_ms, time_ms) / 86400000)::integer;
-    -- Lengths keep the parts apart.
-    parts    text := CASE WHEN id <> '' THEN format('%s %s %s%s%s', octet_length(topic), octet_length(coalesce(source, '')), topic, source, id)
-                          ELSE format('%s %s/%s/%s', topic, partition, record_offset, time_ms) END;
-    identity uuid := left(encode(sha256(convert_to(parts, 'UTF8')), 'hex'), 32);
-    name     text := CASE WHEN coalesce(id, '') = '' THEN format('%s/%s/%s', left(topic, 160), partition, record_offset)
-                          WHEN id ~ '^[ -~]{1,200}$' THEN id
-                          ELSE 'sha256:' || encode(sha256(convert_to(id, 'UTF8')), 'hex') END;
-    before   record;
-    other    record;
+    keep     integer := coalesce(keep_days, 8);
+    entry    concordat_inbox_id;
+    old_row  concordat_inbox := concordat_inbox_legacy_row($1, $2, $3, $4, $5, coalesce(legacy_id, id), coalesce(legacy_source, source), created_ms);
+    -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+    is_lossy boolean := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
+    -- Of parallel handlers, one moves the position. The others do not wait for it.
+    is_mover boolean := moves AND pg_try_advisory_xact_lock(hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0));
+    legacy   concordat_inbox_legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
+    verdict  text;
+    is_seen  boolean;
 BEGIN
-    SELECT p.next_offset, greatest(p.newest_ms, (extract(epoch FROM p.updated_at) * 1000)::bigint) AS time_ms INTO before
-      FROM concordat_inbox_position p WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3) FOR UPDATE;
-    INSERT INTO concordat_inbox_position AS p (consumer, topic, partition, next_offset, newest_ms) VALUES ($1, $2, $3, $4 + 1, $5)
-    ON CONFLICT (consumer, topic, partition) DO UPDATE SET updated_at = now(), newest_ms = greatest(p.newest_ms, excluded.newest_ms),
-        next_offset = CASE WHEN excluded.newest_ms > before.time_ms THEN excluded.next_offset -- another topic with the same name
-                           ELSE greatest(p.next_offset, excluded.next_offset) END;
-    -- Positions are kept for ever. Ids are forgotten after some days, and tell nothing of records from before.
-    IF $4 < before.next_offset AND $5 <= before.time_ms AND written > DATE '1970-01-01'
-       AND (written < today - keep_days OR written < today AND to_regclass('concordat_inbox_' || to_char(written, 'YYYYMMDD')) IS NULL) THEN
-        UPDATE concordat_inbox_position p SET skipped = p.skipped + 1 WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
-        RETURN true;
+    IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
+        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic);
+    ELSE
+        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2);
     END IF;
-    FOR attempt IN 1..2 LOOP
-        INSERT INTO concordat_inbox (day, consumer, message_id, identity) VALUES (written, $1, name, here.identity) ON CONFLICT DO NOTHING;
-        IF FOUND THEN
-            RETURN false;
+    entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
+                                               entry.partition, entry.record_offset, entry.time_ms, id, source);
+    entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
+                      ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
+    -- No id expires within a day of its time stamp.
+    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR is_lossy THEN
+        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
+    END IF;
+    IF verdict = 'unknown' THEN
+        RETURN 2;
+    END IF;
+    is_seen := verdict IS NOT NULL;
+    IF verdict IS DISTINCT FROM 'expired' THEN
+        IF NOT concordat_inbox_enter(entry) THEN
+            is_seen := true;
         END IF;
-        SELECT i.identity INTO other FROM concordat_inbox i WHERE (i.day, i.consumer, i.message_id) = (written, $1, name);
-        IF NOT FOUND THEN -- at this isolation level it is not visible yet, or a trigger keeps rows out
-            RAISE serialization_failure USING MESSAGE = 'another transaction is acting on this record';
+        IF NOT concordat_inbox_enter_legacy(old_row) THEN
+            is_seen := is_seen OR NOT is_lossy;
+        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy THEN
+            is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
         END IF;
-        EXIT WHEN coalesce(other.identity = here.identity, true);
-        name := 'identity:' || here.identity::text; -- two sources gave one id to different messages
-    END LOOP;
-    UPDATE concordat_inbox_position p SET skipped = p.skipped + 1 WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
-    RETURN true;
+    END IF;
+    IF is_mover THEN
+        WITH mark AS (UPDATE concordat_inbox_cursor c SET moved_at = now()
+                       WHERE (c.consumer, c.topic, c.partition) = ($1, $2, $3) AND c.moved_at IS DISTINCT FROM now())
+        UPDATE concordat_inbox_position p
+           SET next_offset = CASE WHEN $5 > concordat_inbox_until_ms(p.newest_ms, p.updated_at) THEN $4 + 1 -- a recreated topic
+                                  ELSE greatest(p.next_offset, $4 + 1) END,
+               newest_ms = greatest(p.newest_ms, $5), skipped = p.skipped + is_seen::integer, updated_at = now()
+         WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3);
+    END IF;
+    RETURN is_seen::integer;
 END $$;
 
--- Makes the partitions of the coming days, and forgets what is older than "keep". What would have to wait for longer
+-- Whether the caller has the rights that concordat_receive() needs beyond those of 0.5.0.
+CREATE OR REPLACE FUNCTION concordat_may_receive() RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
+BEGIN
+    RETURN has_table_privilege('concordat_inbox_id', 'INSERT') AND has_table_privilege('concordat_inbox_id', 'UPDATE')
+       AND has_table_privilege('concordat_inbox_cursor', 'UPDATE') AND has_table_privilege('concordat_inbox_legacy', 'UPDATE')
+       AND has_table_privilege('concordat_inbox_offsets', 'SELECT');
+END $$;
+
+-- Lengths keep the parts apart.
+CREATE OR REPLACE FUNCTION concordat_inbox_identity(
+    topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea) RETURNS uuid
+LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    source := coalesce(source, '');
+    RETURN left(encode(sha256(
+        CASE WHEN id <> '' THEN convert_to(format('%s %s %s', octet_length(topic), length(source), topic), 'UTF8') || source || id
+             ELSE convert_to(format('%s %s/%s/%s', topic, $2, record_offset, time_ms), 'UTF8') END), 'hex'), 32)::uuid;
+END $$;
+
+-- Stores the id, and returns whether it is new. It waits for a transaction that has stored the same id.
+CREATE OR REPLACE FUNCTION concordat_inbox_enter(entry concordat_inbox_id) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO concordat_inbox_id VALUES (entry.*) ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        RETURN true;
+    END IF;
+    IF EXISTS (SELECT FROM concordat_inbox_id i WHERE (i.identity, i.consumer, i.topic, i.partition, i.record_offset, i.time_ms)
+                   = (entry.identity, entry.consumer, entry.topic, entry.partition, entry.record_offset, entry.time_ms)) THEN
+        RETURN false;
+    END IF;
+    -- The repeat has another place. Its id stays until that place has its bit.
+    UPDATE concordat_inbox_id i SET day = greatest(i.day, entry.day + 1), repeats = i.repeats + 1
+     WHERE (i.identity, i.consumer) = (entry.identity, entry.consumer);
+    IF NOT FOUND THEN
+        RAISE serialization_failure USING MESSAGE = 'the id of this record has just expired, or a trigger keeps it out of concordat_inbox_id';
+    END IF;
+    entry.identity := concordat_inbox_identity(entry.topic, entry.partition, entry.record_offset, entry.time_ms, NULL, NULL);
+    INSERT INTO concordat_inbox_id VALUES (entry.*) ON CONFLICT DO NOTHING;
+    RETURN false;
+END $$;
+
+-- What the tables know of an older record: 'processed', 'expired' (processed, but the id is gone), 'unknown', or NULL.
+CREATE OR REPLACE FUNCTION concordat_inbox_recall(
+    entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy,
+    the_offset bigint, the_ms bigint, keep_days integer) RETURNS text
+LANGUAGE plpgsql STABLE AS $$ -- STABLE gives all statements one snapshot, so maintenance cannot move an id between them
+DECLARE
+    is_legacy boolean := the_offset < legacy.next_offset AND the_ms <= legacy.until_ms;
+    bit       record;
+BEGIN
+    SELECT bool_or(entry.time_ms BETWEEN o.oldest_ms AND o.newest_ms AND NOT o.is_mixed) AS is_ours,
+           bool_or(entry.time_ms BETWEEN o.oldest_ms AND o.newest_ms) AS may_be_ours INTO bit
+      FROM concordat_inbox_offsets o
+     WHERE (o.consumer, o.topic, o.partition, o.block) = (entry.consumer, entry.topic, entry.partition, entry.record_offset >> 11)
+       AND get_bit(o.bits, (entry.record_offset & 2047)::integer) = 1;
+    IF bit.is_ours THEN
+        RETURN 'expired';
+    END IF;
+    IF EXISTS (SELECT FROM concordat_inbox_id i WHERE i.identity IN (entry.identity, old_row.identity) AND i.consumer = entry.consumer
+                  AND (i.identity = entry.identity OR (i.partition, i.record_offset) = (legacy.partition, the_offset))) THEN
+        RETURN 'processed';
+    END IF;
+    IF NOT is_legacy AND bit.may_be_ours IS NULL THEN
+        RETURN NULL;
+    END IF;
+    IF concordat_inbox_had(old_row) THEN
+        IF NOT is_lossy THEN
+            RETURN 'processed';
+        END IF;
+    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days) THEN
+        RETURN NULL;
+    END IF;
+    -- Another record had this offset. If this one is older than the position, the topic can be a copy with other offsets.
+    IF NOT is_legacy AND NOT bit.may_be_ours AND NOT EXISTS (
+            SELECT FROM concordat_inbox_position p WHERE (p.consumer, p.topic, p.partition) = (legacy.consumer, legacy.topic, legacy.partition)
+               AND the_offset < p.next_offset AND the_ms <= concordat_inbox_until_ms(p.newest_ms, p.updated_at)) THEN
+        RETURN NULL;
+    END IF;
+    RETURN CASE WHEN legacy.processed_from IS NULL OR the_ms > legacy.settled_ms THEN 'unknown'
+                WHEN the_offset >= legacy.processed_from THEN 'expired' END;
+END $$;
+
+-- Replaces ids that are older than `keep` by their bits, the oldest first, and returns their number.
+CREATE OR REPLACE FUNCTION concordat_inbox_expire(keep interval DEFAULT '8 days', at_most bigint DEFAULT NULL) RETURNS bigint
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    first_kept date := (now() AT TIME ZONE 'UTC')::date - greatest(coalesce(keep, '8 days'), '1 day');
+    expired    bigint;
+BEGIN
+    IF NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
+        RETURN 0;
+    END IF;
+    WITH gone AS (
+        DELETE FROM concordat_inbox_id i WHERE i.day < first_kept AND (i.identity, i.consumer) IN (
+            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept ORDER BY day LIMIT at_most)
+        RETURNING i.*),
+    kept AS (
+        INSERT INTO concordat_inbox_offsets (consumer, topic, partition, block, oldest_ms, newest_ms, is_mixed, bits)
+        SELECT consumer, topic, partition, record_offset >> 11, min(time_ms), max(time_ms),
+               count(DISTINCT record_offset) < count(DISTINCT (record_offset, time_ms)),
+               bit_or(B'1'::bit(2048) >> (record_offset & 2047)::integer)
+          FROM gone GROUP BY consumer, topic, partition, record_offset >> 11, day)
+    SELECT count(*) INTO expired FROM gone;
+    RETURN expired;
+END $$;
+
+-- Expires what is older than `keep`, and makes the partitions of the coming days. What would have to wait for longer
 -- than a moment is left for the next call: days are made ahead, and ids of a day without a partition go to the default
--- one. Keep must be longer than the topics' retention: what is forgotten would be acted on again if it were still
--- delivered. Several callers may run it at once.
+-- one. Several callers may run it at once.
 CREATE OR REPLACE FUNCTION concordat_inbox_maintain(keep interval DEFAULT '8 days') RETURNS void
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '100ms' AS $$
 DECLARE
@@ -69,6 +189,11 @@ BEGIN
     IF NOT pg_try_advisory_xact_lock(hashtext('concordat_inbox_maintain')) THEN
         RETURN; -- another caller is at it
     END IF;
+    BEGIN
+        PERFORM concordat_inbox_expire(keep);
+    EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
+        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM;
+    END;
     FOR name IN
         SELECT c.relname FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid
          WHERE i.inhparent = 'concordat_inbox'::regclass AND c.relname ~ '^concordat_inbox_[0-9]{8}$'

@@ -1,0 +1,107 @@
+-- Consumers up to 0.5.0 know only concordat_inbox and concordat_inbox_position. They may share a name with newer
+-- ones, so concordat_receive() reads and writes these tables too.
+
+-- The rule of 0.5.0, for a user with the rights of that version. An id counts within the day of its record. A record
+-- behind the position is skipped if its day is forgotten. Returns 1 to skip the record, otherwise 0.
+CREATE PROCEDURE concordat_seen(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, time_ms bigint,
+                                  the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int) SQL SECURITY INVOKER
+BEGIN
+    DECLARE written date DEFAULT DATE '1970-01-01' + INTERVAL LEAST(GREATEST(COALESCE(created_ms, time_ms), 0) DIV 86400000, 2932896) DAY;
+    DECLARE place blob DEFAULT CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset);
+    DECLARE parts longblob DEFAULT IF(LENGTH(the_id) > 0, -- the lengths keep the parts apart
+        CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic, COALESCE(the_source, ''), the_id),
+        CONCAT(the_topic, ' ', the_part, '/', the_offset, '/', time_ms));
+    DECLARE is_seen, is_newer boolean;
+    DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE; -- INSERT IGNORE would hide other errors too
+    INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
+        ON DUPLICATE KEY UPDATE part = part;
+    SELECT time_ms > GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000),
+           the_offset < next_offset AND written > DATE '1970-01-01'
+               AND (written < kept_since OR written < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY)
+      INTO is_newer, is_seen
+      FROM concordat_inbox_position WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
+    SET is_seen = is_seen AND NOT is_newer; -- a newer record at an old offset belongs to a new topic with the same name
+    IF NOT is_seen THEN
+        INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = UNHEX(LEFT(SHA2(parts, 256), 32)),
+            message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200), place);
+    END IF;
+    UPDATE concordat_inbox_position SET next_offset = IF(is_newer, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
+           newest_ms = GREATEST(newest_ms, time_ms), skipped = skipped + is_seen, updated_at = UTC_TIMESTAMP(6)
+     WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+    SELECT is_seen + 0 AS seen;
+END;
+
+-- Returns how far older consumers have come, and locks the position. Of parallel handlers, one moves the position. The
+-- others get NULL for it, unless an older consumer may have processed their record.
+CREATE PROCEDURE concordat_inbox_read_legacy(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                             OUT legacy_next bigint, OUT legacy_ms bigint, OUT legacy_day date, OUT settled_from bigint,
+                                             OUT position_next bigint, OUT position_ms bigint, OUT position_kept date) SQL SECURITY INVOKER
+BEGIN
+    DECLARE updated, moved datetime(6);
+    DECLARE CONTINUE HANDLER FOR NOT FOUND, 1062 BEGIN END;
+    -- The insert comes first, because a search for a missing row would lock a gap. It shares the lock of an existing row.
+    INSERT INTO concordat_inbox_legacy SET consumer = the_consumer, topic = the_topic, part = the_part;
+    SELECT next_offset, until_ms, noticed, IF(the_ms <= settled_ms, processed_from, NULL) INTO legacy_next, legacy_ms, legacy_day, settled_from
+      FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part LOCK IN SHARE MODE;
+    IF legacy_ms = 0 OR the_offset < legacy_next OR legacy_next > 0 AND the_ms < UNIX_TIMESTAMP() * 1000 - 86400000
+                                                    AND legacy_day >= UTC_DATE() - INTERVAL 1 DAY THEN
+        INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+        INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
+            ON DUPLICATE KEY UPDATE part = part;
+    END IF;
+    SELECT p.next_offset, GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000), kept_since, updated_at, moved_at
+      INTO position_next, position_ms, position_kept, updated, moved
+      FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
+     WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part FOR UPDATE SKIP LOCKED;
+    IF NOT updated <=> moved THEN
+        UPDATE concordat_inbox_legacy SET next_offset = position_next, until_ms = position_ms, noticed = IF(position_next > 0, UTC_DATE(), noticed),
+               processed_from = IF(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated) DIV 1000 > settled_ms, NULL, processed_from)
+         WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+        UPDATE concordat_inbox_cursor SET moved_at = updated WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+        SELECT next_offset, until_ms, noticed, IF(the_ms <= settled_ms, processed_from, NULL) INTO legacy_next, legacy_ms, legacy_day, settled_from
+          FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part LOCK IN SHARE MODE;
+    END IF;
+END;
+
+-- Looks for an id in these days of concordat_inbox.
+CREATE PROCEDURE concordat_inbox_had(the_consumer varbinary(200), the_identity binary(16), first_day date, last_day date, except_day date,
+                                     OUT is_there boolean) SQL SECURITY INVOKER
+BEGIN
+    SET is_there = FALSE;
+    WHILE last_day >= first_day AND NOT is_there DO
+        IF NOT last_day <=> except_day THEN
+            SELECT COUNT(*) INTO is_there FROM concordat_inbox WHERE day = last_day AND consumer = the_consumer AND identity = the_identity
+              LOCK IN SHARE MODE;
+        END IF;
+        SET last_day = last_day - INTERVAL 1 DAY;
+    END WHILE;
+END;
+
+-- Deletes the rows of concordat_inbox before `first_kept`. Ids without a day stay. First each position learns of it in a
+-- transaction of its own, so that a slow handler delays no other consumer.
+CREATE PROCEDURE concordat_inbox_forget_days(first_kept date, OUT forgotten bigint) SQL SECURITY INVOKER
+BEGIN
+    DECLARE the_consumer, the_topic varbinary(249);
+    DECLARE the_part, deleted int;
+    DECLARE positions CURSOR FOR SELECT consumer, topic, part FROM concordat_inbox_position WHERE kept_since < first_kept;
+    SET forgotten = 0;
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    BEGIN
+        DECLARE CONTINUE HANDLER FOR NOT FOUND SET the_part = NULL;
+        DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
+        START TRANSACTION;
+        OPEN positions;
+        REPEAT
+            FETCH positions INTO the_consumer, the_topic, the_part;
+            UPDATE concordat_inbox_position SET kept_since = GREATEST(kept_since, first_kept) WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
+            COMMIT AND CHAIN NO RELEASE;
+        UNTIL the_part IS NULL END REPEAT;
+        REPEAT
+            DELETE FROM concordat_inbox WHERE day > DATE '1970-01-01' AND day < first_kept ORDER BY day LIMIT 1000;
+            SET deleted = ROW_COUNT();
+            SET forgotten = forgotten + deleted;
+            COMMIT AND CHAIN NO RELEASE;
+        UNTIL deleted < 1000 END REPEAT;
+        COMMIT AND NO CHAIN NO RELEASE;
+    END;
+END;

@@ -1,0 +1,37 @@
+"""One server of each kind, and a database for each test."""
+
+from contextlib import closing
+
+import needs
+import pytest
+from inbox_databases import OnMysql, OnPostgres
+from mysql_server import UNSYNCED, MysqlServer
+from postgres import PostgresCluster
+
+
+@pytest.fixture(scope="session", params=["postgresql", "mysql", "mariadb"], ids="on_{}".format)
+def server(request):
+    if request.param == "postgresql":
+        with PostgresCluster(settings={"fsync": "off"}) as cluster:
+            yield cluster
+        return
+    if request.param == "mysql":
+        needs.mysql()
+    with closing(MysqlServer(request.param, *UNSYNCED[request.param])) as started:
+        if not started.is_running():
+            started.start()
+        yield started
+
+
+@pytest.fixture
+def released(server):
+    """Has the tables of 0.5.0."""
+    with closing((OnPostgres if isinstance(server, PostgresCluster) else OnMysql)(server)) as database:
+        database.install_released()
+        yield database
+
+
+@pytest.fixture
+def inbox(released):
+    released.upgrade()
+    return released

@@ -1,0 +1,74 @@
+"""Compares the inbox of each database with the model, under seeded schedules that span months."""
+
+from collections import Counter
+
+from inbox_databases import DAY, NEW, REPEAT, UNKNOWN
+from inbox_model import Model, Record, Topics
+from run_seed import generator
+
+STEPS = 1500
+
+
+def let_time_pass(inbox, random):
+    inbox.set_clock(inbox.now + (random.randrange(3 * DAY) if random.random() < 0.03 else 1000))
+    if random.random() < 0.03:
+        inbox.maintain()
+
+
+def deliver(inbox, model, record, commits=True):
+    inbox.run("BEGIN")
+    answer = inbox.receive(record)
+    inbox.run("COMMIT" if commits else "ROLLBACK")
+    assert answer in model.answers(record, inbox.now), record
+    if commits:
+        model.commit(record, answer, inbox.now)
+    return answer
+
+
+def test_any_order_of_deliveries(inbox):
+    random = generator("any order")
+    model, topics, answers = Model(), Topics(random), Counter()
+    for _ in range(STEPS):
+        let_time_pass(inbox, random)
+        newest = topics.produce(inbox.now)
+        record = random.choice((newest, random.choice(topics.records[-30:]), random.choice(topics.records)))
+        answers[deliver(inbox, model, record, random.random() < 0.9)] += 1
+    answers.update(deliver(inbox, model, record) for record in topics.records)
+    assert answers.keys() == {NEW, REPEAT}
+    assert inbox.run("SELECT count(*) FROM concordat_inbox_offsets")[0][0] > 0
+
+
+def test_released_and_new_consumers_take_turns(released):
+    inbox, random = released, generator("in turns")
+    model, topics, answers = Model(), Topics(random), Counter()
+    for step in range(STEPS):
+        if step == STEPS // 4:
+            inbox.upgrade()
+        let_time_pass(inbox, random)
+        newest = topics.append(Record(0, inbox.now, b"%d" % step))
+        recent = random.choice([record for record in topics.records[-3:] if record.time_ms // DAY == inbox.now // DAY])
+        if step < STEPS // 4 or (step < STEPS // 2 and random.random() < 0.3):
+            answer = inbox.receive_released(recent)
+            assert answer in model.answers(recent, inbox.now), recent
+            model.commit(recent, answer, inbox.now)
+            model.doubtful |= {record.place for record in topics.records}
+        else:
+            answers[deliver(inbox, model, random.choice((newest, recent, random.choice(topics.records))))] += 1
+    assert answers.keys() == {NEW, REPEAT, UNKNOWN}
+
+
+def test_topics_are_recreated(inbox):
+    random = generator("recreated")
+    model, topics, used = Model(), Topics(random), set()
+    for step in range(STEPS):
+        let_time_pass(inbox, random)
+        if random.random() < 0.02:
+            topics = Topics(random)
+        newest = topics.append(Record(0, inbox.now, b"%d" % step))
+        if newest.offset // 2048 in used:
+            model.doubtful |= {record.place for record in topics.records}
+        used.add(newest.offset // 2048)
+        if random.random() < 0.6:
+            assert deliver(inbox, model, newest) == NEW
+        else:
+            deliver(inbox, model, random.choice(topics.records))
