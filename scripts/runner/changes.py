@@ -13,7 +13,7 @@ from pathlib import Path, PurePosixPath
 from .commands import Pytest
 from .jobs import JOBS, NAMES
 
-_LIBRARIES = ("lint-libraries", "languages", "scenes")
+_LIBRARIES = ("lint-libraries", "languages", "scenes", "consumers")
 _SANITIZED = ("unit-sanitized", "golden-sanitized")
 
 # The first prefix that fits a path counts. A file in the folder of a job concerns that job and needs no row.
@@ -34,12 +34,12 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "faults", "crash-points", "upgrades", "costs"),
     "coordinator/console/": ("console",),
     "coordinator/cli/cuts/": ("orders", "demo"),
-    "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay"),
+    "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay", "inbox"),
     "coordinator/": (*_SANITIZED, "fuzz", "faults", "shop-races", "costs"),
     **{f"participant-sdk/{name}/": _LIBRARIES for name in ("python", "java", "typescript", "go")},
     "tests/languages/": _LIBRARIES,
     **{
-        f"participant-sdk/{name}/": ("unit-sanitized", "relay", "mysql")
+        f"participant-sdk/{name}/": ("unit-sanitized", "relay", "mysql", "consumers")
         for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
     },
     "participant-sdk/src/mysql/": ("unit-sanitized", "mysql"),
@@ -49,6 +49,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "participant-sdk/examples/purchase/": ("languages",),
     "participant-sdk/examples/short/": ("package",),
     "participant-sdk/examples/": ("orders", "demo"),
+    **{f"migrations/functions/{name}/inbox": ("inbox", "consumers") for name in ("postgresql", "mysql")},
     **dict.fromkeys(("migrations/participant-mysql", "migrations/functions/mysql/"), ("mysql", "languages", "scenes")),
     **dict.fromkeys(("migrations/tables/", "scripts/sql_generator/"), ("postgres", "mysql")),
     "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades"),
