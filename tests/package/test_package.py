@@ -57,6 +57,11 @@ def test_a_separate_project_builds_and_runs_against_the_installed_sdk(installed,
     assert run(tmp_path / "consumer", cwd=tmp_path) == "ready\n"
 
 
+def test_the_consumer_of_the_documentation_is_the_tested_one():
+    program = (SOURCE / "participant-sdk/examples/shipping/consumer.cpp").read_text(encoding="utf-8")
+    assert program in snippets.of(SOURCE / "docs/sdk/cpp.md")
+
+
 def test_the_wallet_of_the_documentation_is_short():
     """With two-phase commit, a step and its undo it has at most 35 lines, and main() at most 6."""
     wallet = (EXAMPLES / "wallet.cpp").read_text(encoding="utf-8")
@@ -182,7 +187,7 @@ def test_another_project_takes_the_client_alone(tmp_path):
 
 @pytest.mark.parametrize(("component", "others"), [
     ("participant", set()), ("postgres", {"participant"}), ("service", {"client", "participant", "postgres"}),
-    ("outbox", set()), ("inbox", {"kafka"})])
+    ("outbox", set()), ("inbox", {"kafka", "inbox_loop"})])
 def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     """CMake finds the libraries that it needs, and compiles nothing else of the SDK."""
     (tmp_path / "CMakeLists.txt").write_text(

@@ -102,6 +102,7 @@ inbox::Options inbox_options(const concordat::ServiceOptions& service, const Set
     }
     options.batch_records = number("--batch", settings.batch);
     options.on_event = report;
+    options.strict = true;
     if (!settings.dead_letter_topic.empty()) {
         options.dead_letter_topic = settings.dead_letter_topic;
         options.on_failure = inbox::OnFailure::dead_letter;

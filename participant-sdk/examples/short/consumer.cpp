@@ -20,7 +20,8 @@ int main(int argc, char** argv) {
                 inbox::Consumer::create({.consumer = "shipping",
                                          .bootstrap_servers = brokers,
                                          .topics = {"outbox.event.order"},
-                                         .conninfo = service.options().postgres.url},
+                                         .conninfo = service.options().postgres.url,
+                                         .strict = true},
                                         ship);
             if (!consumer) {
                 throw std::runtime_error(consumer.error().detail);

@@ -1,6 +1,6 @@
 // Acting on a message exactly once: the idempotent Kafka consumer.
 //
-// What: reads records, and for each one that is new runs the service's handler inside a PostgreSQL
+// What: reads records, and for each one that is new runs the service's handler inside a database
 // transaction that also records the message and the partition's position. The effect and the fact
 // that it happened commit together; a record that is delivered again is skipped. Offsets are stored
 // only after the commit.
@@ -8,17 +8,16 @@
 //
 // Identity: topic, header "ce_source" and id together. The id is header "id" (Debezium preset of
 // concordat-relay), else "ce_id" (CloudEvents). A record without one is known by its partition,
-// offset and time stamp: one that was produced twice is two messages.
+// offset and time stamp: one that was produced twice is two messages. A record of a retry topic
+// counts under its origin (the headers "kafka_original-…" or "kafka_dlt-original-…").
 // Order: records of a partition are handled in their order. While one fails, its partition waits
 // and the others go on.
-// Forgetting: ids are kept for `keep` and then dropped by whole days, positions for ever. So a
-// record comes into effect once
+// Forgetting: an id is kept for `keep` after its processing, and its offset for ever. So a record
+// takes effect once
 // - however often and late Kafka delivers it, and whatever has become of the group's offsets;
-// - though it was produced twice, if the second one is read within `keep` of its creation time.
-//   Topics with LogAppendTime have none, and their ids are never dropped.
-// A database without migration 000010 has no positions and keeps no sources: there all of this
-// holds within `keep`, and of two messages with one id and day the second is skipped. The same
-// holds for what replicas of version 0.2.0 and before have handled.
+// - though it was produced twice, if the second one is read within `keep`.
+// Without migration 000027 or its rights, the consumer warns and works as 0.5.0 did: it knows an id
+// only within its day of creation.
 // Restores: if the database has lost commits, the consumer reports `trouble` and reads again from
 // the database's position. To skip records, stop the group and reset its offsets in Kafka.
 //
@@ -80,6 +79,7 @@ using Handler =
 enum class OnFailure : std::uint8_t {
     block,       // try for ever, with pauses: the partition waits
     dead_letter, // after max_attempts to the dead-letter topic, then on with the next record
+    park,        // after max_attempts into a table, which `concordat inbox parked` shows
 };
 
 struct Event {
@@ -87,7 +87,7 @@ struct Event {
         assigned,      // partitions were given to this consumer
         revoked,       // partitions were taken away
         retrying,      // a record failed and will be tried again
-        dead_lettered, // a record went to the dead-letter topic
+        dead_lettered, // a record went to the dead-letter topic, or was parked
         trouble,       // database or broker away, or commits lost; going on
     };
     Kind kind;
@@ -109,7 +109,7 @@ struct Options {
     std::chrono::milliseconds first_retry{100};
     std::chrono::milliseconds longest_retry{30'000};
     OnFailure on_failure = OnFailure::block;
-    unsigned max_attempts = 10;      // dead_letter only
+    unsigned max_attempts = 10;      // dead_letter and park
     std::string dead_letter_topic{}; // dead_letter only
     std::chrono::hours keep{8 * 24};
     // Called on the thread of run(). None: events are lines of <concordat/log.hpp>.
@@ -117,6 +117,10 @@ struct Options {
     // A file whose first line is the password, for `conninfo`, which then names none. Read for each
     // new connection: a password or token that is replaced there needs no restart.
     std::string password_file{};
+    // If the inbox cannot know whether a record was processed, its partition waits for `concordat
+    // inbox settle`. The consumer also waits for migration 000027. False: it warns, and skips such
+    // a record.
+    bool strict = false;
 };
 
 struct Statistics {
@@ -126,6 +130,8 @@ struct Statistics {
     std::uint64_t dead_lettered = 0;
     std::uint64_t batches = 0; // transactions committed
     std::uint64_t rewinds = 0; // partitions read again because the database had lost commits
+    std::uint64_t parked = 0;
+    std::uint64_t unknown = 0; // records that were skipped without proof; see Options::strict
 };
 
 struct Error {
@@ -144,12 +150,13 @@ public:
     // Until stop(), or an error that no retry can cure: what is in hand is committed, its offsets
     // too, and the group is left.
     [[nodiscard]] std::expected<void, Error> run();
-    void stop() noexcept;
+    void stop() noexcept; // also from a signal handler
     [[nodiscard]] Statistics statistics() const noexcept;
     // The same in the text format of Prometheus, for the service's own /metrics.
     [[nodiscard]] std::string metrics() const;
 
 private:
+    friend struct ConsumerFactory;
     class State;
     explicit Consumer(std::unique_ptr<State> state);
     std::unique_ptr<State> state_;

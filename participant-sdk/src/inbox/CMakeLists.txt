@@ -1,10 +1,18 @@
+# The consumer without a database.
 concordat_add_library(
-    concordat_inbox
-    ALIAS concordat::inbox
-    SOURCES checkpoint.cpp database.cpp dead_letter.cpp inbox.cpp kafka_source.cpp ledger.cpp
-            loss_watch.cpp partitions.cpp record.cpp
+    concordat_inbox_loop
+    SOURCES checkpoint.cpp cursors.cpp dead_letter.cpp inbox.cpp kafka_source.cpp record.cpp warnings.cpp
     PUBLIC_HEADERS ../../include
-    PUBLIC concordat_dep::pqxx
-    PRIVATE concordat_kafka concordat_tracing concordat_wire concordat_dep::fmt concordat_dep::openssl
-            concordat_dep::pq
-    INSTALL inbox)
+    PRIVATE concordat_kafka concordat_tracing concordat_wire concordat_dep::fmt concordat_dep::openssl)
+
+if(NOT CONCORDAT_COMPONENTS OR "inbox" IN_LIST CONCORDAT_COMPONENTS)
+    concordat_add_library(
+        concordat_inbox
+        ALIAS concordat::inbox
+        SOURCES postgres/database.cpp postgres/legacy/ledger.cpp postgres/legacy/loss_watch.cpp
+                postgres/partitions.cpp postgres/postgres_store.cpp postgres/skipped.cpp
+        PUBLIC_HEADERS ../../include
+        PUBLIC concordat_dep::pqxx
+        PRIVATE concordat_inbox_loop concordat_wire concordat_dep::fmt concordat_dep::pq concordat_dep::rdkafka
+        INSTALL inbox)
+endif()

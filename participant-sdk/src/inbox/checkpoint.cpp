@@ -45,4 +45,20 @@ std::optional<Checkpoint> from_metadata(const GroupOffset& committed, std::strin
     return checkpoint;
 }
 
+std::optional<std::int64_t> lowest_offset_in(const GroupOffset& committed,
+                                             std::string_view consumer) {
+    const std::string head = fmt::format("concordat2:{:.16}:", digest_of(consumer));
+    if (!committed.metadata.starts_with(head) ||
+        !committed.metadata.ends_with(fmt::format(":{}", committed.offset))) {
+        return std::nullopt;
+    }
+    std::istringstream fields(committed.metadata.substr(head.size()));
+    fields.imbue(std::locale::classic());
+    std::int64_t run = 0;
+    std::int64_t lowest = 0;
+    char colon = 0;
+    fields >> run >> colon >> run >> colon >> lowest;
+    return fields ? std::optional(lowest) : std::nullopt;
+}
+
 } // namespace concordat::inbox

@@ -1,4 +1,4 @@
-// What a consumer's database has confirmed for a partition, kept outside that database.
+// The checkpoint of 0.5.0: what a database has confirmed for a partition, kept in Kafka.
 //
 // Why: a group offset ahead of the database's position has two causes. The database lost commits,
 // or an operator skipped records. So the inbox commits each offset with a checkpoint as metadata.
@@ -45,5 +45,8 @@ struct Checkpoint {
 // Returns nothing unless this consumer wrote the metadata for this offset.
 [[nodiscard]] std::optional<Checkpoint> from_metadata(const GroupOffset& committed,
                                                       std::string_view consumer);
+// The same for a checkpoint of concordat_inbox_advance(): the lowest offset of all its runs.
+[[nodiscard]] std::optional<std::int64_t> lowest_offset_in(const GroupOffset& committed,
+                                                           std::string_view consumer);
 
 } // namespace concordat::inbox

@@ -2,17 +2,14 @@
 #include "participant-sdk/base/tracing/trace_headers.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/metric_text.hpp"
-#include "participant-sdk/src/inbox/database.hpp"
 #include "participant-sdk/src/inbox/dead_letter.hpp"
 #include "participant-sdk/src/inbox/kafka_source.hpp"
-#include "participant-sdk/src/inbox/ledger.hpp"
-#include "participant-sdk/src/inbox/loss_watch.hpp"
-#include "participant-sdk/src/inbox/partitions.hpp"
+#include "participant-sdk/src/inbox/store.hpp"
+#include "participant-sdk/src/inbox/warnings.hpp"
 
 #include <concordat/inbox.hpp>
 
 #include <fmt/format.h>
-#include <pqxx/pqxx>
 
 #include <algorithm>
 #include <atomic>
@@ -47,6 +44,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds poll_patience{100};
 constexpr std::chrono::minutes maintenance_interval{60};
 constexpr std::chrono::minutes maintenance_retry{1};
+constexpr std::chrono::minutes examination_interval{1};
 constexpr std::chrono::seconds connect_retry{1};
 constexpr std::chrono::seconds loss_check_interval{5};
 
@@ -74,12 +72,8 @@ std::optional<std::string_view> Record::header(std::string_view name) const noex
 
 class Consumer::State final : private SourceListener {
 public:
-    State(Options options, Handler handler)
-        : options_(std::move(options)),
-          handler_(std::move(handler)),
-          dead_letter_(options_),
-          database_(options_),
-          ledger_(options_) {}
+    State(Options options, const ConsumerFactory::MakeStore& make_store)
+        : options_(std::move(options)), dead_letter_(options_), store_(make_store(options_)) {}
 
     std::expected<void, Error> run();
     void stop() noexcept { stopping_ = true; }
@@ -92,46 +86,55 @@ private:
     }
     void on_assigned(const std::vector<Partition>& partitions) override {
         for (const Partition& partition : partitions) {
-            watch_->assign(partition);
+            assigned_.insert(partition);
+            if (tracker_) {
+                tracker_->assign(partition);
+            }
         }
         next_loss_check_ = {};
     }
     void on_revoked(const std::vector<Partition>& partitions) override {
         for (const Partition& partition : partitions) {
             pauses_.erase(partition);
-            watch_->revoke(partition);
+            assigned_.erase(partition);
+            warned_of_unknown_.erase(partition);
+            if (tracker_) {
+                tracker_->revoke(partition);
+            }
         }
     }
     void tell(Event::Kind kind, const std::string& detail);
     [[nodiscard]] std::expected<void, std::string> connect();
-    [[nodiscard]] std::expected<void, std::string> examine();
+    void examine();
     void maintain();
-    // Rewinds the partitions whose commits the database has lost, and drops them from the batch.
-    void check_for_loss(std::vector<Message>& batch);
+    // Seeks where the database says, as after it has lost commits.
+    void check_for_loss();
     void resume_due();
     void process(std::span<const Message> batch);
     void process_one_by_one(std::span<const Message> batch);
     [[nodiscard]] bool process_single(const Message& message);
     [[nodiscard]] Outcome attempt(std::span<const Message> batch, HandlerError& error);
-    // Ids and effects in one transaction. Throws as libpqxx and the handler do.
-    [[nodiscard]] std::expected<void, HandlerError> act(std::span<const Message> batch,
-                                                        bool& in_effect);
+    // Returns the verdicts. Throws if a strict consumer meets an unknown record.
+    [[nodiscard]] std::vector<Verdict> enter(std::span<const Message> batch,
+                                             const std::vector<Record>& records);
+    void count(const std::vector<Verdict>& verdicts);
     // The service's function, as a part of the trace that the record names.
-    [[nodiscard]] std::expected<void, HandlerError> handle(pqxx::work& work, const Record& record);
-    [[nodiscard]] bool send_dead_letter(const Message& message, const std::string& reason);
+    [[nodiscard]] std::expected<void, HandlerError> handle(const Record& record);
+    // Parks the record, or makes it a dead letter.
+    [[nodiscard]] bool put_aside(const Message& message, const std::string& reason);
     [[nodiscard]] unsigned failures_of(const Message& message) const;
     void fail(const Message& message, const std::string& detail, Outcome outcome);
 
     const Options options_;
-    const Handler handler_;
     DeadLetter dead_letter_;
     std::unique_ptr<KafkaSource> source_;
-    std::unique_ptr<LossWatch> watch_;
-    Database database_;
-    Ledger ledger_;
-    std::string missing_; // that the ledger goes without
+    const std::unique_ptr<Store> store_;
+    std::unique_ptr<Tracker> tracker_; // none before the first connection
+    std::set<Partition> assigned_;
+    std::set<Partition> warned_of_unknown_;
     std::map<Partition, Pause> pauses_;
     Clock::time_point next_maintenance_{};
+    Clock::time_point next_examination_{};
     Clock::time_point next_loss_check_{};
     std::atomic<bool> stopping_{false};
     std::atomic<std::uint64_t> handled_{0};
@@ -140,6 +143,8 @@ private:
     std::atomic<std::uint64_t> dead_lettered_{0};
     std::atomic<std::uint64_t> batches_{0};
     std::atomic<std::uint64_t> rewinds_{0};
+    std::atomic<std::uint64_t> parked_{0};
+    std::atomic<std::uint64_t> unknown_{0};
 };
 
 void Consumer::State::tell(Event::Kind kind, const std::string& detail) {
@@ -152,40 +157,36 @@ Statistics Consumer::State::statistics() const noexcept {
             .failures = failures_,
             .dead_lettered = dead_lettered_,
             .batches = batches_,
-            .rewinds = rewinds_};
+            .rewinds = rewinds_,
+            .parked = parked_,
+            .unknown = unknown_};
 }
 
 std::expected<void, std::string> Consumer::State::connect() {
-    if (database_.is_open()) {
+    if (store_->is_open()) {
         return {};
     }
-    auto opened = database_.open();
-    if (opened) {
-        next_loss_check_ = {};
-        opened = examine();
+    try {
+        store_->open();
+        examine();
+    } catch (const std::exception& error) {
+        store_->close();
+        tell(Event::Kind::trouble, error.what());
+        return std::unexpected(std::string(error.what()));
     }
-    if (!opened) {
-        tell(Event::Kind::trouble, opened.error());
-    }
-    return opened;
+    next_loss_check_ = {};
+    return {};
 }
 
 // Tables may be made, and rights be given, while the consumer works.
-std::expected<void, std::string> Consumer::State::examine() {
-    try {
-        std::string missing = ledger_.examine(database_.connection());
-        if (!missing.empty() && missing != missing_) {
-            tell(Event::Kind::trouble,
-                 fmt::format("a repeat is known for as long as its id is kept, not by its position "
-                             "as well: {} (migration 000010)",
-                             missing));
+void Consumer::State::examine() {
+    if (auto tracker = store_->examine(*source_, tracker_ != nullptr)) {
+        tracker_ = std::move(tracker);
+        for (const Partition& partition : assigned_) {
+            tracker_->assign(partition);
         }
-        missing_ = std::move(missing);
-    } catch (const std::exception& error) {
-        database_.close();
-        return std::unexpected(std::string(error.what()));
     }
-    return {};
+    next_examination_ = Clock::now() + examination_interval;
 }
 
 void Consumer::State::maintain() {
@@ -197,18 +198,20 @@ void Consumer::State::maintain() {
         next_maintenance_ = now + connect_retry;
         return;
     }
-    // Ids of a day without a partition go to the default one: right, only not dropped cheaply.
     std::string complaint;
     try {
-        complaint = look_after_partitions(database_.connection(), options_.keep);
-        std::ignore = examine();
+        Maintenance done = store_->maintain();
+        if (done.has_more) {
+            return;
+        }
+        complaint = std::move(done.complaint);
     } catch (const std::exception& error) {
         complaint = error.what();
-        database_.close();
+        store_->close();
     }
     next_maintenance_ = now + (complaint.empty() ? maintenance_interval : maintenance_retry);
     if (!complaint.empty()) {
-        tell(Event::Kind::trouble, fmt::format("inbox partitions: {}", complaint));
+        tell(Event::Kind::trouble, fmt::format("inbox maintenance: {}", complaint));
     }
 }
 
@@ -218,13 +221,16 @@ std::expected<void, Error> Consumer::State::run() {
         return std::unexpected(Error{.detail = source.error()});
     }
     source_ = std::move(*source);
-    watch_ = std::make_unique<LossWatch>(options_, *source_);
     std::optional<std::string> fatal;
     while (!stopping_ && !fatal) {
         maintain();
         resume_due();
         std::vector<Message> batch = source_->poll(poll_patience);
-        check_for_loss(batch);
+        check_for_loss();
+        std::erase_if(batch, [this](const Message& message) { // fetched before a seek
+            const auto pause = pauses_.find(partition_of(*message));
+            return pause != pauses_.end() && pause->second.paused;
+        });
         if (!batch.empty()) {
             process(batch);
         }
@@ -232,38 +238,35 @@ std::expected<void, Error> Consumer::State::run() {
     }
     source_->close();
     source_.reset();
-    watch_.reset();
-    database_.close();
+    tracker_.reset();
+    store_->close();
     if (fatal) {
         return std::unexpected(Error{.detail = std::move(*fatal)});
     }
     return {};
 }
 
-void Consumer::State::check_for_loss(std::vector<Message>& batch) {
+void Consumer::State::check_for_loss() {
     if (Clock::now() < next_loss_check_) {
         return;
     }
-    std::optional<Positions> positions;
+    const auto seek = [this](const Partition& partition, std::int64_t offset, bool is_loss) {
+        pauses_[partition] = {.until = Clock::now(),
+                              .offset = offset,
+                              .paused = true,
+                              .rewound = source_->pause_at(partition, offset)};
+        rewinds_ += is_loss ? 1 : 0;
+    };
     try {
         if (connect()) {
-            positions = ledger_.positions(database_.connection());
+            if (Clock::now() >= next_examination_) {
+                examine();
+            }
+            tracker_->check(seek);
         }
     } catch (const std::exception& error) {
-        database_.close();
+        store_->close();
         tell(Event::Kind::trouble, error.what());
-    }
-    if (positions) {
-        const auto starts = watch_->check(*positions);
-        for (const auto& [partition, offset] : starts) {
-            pauses_[partition] = {.until = Clock::now(),
-                                  .offset = offset,
-                                  .paused = true,
-                                  .rewound = source_->pause_at(partition, offset)};
-        }
-        std::erase_if(
-            batch, [&](const Message& message) { return starts.contains(partition_of(*message)); });
-        rewinds_ += starts.size();
     }
     next_loss_check_ = Clock::now() + loss_check_interval;
 }
@@ -319,10 +322,10 @@ bool Consumer::State::process_single(const Message& message) {
         pauses_.erase(partition_of(*message));
         return true;
     }
-    if (outcome == Outcome::record_failed && options_.on_failure == OnFailure::dead_letter) {
+    if (outcome == Outcome::record_failed && options_.on_failure != OnFailure::block) {
         const unsigned attempts = 1 + failures_of(message);
         if ((!error.retry || attempts >= options_.max_attempts) &&
-            send_dead_letter(message, error.detail)) {
+            put_aside(message, error.detail)) {
             pauses_.erase(partition_of(*message));
             return true;
         }
@@ -344,90 +347,114 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
     }
     bool in_effect = false; // only then a failure may be the record's
     try {
-        const auto done = act(batch, in_effect);
-        if (done) {
-            return Outcome::committed;
+        std::vector<Record> records;
+        for (const Message& message : batch) {
+            records.push_back(to_record(*message));
         }
-        error = done.error();
-    } catch (const pqxx::in_doubt_error& failure) {
-        // The ids tell at the next attempt whether it was committed.
-        error = {.detail = failure.what(), .retry = true};
-        in_effect = false;
+        std::vector<Verdict> verdicts;
+        store_->transact([&] {
+            verdicts = enter(batch, records);
+            for (std::size_t i = 0; i < batch.size(); ++i) {
+                if (verdicts[i] != Verdict::fresh) {
+                    continue;
+                }
+                in_effect = true;
+                if (const auto done = handle(records[i]); !done) {
+                    error.retry = done.error().retry;
+                    throw std::runtime_error(done.error().detail);
+                }
+            }
+        });
+        tracker_->confirm(batch);
+        count(verdicts);
+        return Outcome::committed;
     } catch (const std::exception& failure) {
-        error = {.detail = failure.what(), .retry = true};
+        error.detail = failure.what();
+    } catch (...) {
+        error.detail = "the handler threw something that is not a std::exception";
     }
-    if (in_effect && !database_.is_to_blame()) {
+    if (in_effect && !store_->is_to_blame()) {
         ++failures_;
         return Outcome::record_failed;
     }
-    database_.close();
+    // After an unanswered commit, the ids tell the next attempt what has happened.
+    store_->close();
+    next_loss_check_ = {};
     return Outcome::database_failed;
 }
 
-std::expected<void, HandlerError> Consumer::State::act(std::span<const Message> batch,
-                                                       bool& in_effect) {
-    std::vector<Record> records;
-    for (const Message& message : batch) {
-        records.push_back(to_record(*message));
-    }
-    pqxx::work work(database_.connection());
-    const auto [is_new, before] = ledger_.enter(work, batch, records);
-    watch_->require_no_loss(batch, before);
-    in_effect = true;
-    std::uint64_t handled = 0;
+std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
+                                            const std::vector<Record>& records) {
+    constexpr const char* doubt =
+        "the inbox cannot know whether the record was processed: run `concordat inbox settle`";
+    std::vector<Verdict> verdicts = tracker_->enter(batch, records);
     for (std::size_t i = 0; i < batch.size(); ++i) {
-        if (!is_new[i]) {
+        if (verdicts.at(i) != Verdict::unknown) {
             continue;
         }
-        database_.forget_errors();
-        if (auto done = handle(work, records[i]); !done) {
-            return done;
+        if (options_.strict) {
+            throw std::runtime_error(doubt);
         }
-        ++handled;
+        const Partition partition = partition_of(*batch[i]);
+        if (warned_of_unknown_.insert(partition).second) {
+            warn(options_, partition,
+                 fmt::format("skipping offset {}, but {}", batch[i]->offset, doubt));
+        }
     }
-    work.commit();
-    watch_->store(batch, before);
-    handled_ += handled;
-    duplicates_ += batch.size() - handled;
-    ++batches_;
-    return {};
+    return verdicts;
 }
 
-std::expected<void, HandlerError> Consumer::State::handle(pqxx::work& work, const Record& record) {
+void Consumer::State::count(const std::vector<Verdict>& verdicts) {
+    const auto number = [&](Verdict verdict) {
+        return static_cast<std::uint64_t>(std::ranges::count(verdicts, verdict));
+    };
+    handled_ += number(Verdict::fresh);
+    duplicates_ += number(Verdict::repeat);
+    unknown_ += number(Verdict::unknown);
+    ++batches_;
+}
+
+std::expected<void, HandlerError> Consumer::State::handle(const Record& record) {
     const std::string name = tracing::is_on() ? "process " + std::string(record.topic) : "";
     tracing::Span span(name, tracing::Kind::consumer, tracing::read_headers(record.headers));
     span.set("messaging.system", "kafka");
     span.set("messaging.destination.name", record.topic);
     span.set("messaging.message.id", record.message_id);
     const tracing::Scope scope(span);
-    auto done = handler_(work, record);
+    auto done = store_->handle(record);
     if (!done) {
         span.fail(done.error().detail);
     }
     return done;
 }
 
-bool Consumer::State::send_dead_letter(const Message& message, const std::string& reason) {
-    if (const auto sent = dead_letter_.send(*message, reason); !sent) {
-        tell(Event::Kind::trouble, fmt::format("dead-letter topic: {}", sent.error()));
-        return false;
+bool Consumer::State::put_aside(const Message& message, const std::string& reason) {
+    const bool parks = options_.on_failure == OnFailure::park;
+    if (!parks) {
+        if (const auto sent = dead_letter_.send(*message, reason); !sent) {
+            tell(Event::Kind::trouble, fmt::format("dead-letter topic: {}", sent.error()));
+            return false;
+        }
     }
     try {
-        // The id goes in as well: a second copy of a dead record is not handled behind its back.
-        pqxx::work work(database_.connection());
-        const auto before = ledger_.enter(work, {&message, 1}, {to_record(*message)}).before;
-        watch_->require_no_loss({&message, 1}, before);
-        work.commit();
-        watch_->store({&message, 1}, before);
+        store_->transact([&] {
+            if (parks) {
+                tracker_->park(message, reason);
+            } else { // so that the consumer skips a second copy
+                tracker_->enter_dead_letter(message);
+            }
+        });
+        tracker_->confirm({&message, 1});
     } catch (const std::exception& failure) {
-        database_.close();
+        store_->close();
         tell(Event::Kind::trouble, failure.what());
         return false;
     }
-    ++dead_lettered_;
+    ++(parks ? parked_ : dead_lettered_);
     const auto [topic, partition] = partition_of(*message);
     tell(Event::Kind::dead_lettered,
-         fmt::format("{}[{}] offset {}: {}", topic, partition, message->offset, reason));
+         fmt::format("{}[{}] offset {}{}: {}", topic, partition, message->offset,
+                     parks ? " is parked" : "", reason));
     return true;
 }
 
@@ -448,7 +475,8 @@ void Consumer::State::fail(const Message& message, const std::string& detail, Ou
                      message->offset, wait.count(), detail));
 }
 
-std::expected<std::unique_ptr<Consumer>, Error> Consumer::create(Options options, Handler handler) {
+std::expected<std::unique_ptr<Consumer>, Error>
+ConsumerFactory::create(Options options, const MakeStore& make_store) {
     const auto refuse = [](std::string detail) {
         return std::unexpected(Error{.detail = std::move(detail)});
     };
@@ -471,8 +499,8 @@ std::expected<std::unique_ptr<Consumer>, Error> Consumer::create(Options options
         (options.dead_letter_topic.empty() || options.max_attempts < 1)) {
         return refuse("dead_letter needs dead_letter_topic and max_attempts");
     }
-    if (!handler) {
-        return refuse("a handler is needed");
+    if (options.on_failure == OnFailure::park && options.max_attempts < 1) {
+        return refuse("park needs max_attempts");
     }
     if (!options.on_event) {
         options.on_event = [consumer = options.consumer](const Event& event) {
@@ -480,7 +508,7 @@ std::expected<std::unique_ptr<Consumer>, Error> Consumer::create(Options options
         };
     }
     return std::unique_ptr<Consumer>(
-        new Consumer(std::make_unique<State>(std::move(options), std::move(handler))));
+        new Consumer(std::make_unique<Consumer::State>(std::move(options), make_store)));
 }
 
 Consumer::Consumer(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -505,7 +533,9 @@ std::string Consumer::metrics() const {
                   {{"handled", now.handled},
                    {"duplicate", now.duplicates},
                    {"failed", now.failures},
-                   {"dead_lettered", now.dead_lettered}});
+                   {"dead_lettered", now.dead_lettered},
+                   {"parked", now.parked},
+                   {"unknown", now.unknown}});
     text.counter("concordat_inbox_batches_total", "Transactions that have committed.", now.batches);
     text.counter("concordat_inbox_rewinds_total",
                  "Partitions that were read again because the database had lost commits.",

@@ -53,6 +53,11 @@ std::string describe(const rd_kafka_topic_partition_list_t* partitions) {
     return out;
 }
 
+GroupOffset offset_in(const rd_kafka_topic_partition_t& entry) {
+    const std::string_view metadata(static_cast<const char*>(entry.metadata), entry.metadata_size);
+    return {.offset = entry.offset, .metadata = std::string(metadata)};
+}
+
 void discard_error(rd_kafka_error_t* error) {
     if (error != nullptr) {
         rd_kafka_error_destroy(error);
@@ -239,7 +244,7 @@ void KafkaSource::confirm(rd_kafka_t*, rd_kafka_resp_err_t code,
     for (const auto& entry : entries_of(offsets)) {
         const auto stored = uncommitted.find({entry.topic, entry.partition});
         if (entry.err == RD_KAFKA_RESP_ERR_NO_ERROR && stored != uncommitted.end() &&
-            stored->second.offset == entry.offset) {
+            stored->second == offset_in(entry)) {
             uncommitted.erase(stored);
         }
     }
@@ -260,10 +265,9 @@ std::map<Partition, GroupOffset> KafkaSource::committed(const std::set<Partition
                 fmt::format("cannot read the group's offset: {}", rd_kafka_err2str(error)));
             continue;
         }
-        const std::string_view metadata(static_cast<const char*>(entry.metadata),
-                                        entry.metadata_size);
-        offsets[{entry.topic, entry.partition}] = {.offset = entry.offset,
-                                                   .metadata = std::string(metadata)};
+        const Partition partition(entry.topic, entry.partition);
+        const auto stored = uncommitted_.find(partition);
+        offsets[partition] = stored != uncommitted_.end() ? stored->second : offset_in(entry);
     }
     return offsets;
 }

@@ -47,6 +47,7 @@ public:
     // Everything before this offset is done.
     void store(const Partition& partition, GroupOffset next);
     // Asks the brokers for the group's offsets. Partitions without an answer are left out.
+    // A stored offset counts as committed.
     [[nodiscard]] std::map<Partition, GroupOffset> committed(const std::set<Partition>& partitions);
     // Asks the brokers for the first offset that they still have.
     [[nodiscard]] std::expected<std::int64_t, std::string>

@@ -47,15 +47,6 @@ std::int64_t creation_time_ms(const rd_kafka_message_t& message) {
     return usable ? time : 0;
 }
 
-std::string digest_of(std::string_view text) {
-    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-    unsigned length = 0;
-    if (EVP_Digest(text.data(), text.size(), digest.data(), &length, EVP_sha256(), nullptr) != 1) {
-        throw std::runtime_error("SHA-256 is not to be had");
-    }
-    return wire::to_hex(std::string_view(reinterpret_cast<const char*>(digest.data()), length));
-}
-
 // The table takes text of 1 to 200 bytes in the database's encoding. An id that may be none is told
 // from others by its digest.
 std::string as_text(std::string_view id) {
@@ -74,7 +65,59 @@ std::optional<std::string_view> given_id(const Record& record) {
     return std::nullopt;
 }
 
+// Reads a big-endian number that is not negative.
+std::optional<std::int64_t> number_of(std::string_view bytes, std::size_t size) {
+    if (bytes.size() != size || static_cast<unsigned char>(bytes.front()) >= 0x80) {
+        return std::nullopt;
+    }
+    std::int64_t number = 0;
+    for (const char byte : bytes) {
+        number = (number * 256) + static_cast<unsigned char>(byte);
+    }
+    return number;
+}
+
+bool is_topic_name(std::string_view name) {
+    constexpr std::string_view allowed =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    return name.size() <= 249 && name != "." && name != ".." &&
+           name.find_first_not_of(allowed) == std::string_view::npos;
+}
+
+// Spring Kafka appends these headers at each hop, so the first ones count.
+Origin origin_of(const Record& record) {
+    const auto first = [&](std::string_view name, std::string_view other) {
+        return record.header(name).value_or(record.header(other).value_or(""));
+    };
+    const std::string_view topic = first("kafka_original-topic", "kafka_dlt-original-topic");
+    return {.topic = is_topic_name(topic) ? topic : "",
+            .partition =
+                number_of(first("kafka_original-partition", "kafka_dlt-original-partition"), 4),
+            .offset = number_of(first("kafka_original-offset", "kafka_dlt-original-offset"), 8),
+            .time_ms =
+                number_of(first("kafka_original-timestamp", "kafka_dlt-original-timestamp"), 8)};
+}
+
 } // namespace
+
+std::string digest_of(std::string_view text) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    unsigned length = 0;
+    if (EVP_Digest(text.data(), text.size(), digest.data(), &length, EVP_sha256(), nullptr) != 1) {
+        throw std::runtime_error("SHA-256 is not to be had");
+    }
+    return wire::to_hex(std::string_view(reinterpret_cast<const char*>(digest.data()), length));
+}
+
+Arrival arrival_of(const rd_kafka_message_t& message, const Record& record) {
+    return {.partition = partition_of(message),
+            .offset = record.offset,
+            .time_ms = stamp_of(message),
+            .created_ms = record.timestamp_ms,
+            .id = given_id(record).value_or(""),
+            .source = record.header(outbox::cloudevents_source_header).value_or(""),
+            .origin = origin_of(record)};
+}
 
 Partition partition_of(const rd_kafka_message_t& message) {
     return {rd_kafka_topic_name(message.rkt), message.partition};

@@ -13,7 +13,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace concordat::inbox {
@@ -30,10 +32,35 @@ using Partition = std::pair<std::string, std::int32_t>;
 struct GroupOffset {
     std::int64_t offset = 0; // negative: the group has none
     std::string metadata{};
+
+    bool operator==(const GroupOffset&) const = default;
+};
+
+// Where a record of a retry topic came from. A missing or malformed part is empty.
+struct Origin {
+    std::string_view topic{};
+    std::optional<std::int64_t> partition{};
+    std::optional<std::int64_t> offset{};
+    std::optional<std::int64_t> time_ms{};
+};
+
+// The arguments of concordat_receive(). The views point into the message; an empty one is NULL.
+struct Arrival {
+    Partition partition;
+    std::int64_t offset = 0;
+    std::int64_t time_ms = 0;
+    std::int64_t created_ms = 0;
+    std::string_view id;
+    std::string_view source;
+    Origin origin;
+    std::string_view legacy_id{};
 };
 
 [[nodiscard]] Partition partition_of(const rd_kafka_message_t& message);
 [[nodiscard]] Record to_record(const rd_kafka_message_t& message);
+[[nodiscard]] Arrival arrival_of(const rd_kafka_message_t& message, const Record& record);
+// SHA-256 in hexadecimal digits.
+[[nodiscard]] std::string digest_of(std::string_view text);
 // The day under which the record's id is kept, counted from 1970-01-01; 0 without a creation time.
 [[nodiscard]] std::int32_t day_of(const rd_kafka_message_t& message);
 // The record's own time stamp, of whichever kind, in milliseconds since 1970; 0: none.

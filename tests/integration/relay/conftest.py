@@ -116,6 +116,10 @@ class Outbox:
         self.execute("CREATE TABLE effect (consumer text, message_id text, topic text, part int, off bigint, key text, "
                      "value text, at timestamptz DEFAULT clock_timestamp(), n bigserial)")
 
+    def set_inbox_functions(self, direction):
+        """After "down", a consumer works as 0.5.0 did."""
+        self.execute((MIGRATIONS / f"000027_inbox.{direction}.sql").read_text(encoding="utf-8"))
+
     def records(self, *topics):
         return records(self.kafka.bootstrap, *(f"outbox.event.{topic}" for topic in topics))
 

@@ -25,10 +25,10 @@ CURSOR = "participant-sdk/relay/postgres/read_cursor.cpp"
 LEASES = "participant-sdk/relay/engine/lease_keeper.cpp"
 ENVELOPE = "participant-sdk/relay/kafka/envelope.cpp"
 OUTBOX = "participant-sdk/src/outbox/outbox.cpp"
-LEDGER = "participant-sdk/src/inbox/ledger.cpp"
+LEDGER = "participant-sdk/src/inbox/postgres/legacy/ledger.cpp"
 RECORD = "participant-sdk/src/inbox/record.cpp"
 SOURCE = "participant-sdk/src/inbox/kafka_source.cpp"
-EFFECTS = "participant-sdk/src/inbox/database.cpp"
+EFFECTS = "participant-sdk/src/inbox/postgres/database.cpp"
 TABLES = "migrations/participant/000002_outbox.up.sql"
 PAGES = "migrations/participant/000006_outbox_keeps_its_pages.up.sql"
 DEAD_ROWS = "migrations/participant/000005_dead_row_ids.up.sql"
@@ -169,14 +169,15 @@ REMOVALS = (
               '        headers.emplace_back("id", fmt::format("{}-{}", format_uuid(row.event_id), born));'),),
             "test_failures.py::test_crash_between_acknowledgement_and_delete_repeats_with_the_same_id"),
     Removal("O7c", "the inbox skips ids that it knows",
-            ((LEDGER, ".is_new = std::move(is_new)", ".is_new = std::vector<bool>(batch.size(), true)"),),
+            (("participant-sdk/src/inbox/inbox.cpp", "if (verdicts[i] != Verdict::fresh) {", "if (false) {"),),
             "test_failures.py::test_crash_between_acknowledgement_and_delete_repeats_with_the_same_id", "inbox_worker"),
     Removal("O7d", "offsets stored after the database commit only",
             ((SOURCE, '{"enable.auto.offset.store", "false"}', '{"enable.auto.offset.store", "true"}'),
              (SOURCE, '{"enable.auto.commit", "false"}', '{"enable.auto.commit", "true"}')),
             "test_inbox.py::test_consumer_killed_while_the_database_is_away_loses_nothing", "inbox_worker"),
     Removal("O7e", "effects on disk before their offset is stored",
-            ((EFFECTS, "exec(postgres::sql_durable_commits)", 'exec("SELECT 1")'),),
+            ((EFFECTS, "exec(postgres::sql_durable_commits)", 'exec("SELECT 1")'),
+             ("migrations/participant/000027_inbox.up.sql", "current_setting('synchronous_commit') = 'off'", "false")),
             "test_database_crash.py::test_effects_survive_a_crash_where_commits_do_not_wait_for_the_disk", "inbox_worker"),
     Removal("O7f", "a pause ends with the assignment",
             ((SOURCE, "        if (paused_.contains(partition)) {", "        if (false && paused_.contains(partition)) {"),),
@@ -197,10 +198,10 @@ REMOVALS = (
             ((LEDGER, "if (stamp_of(*batch[i]) > position->second.time_ms) {", "if (false) {"),),
             "test_inbox_memory.py::test_topic_that_is_made_again_is_another_one", "inbox_worker"),
     Removal("O7l", "an id is one of its source",
-            ((RECORD, 'record.header(outbox::cloudevents_source_header).value_or("")', '""'),),
+            ((RECORD, '.source = record.header(outbox::cloudevents_source_header).value_or("")', '.source = ""'),),
             "test_inbox_memory.py::test_ids_are_those_of_their_source_and_topic", "inbox_worker"),
     Removal("O7m", "no position moves past commits that the database has lost",
-            (("participant-sdk/src/inbox/inbox.cpp", "    watch_->require_no_loss(batch, before);\n", ""),),
+            (("participant-sdk/src/inbox/cursors.cpp", "cursor->second.next.metadata", '""'),),
             "test_inbox_restore.py::test_failover_under_a_running_consumer", "inbox_worker"),
     Removal("O8", "no transaction open while records are on their way",
             ((CONNECTOR, "        const auto listening =",

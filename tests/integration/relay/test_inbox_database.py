@@ -51,14 +51,14 @@ def test_no_record_is_buried_for_a_fault_of_the_database(effects, handler):
         wait_until(lambda: effects.execute("SELECT value FROM effect") == [("next",)], worker.log)
         counts = worker.terminate()
     assert worker.log().count("retrying") == len(FAULTS_OF_THE_DATABASE)
-    assert counts == {"handled": 1, "duplicates": 0, "failures": 1, "dead_lettered": 1, "rewinds": 0}
+    assert counts == {"handled": 1, "duplicates": 0, "failures": 1, "dead_lettered": 1, "rewinds": 0, "parked": 0, "unknown": 0}
 
 
 def test_missing_tables_are_told_to_whoever_takes_no_events(effects):
     """A new database, and a program without `on_event`: it says how the tables are made, once, and works with them."""
     topic = effects.topic()
-    effects.execute("DROP TABLE concordat_inbox, concordat_inbox_position; DROP FUNCTION concordat_inbox_maintain(interval); "
-                    "DROP TABLE IF EXISTS concordat_schema_version")
+    effects.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+    effects.make_effect_table()
     with effects.worker(topic, "--takes-no-events") as worker:
         told = f"inbox_trouble: worker-{effects.number}: concordat_inbox is missing"
         wait_until(lambda: told in worker.log(), worker.log)
@@ -112,7 +112,8 @@ def test_consumer_that_may_not_make_partitions_says_so_when_they_are_missing(eff
     try:
         with Worker(effects.folder, effects.kafka.bootstrap, url, f"outbox.event.{topic}") as worker:
             wait_until(lambda: "assigned" in worker.log(), worker.log)
-            assert "trouble" not in worker.log()
+            [warning] = re.findall("trouble .*", worker.log())
+            assert "lacks rights on the tables of migration 000026" in warning
         for name, in partitions(effects)[2:]:
             effects.execute(f"DROP TABLE {name}")
         with Worker(effects.folder, effects.kafka.bootstrap, url, f"outbox.event.{topic}") as worker:

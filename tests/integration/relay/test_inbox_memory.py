@@ -14,10 +14,12 @@ RELEASED = ("INSERT INTO concordat_inbox (day, consumer, message_id) VALUES ((no
             "ON CONFLICT DO NOTHING RETURNING 1")
 
 
-@pytest.fixture
-def effects(outbox):
+@pytest.fixture(params=["functions", "legacy"])
+def effects(outbox, request):
     """The outbox with the table that inbox_worker writes to."""
     outbox.make_effect_table()
+    if request.param == "legacy":
+        outbox.set_inbox_functions("down")
     return outbox
 
 
@@ -97,6 +99,18 @@ def test_replicas_of_a_released_version_work_beside_new_ones(effects):
     assert effects.execute(RELEASED, (consumer, "2")) == []
 
 
+@pytest.mark.parametrize("effects", ["legacy"], indirect=True)
+def test_strict_consumer_waits_for_the_migration(effects):
+    topic = effects.topic(partitions=1)
+    send(effects, topic, "one")
+    with effects.worker(topic, "--strict") as worker:
+        wait_until(lambda: "retrying" in worker.log(), worker.log)
+        assert "migration 000027" in worker.log() and not acted_on(effects)
+        effects.set_inbox_functions("up")
+        wait_until(lambda: acted_on(effects) == ["one"], worker.log)
+
+
+@pytest.mark.parametrize("effects", ["legacy"], indirect=True)
 def test_inbox_works_in_a_database_without_positions(effects):
     """The tables of a released version do, as long as nobody has made newer ones; the consumer says what it goes without."""
     down = next(path for path in MIGRATIONS.glob("000010_*.down.sql"))

@@ -5,7 +5,7 @@ from relay_process import probe
 from stack import SOURCE, wait_until
 from test_inbox_memory import acted_on, make_again, send
 
-TABLES = ("effect", "concordat_inbox", "concordat_inbox_position")
+TABLES = ("effect", *(f"concordat_inbox{end}" for end in ("", "_position", "_id", "_cursor", "_legacy")))
 PAGE = (SOURCE / "docs/operating/restore.md").read_text(encoding="utf-8").split("## A consumer's database")[1]
 POSITIONS = PAGE.split("```sql")[1].split("```")[0]
 
@@ -45,9 +45,24 @@ class Shipping:
             return worker.terminate()["rewinds"], worker.log()
 
 
-@pytest.fixture
-def shipping(outbox):
+@pytest.fixture(params=["functions", "legacy"])
+def shipping(outbox, request):
+    if request.param == "legacy":
+        outbox.set_inbox_functions("down")
     return Shipping(outbox)
+
+
+@pytest.mark.parametrize("shipping", ["legacy"], indirect=True)
+def test_restores_across_the_migration(shipping):
+    """First Kafka has a checkpoint of 0.5.0. Then it has a newer one, and the backup has the old schema."""
+    shipping.run("0", "0")
+    shipping.back_up()
+    shipping.run("1", "01")
+    for direction, expected in (("up", "012"), ("down", "0123")):
+        shipping.restore()
+        shipping.outbox.set_inbox_functions(direction)
+        rewinds, log = shipping.run(expected[-1], expected)
+        assert rewinds >= 1 and ("migration 000027" in log) == (direction == "down")
 
 
 def test_restored_database_gets_what_kafka_still_has(shipping):

@@ -59,8 +59,11 @@ def test_each_event_takes_effect_once_whatever_the_settings(effects):
                            "WHERE day BETWEEN (at AT TIME ZONE 'UTC')::date - 1 AND (at AT TIME ZONE 'UTC')::date") == [(turn,)]
 
 
-def test_message_is_a_repeat_only_if_its_id_is_there(effects):
+@pytest.mark.parametrize("is_legacy", [False, True])
+def test_message_is_a_repeat_only_if_its_id_is_there(effects, is_legacy):
     """A trigger that keeps the inbox's rows out keeps the messages waiting; it does not make them disappear."""
+    if is_legacy:
+        effects.set_inbox_functions("down")
     topic = effects.topic(partitions=1)
     effects.execute("CREATE FUNCTION keep_out() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
     effects.execute("CREATE TRIGGER keep_out BEFORE INSERT ON concordat_inbox FOR EACH ROW EXECUTE FUNCTION keep_out()")

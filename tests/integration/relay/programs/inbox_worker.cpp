@@ -2,7 +2,7 @@
 //
 //   inbox_worker --bootstrap B --url URL --topic T... [--consumer NAME] [--fail-value V]
 //                [--fail-times N] [--no-retry] [--dead-letter TOPIC] [--attempts N] [--batch N]
-//                [--retry-ms MS] [--catch] [--password-file FILE]
+//                [--retry-ms MS] [--catch] [--password-file FILE] [--park] [--strict] [--swallow]
 //                [--takes-no-events] [--instance ID] [--group NAME] [--property NAME=VALUE]...
 //
 // A record whose value is V fails N times (with an exception, after it has written its effect) and
@@ -37,6 +37,7 @@ struct Plan {
     int fail_times = 0;
     bool no_retry = false;
     bool catches = false;
+    bool swallows = false; // the errors of the database
 };
 
 class Effect {
@@ -50,6 +51,9 @@ public:
         try {
             write(work, record, value);
         } catch (const std::exception& error) {
+            if (plan_.swallows) {
+                return {};
+            }
             if (!plan_.catches) {
                 throw;
             }
@@ -102,9 +106,18 @@ std::map<std::string, std::string> by_name(const std::vector<std::string>& prope
 
 void print_counts(const concordat::inbox::Statistics& counts) {
     fmt::print("{{\"handled\":{},\"duplicates\":{},\"failures\":{},\"dead_lettered\":{},"
-               "\"rewinds\":{}}}\n",
+               "\"rewinds\":{},\"parked\":{},\"unknown\":{}}}\n",
                counts.handled, counts.duplicates, counts.failures, counts.dead_lettered,
-               counts.rewinds);
+               counts.rewinds, counts.parked, counts.unknown);
+}
+
+void add_plan(CLI::App& app, Plan& plan) {
+    app.add_option("--fail-value", plan.fail_value);
+    app.add_option("--fail-prefix", plan.fail_prefix);
+    app.add_option("--fail-times", plan.fail_times);
+    app.add_flag("--no-retry", plan.no_retry);
+    app.add_flag("--catch", plan.catches);
+    app.add_flag("--swallow", plan.swallows);
 }
 
 } // namespace
@@ -121,11 +134,10 @@ int main(int argc, char** argv) {
     app.add_option("--url", options.conninfo)->required();
     app.add_option("--topic", options.topics)->required();
     app.add_option("--consumer", options.consumer);
-    app.add_option("--fail-value", plan.fail_value);
-    app.add_option("--fail-prefix", plan.fail_prefix);
-    app.add_option("--fail-times", plan.fail_times);
-    app.add_flag("--no-retry", plan.no_retry);
-    app.add_flag("--catch", plan.catches);
+    add_plan(app, plan);
+    app.add_flag("--strict", options.strict);
+    app.add_flag_callback("--park",
+                          [&] { options.on_failure = concordat::inbox::OnFailure::park; });
     app.add_option("--password-file", options.password_file);
     app.add_flag_callback("--takes-no-events", [&] { options.on_event = nullptr; });
     std::string instance;

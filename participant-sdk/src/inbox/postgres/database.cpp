@@ -1,4 +1,4 @@
-#include "participant-sdk/src/inbox/database.hpp"
+#include "participant-sdk/src/inbox/postgres/database.hpp"
 
 #include "participant-sdk/src/postgres/connection_string.hpp"
 #include "participant-sdk/src/postgres/durable_commits.hpp"
@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <stdexcept>
 #include <string_view>
 
 namespace concordat::inbox {
@@ -27,7 +28,8 @@ constexpr std::array<std::string_view, 7> faults_of_the_database{"08", "40",    
 int note_error(PGEventId event, void* information, void* last_error) {
     if (event == PGEVT_RESULTCREATE) {
         const PGresult* const result = static_cast<const PGEventResultCreate*>(information)->result;
-        if (const char* const state = PQresultErrorField(result, PG_DIAG_SQLSTATE)) {
+        const char* const state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+        if (state != nullptr && std::string_view(state) != "25P02") { // follows an earlier error
             *static_cast<std::string*>(last_error) = state;
         }
     }
@@ -79,6 +81,25 @@ std::expected<void, std::string> Database::open() {
     }
     session_ = std::move(session);
     return {};
+}
+
+void Database::transact(const std::function<void()>& work) {
+    transaction_ = std::make_unique<pqxx::work>(connection());
+    try {
+        work();
+        transaction_->commit();
+    } catch (...) {
+        transaction_.reset();
+        throw;
+    }
+    transaction_.reset();
+}
+
+void Database::require_no_failure() const {
+    if (PQtransactionStatus(session_->handle.get()) == PQTRANS_INERROR) {
+        throw std::runtime_error("the handler ignored a failed statement, with SQLSTATE " +
+                                 session_->last_error);
+    }
 }
 
 bool Database::is_to_blame() const noexcept {

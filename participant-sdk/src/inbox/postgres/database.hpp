@@ -12,8 +12,10 @@
 #include <concordat/inbox.hpp>
 
 #include <libpq-fe.h>
+#include <pqxx/pqxx>
 
 #include <expected>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -30,6 +32,13 @@ public:
     // Only after open().
     [[nodiscard]] pqxx::connection_base& connection() { return session_->view->connection(); }
 
+    // Commits unless `work` throws. Throws as libpqxx does.
+    void transact(const std::function<void()>& work);
+    // Only within transact().
+    [[nodiscard]] pqxx::work& transaction() const { return *transaction_; }
+    // Throws if a statement has aborted the transaction: its COMMIT would roll back silently.
+    void require_no_failure() const;
+
     void forget_errors() noexcept { session_->last_error.clear(); }
     // The session is lost, or its last error was one that another attempt may not meet.
     [[nodiscard]] bool is_to_blame() const noexcept;
@@ -43,6 +52,7 @@ private:
 
     const Options& options_;
     std::unique_ptr<Session> session_;
+    std::unique_ptr<pqxx::work> transaction_;
 };
 
 } // namespace concordat::inbox

@@ -1,5 +1,7 @@
-#include "participant-sdk/src/inbox/ledger.hpp"
+#include "participant-sdk/src/inbox/postgres/legacy/ledger.hpp"
 
+#include "participant-sdk/src/inbox/postgres/array.hpp"
+#include "participant-sdk/src/inbox/postgres/skipped.hpp"
 #include "participant-sdk/src/postgres/missing_rights.hpp"
 
 #include <fmt/format.h>
@@ -71,46 +73,12 @@ constexpr const char* sql_find_forgotten_days =
     "WHERE day > 0 AND (date < today - make_interval(hours => $2) OR (date < today AND "
     "to_regclass('concordat_inbox_' || to_char(date, 'YYYYMMDD')) IS NULL))";
 
-constexpr const char* sql_count_repeats =
-    "UPDATE concordat_inbox_position p SET skipped = p.skipped + r.count "
-    "FROM unnest($2::text[], $3::integer[], $4::bigint[]) AS r (topic, partition, count) "
-    "WHERE p.consumer = $1 AND p.topic = r.topic AND p.partition = r.partition";
-
 constexpr const char* rights_on_positions =
     "{concordat_inbox_position,concordat_inbox_position,concordat_inbox_position}";
 
 constexpr const char* sql_may_write_identities =
     "SELECT has_column_privilege('concordat_inbox', 'identity', 'SELECT') "
     "AND has_column_privilege('concordat_inbox', 'identity', 'INSERT')";
-
-// A PostgreSQL array literal.
-class Array {
-public:
-    void add(std::string_view text) {
-        begin_element();
-        text_ += '"';
-        for (const char c : text) {
-            if (c == '"' || c == '\\') {
-                text_ += '\\';
-            }
-            text_ += c;
-        }
-        text_ += '"';
-    }
-    void add(std::int64_t number) {
-        begin_element();
-        text_ += std::to_string(number);
-    }
-    [[nodiscard]] std::string text() const { return text_ + "}"; }
-
-private:
-    void begin_element() {
-        if (text_.size() > 1) {
-            text_ += ',';
-        }
-    }
-    std::string text_ = "{";
-};
 
 } // namespace
 
@@ -294,19 +262,7 @@ void Ledger::count_repeats(pqxx::work& work, std::span<const Message> batch,
             ++repeats[partition_of(*batch[i])];
         }
     }
-    if (repeats.empty()) {
-        return;
-    }
-    Array topics;
-    Array partitions;
-    Array counts;
-    for (const auto& [partition, count] : repeats) {
-        topics.add(partition.first);
-        partitions.add(partition.second);
-        counts.add(count);
-    }
-    work.exec_params(sql_count_repeats, options_.consumer, topics.text(), partitions.text(),
-                     counts.text());
+    add_skipped(work, options_.consumer, repeats);
 }
 
 } // namespace concordat::inbox

@@ -16,7 +16,6 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <string_view>
 
 namespace concordat::inbox {
 
@@ -44,7 +43,6 @@ private:
                                                      std::int64_t offset,
                                                      const std::optional<Progress>& position);
     void store_checkpoint(const Partition& partition);
-    void report(const Partition& partition, std::string_view text) const;
 
     const Options& options_;
     KafkaSource& source_;

@@ -3,16 +3,17 @@
 // Threading: that of the connection. Errors: throws as libpqxx does.
 #pragma once
 
+#include "participant-sdk/src/inbox/store.hpp"
+
 #include <pqxx/pqxx>
 
 #include <chrono>
-#include <string>
 
 namespace concordat::inbox {
 
-// Makes those of the coming days and drops the old ones, if the role owns them. What is wrong, in
-// words: that there is none for tomorrow, whoever was to make it. Ids go to the default one then.
-[[nodiscard]] std::string look_after_partitions(pqxx::connection_base& connection,
+// If the role owns the tables, expires one slice of old ids. After the last slice it makes the
+// partitions of the coming days, and drops the old ones. Complains if tomorrow has none.
+[[nodiscard]] Maintenance look_after_partitions(pqxx::connection_base& connection,
                                                 std::chrono::hours keep);
 
 } // namespace concordat::inbox

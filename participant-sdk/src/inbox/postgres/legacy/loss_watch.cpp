@@ -1,6 +1,6 @@
-#include "participant-sdk/src/inbox/loss_watch.hpp"
+#include "participant-sdk/src/inbox/postgres/legacy/loss_watch.hpp"
 
-#include <fmt/format.h>
+#include "participant-sdk/src/inbox/warnings.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -41,6 +41,12 @@ void LossWatch::load(const Positions& positions) {
         const auto position = position_of(partition, positions);
         if (const auto checkpoint = from_metadata(committed, options_.consumer)) {
             checkpoints_[partition] = *checkpoint;
+        } else if (const auto lowest = lowest_offset_in(committed, options_.consumer)) {
+            // The database may be a backup from before the migration.
+            checkpoints_[partition] = {
+                .first_offset = *lowest,
+                .reached = {.newest_ms = position.value_or(Progress{}).newest_ms,
+                            .next_offset = committed.offset}};
         } else if (position && committed.offset >= 0) {
             adopt(partition, committed.offset, *position);
         }
@@ -50,11 +56,7 @@ void LossWatch::load(const Positions& positions) {
 // Takes over an offset that an operator, another library or an earlier version has committed.
 void LossWatch::adopt(const Partition& partition, std::int64_t offset, const Progress& position) {
     if (offset > position.next_offset) {
-        report(partition,
-               fmt::format(
-                   "skipping offsets {0} to {1}, because another program or version set the "
-                   "group's offset. To process them, stop the group and reset its offset to {0}",
-                   position.next_offset, offset - 1));
+        warn_of_skip(options_, partition, position.next_offset, offset);
         return;
     }
     checkpoints_[partition] = {.first_offset = offset,
@@ -64,21 +66,12 @@ void LossWatch::adopt(const Partition& partition, std::int64_t offset, const Pro
 
 std::optional<std::int64_t> LossWatch::rewind(const Partition& partition, std::int64_t offset,
                                               const std::optional<Progress>& position) {
-    // After a seek to a deleted record, auto.offset.reset could skip the records that remain.
-    const auto earliest = source_.earliest_offset(partition);
-    if (!earliest) {
-        report(partition, "the database has lost commits; waiting for Kafka: " + earliest.error());
+    Checkpoint& checkpoint = checkpoints_.at(partition);
+    const auto start = find_start(options_, source_, partition, lost_commits,
+                                  checkpoint.reached.next_offset, offset);
+    if (!start) {
         return std::nullopt;
     }
-    Checkpoint& checkpoint = checkpoints_.at(partition);
-    const std::int64_t start = std::max(offset, *earliest);
-    std::string text = fmt::format("the database has lost commits: going back from offset {} to {}",
-                                   checkpoint.reached.next_offset, start);
-    if (start > offset) {
-        text += fmt::format(". Kafka has deleted offsets {} to {}: repair their effects by hand",
-                            offset, start - 1);
-    }
-    report(partition, text);
     if (!position) {
         checkpoints_.erase(partition);
         return start;
@@ -140,12 +133,6 @@ void LossWatch::store_checkpoint(const Partition& partition) {
     const Checkpoint& checkpoint = checkpoints_.at(partition);
     source_.store(partition, {.offset = checkpoint.reached.next_offset,
                               .metadata = to_metadata(checkpoint, options_.consumer)});
-}
-
-void LossWatch::report(const Partition& partition, std::string_view text) const {
-    options_.on_event(
-        {.kind = Event::Kind::trouble,
-         .detail = fmt::format("{}[{}]: {}", partition.first, partition.second, text)});
 }
 
 } // namespace concordat::inbox

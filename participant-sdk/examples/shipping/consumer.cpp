@@ -1,0 +1,43 @@
+#include <concordat/inbox.hpp>
+
+#include <nlohmann/json.hpp>
+#include <pqxx/pqxx>
+
+#include <csignal>
+#include <cstdlib>
+#include <iostream>
+
+namespace inbox = concordat::inbox;
+
+static std::expected<void, inbox::HandlerError> ship(pqxx::transaction_base& transaction,
+                                                     const inbox::Record& record) {
+    const std::string order = nlohmann::json::parse(record.payload.value_or("")).at("order");
+    transaction.exec_params("INSERT INTO shipment (order_id) VALUES ($1)", order);
+    return {};
+}
+
+static std::string setting(const char* name, const char* otherwise = "") {
+    const char* const value = std::getenv(name);
+    return value != nullptr ? value : otherwise;
+}
+
+int main() {
+    static const auto consumer =
+        inbox::Consumer::create({.consumer = setting("CONSUMER", "shipping"),
+                                 .bootstrap_servers = setting("KAFKA_BROKERS"),
+                                 .topics = {"outbox.event.order"},
+                                 .conninfo = setting("DATABASE_URL"),
+                                 .kafka_properties = {{"session.timeout.ms", "10000"}},
+                                 .longest_retry = std::chrono::seconds(5),
+                                 .on_failure = inbox::OnFailure::park,
+                                 .strict = true},
+                                ship);
+    if (consumer) {
+        std::signal(SIGTERM, [](int) { (*consumer)->stop(); });
+    }
+    const auto ended = consumer ? (*consumer)->run() : std::unexpected(consumer.error());
+    if (!ended) {
+        std::cerr << ended.error().detail << '\n';
+    }
+    return ended ? 0 : 1;
+}

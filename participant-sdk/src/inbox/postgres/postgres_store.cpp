@@ -1,0 +1,231 @@
+// The inbox on PostgreSQL.
+
+#include "participant-sdk/base/wire/hex.hpp"
+#include "participant-sdk/src/inbox/cursors.hpp"
+#include "participant-sdk/src/inbox/postgres/array.hpp"
+#include "participant-sdk/src/inbox/postgres/database.hpp"
+#include "participant-sdk/src/inbox/postgres/legacy/legacy_tracker.hpp"
+#include "participant-sdk/src/inbox/postgres/partitions.hpp"
+#include "participant-sdk/src/inbox/postgres/skipped.hpp"
+
+#include <fmt/format.h>
+
+#include <functional>
+#include <stdexcept>
+
+namespace concordat::inbox {
+namespace {
+
+// The functions run in the order of the rows. The arrays hold no NULL, whose spelling depends on
+// the setting array_nulls.
+constexpr const char* sql_receive = R"(
+SELECT concordat_inbox_advance($1::text, topic, part, low, high, known)
+  FROM unnest($3::text[], $4::integer[], $5::bigint[], $6::bigint[], $7::text[])
+       AS s (topic, part, low, high, known)
+UNION ALL
+SELECT concordat_receive($1::text, topic, part, place, ms, decode(nullif(id, ''), 'hex'),
+           decode(source, 'hex'), created, $2::integer, nullif(o_topic, ''), nullif(o_part, -1),
+           nullif(o_place, -1), nullif(o_ms, -1), decode(nullif(old_id, ''), 'hex'), NULL, moves)::text
+  FROM unnest($8::text[], $9::integer[], $10::bigint[], $11::bigint[], $12::text[], $13::text[],
+              $14::bigint[], $15::text[], $16::integer[], $17::bigint[], $18::bigint[], $19::text[],
+              $20::boolean[])
+       AS r (topic, part, place, ms, id, source, created, o_topic, o_part, o_place, o_ms, old_id, moves))";
+
+constexpr const char* sql_resume = "SELECT coalesce(concordat_inbox_resume($1, $2, $3, "
+                                   "CASE WHEN $4::bigint >= 0 THEN $4::bigint END, $5), '')";
+
+constexpr const char* sql_park =
+    "SELECT concordat_inbox_park($1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), "
+    "decode(nullif($7, '-'), 'hex'), decode(nullif($8, '-'), 'hex'), decode($9, 'hex'))";
+
+constexpr const char* sql_position = "SELECT newest_ms, next_offset FROM concordat_inbox_position "
+                                     "WHERE consumer = $1 AND topic = $2 AND partition = $3";
+
+template <class Rows, class Cell>
+std::string column_of(const Rows& rows, const Cell& cell) {
+    Array column;
+    for (const auto& row : rows) {
+        column.add(std::invoke(cell, row));
+    }
+    return column.text();
+}
+
+// Only the first, the newest and the last record of a partition need to move its position.
+std::vector<bool> find_movers(const Stretches& stretches, std::span<const Arrival> arrivals) {
+    std::vector<bool> moves(arrivals.size());
+    std::map<Partition, std::size_t> newest;
+    for (std::size_t i = 0; i < arrivals.size(); ++i) {
+        const Arrival& arrival = arrivals[i];
+        const Stretch& stretch = stretches.at(arrival.partition);
+        moves[i] = arrival.offset == stretch.first || arrival.offset == stretch.last;
+        std::size_t& best = newest.try_emplace(arrival.partition, i).first->second;
+        if (arrival.time_ms >= arrivals[best].time_ms) {
+            best = i;
+        }
+    }
+    for (const auto& [partition, i] : newest) {
+        moves[i] = true;
+    }
+    return moves;
+}
+
+class PostgresStore final : public Store {
+public:
+    PostgresStore(const Options& options, Handler handler)
+        : options_(options), handler_(std::move(handler)), database_(options), ledger_(options) {}
+
+    void open() override {
+        if (const auto opened = database_.open(); !opened) {
+            throw std::runtime_error(opened.error());
+        }
+    }
+    [[nodiscard]] bool is_open() const override { return database_.is_open(); }
+    void close() noexcept override { database_.close(); }
+
+    std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
+        const std::string lack = find_lack();
+        if (options_.strict && !lack.empty()) {
+            throw std::runtime_error("a strict consumer waits, because " + lack);
+        }
+        if (!lack.empty() && lack != lack_) {
+            options_.on_event({.kind = Event::Kind::trouble, .detail = lack});
+        }
+        if (std::exchange(lack_, lack).empty() == lack.empty() && has_tracker) {
+            return nullptr;
+        }
+        if (lack.empty()) {
+            return std::make_unique<Cursors>(options_, source, *this);
+        }
+        return std::make_unique<LegacyTracker>(options_, source, database_, ledger_);
+    }
+
+    Maintenance maintain() override {
+        return look_after_partitions(database_.connection(), options_.keep);
+    }
+
+    std::optional<Progress> position(const Partition& partition) override {
+        pqxx::nontransaction work(database_.connection());
+        const auto rows =
+            work.exec_params(sql_position, options_.consumer, partition.first, partition.second);
+        if (rows.empty()) {
+            return std::nullopt;
+        }
+        return Progress{.newest_ms = rows[0][0].as<std::int64_t>(),
+                        .next_offset = rows[0][1].as<std::int64_t>()};
+    }
+
+    std::string resume(const Partition& partition, const GroupOffset& from) override {
+        pqxx::nontransaction work(database_.connection());
+        const auto rows = work.exec_params(sql_resume, options_.consumer, partition.first,
+                                           partition.second, from.offset, from.metadata);
+        return rows.at(0).at(0).as<std::string>();
+    }
+
+    void transact(const std::function<void()>& work) override { database_.transact(work); }
+
+    std::vector<Verdict> receive(Stretches& stretches, std::span<const Arrival> arrivals) override {
+        const std::vector<bool> moves = find_movers(stretches, arrivals);
+        const pqxx::result rows = call_receive(stretches, arrivals, moves);
+        pqxx::result::size_type row = 0;
+        for (auto& [partition, stretch] : stretches) {
+            stretch.checkpoint = rows.at(row++).at(0).as<std::string>();
+        }
+        std::vector<Verdict> verdicts;
+        std::map<Partition, std::int64_t> uncounted;
+        for (std::size_t i = 0; i < arrivals.size(); ++i) {
+            verdicts.push_back(static_cast<Verdict>(rows.at(row++).at(0).as<int>()));
+            if (verdicts.back() == Verdict::repeat && !moves[i]) {
+                ++uncounted[arrivals[i].partition];
+            }
+        }
+        add_skipped(database_.transaction(), options_.consumer, uncounted);
+        return verdicts;
+    }
+
+    void park(const Arrival& arrival, const Record& record, const std::string& reason) override {
+        const auto hex = [](const std::optional<std::string_view>& bytes) {
+            constexpr std::size_t largest = 200'000'000; // a statement has at most 1 GB
+            return bytes && bytes->size() <= largest ? wire::to_hex(*bytes) : "-";
+        };
+        database_.transaction().exec_params(
+            sql_park, options_.consumer, arrival.partition.first, arrival.partition.second,
+            arrival.offset, arrival.time_ms, wire::to_hex(arrival.id), hex(record.key),
+            hex(record.payload), wire::to_hex(reason));
+    }
+
+    std::expected<void, HandlerError> handle(const Record& record) override {
+        database_.forget_errors();
+        auto done = handler_(database_.transaction(), record);
+        if (done) {
+            database_.require_no_failure();
+        }
+        return done;
+    }
+
+    [[nodiscard]] bool is_to_blame() const noexcept override { return database_.is_to_blame(); }
+
+private:
+    // Why the consumer cannot use the SQL functions, or an empty text.
+    std::string find_lack() {
+        if (const std::string missing = ledger_.examine(database_.connection()); !missing.empty()) {
+            return fmt::format("a repeat is known for as long as its id is kept, not by its "
+                               "position as well: {} (migration 000010)",
+                               missing);
+        }
+        pqxx::nontransaction work(database_.connection());
+        const auto holds = [&](const char* sql) { return work.exec(sql).at(0).at(0).as<bool>(); };
+        const std::string effect = "the inbox knows an id only within its day: ";
+        if (holds("SELECT to_regproc('concordat_receive') IS NULL")) {
+            return effect + "run `concordat schema apply` for migration 000027";
+        }
+        return holds("SELECT concordat_may_receive()")
+                   ? ""
+                   : effect + "the role lacks rights on the tables of migration 000026";
+    }
+
+    pqxx::result call_receive(const Stretches& stretches, std::span<const Arrival> arrivals,
+                              const std::vector<bool>& moves) {
+        const auto hex = [&](std::string_view Arrival::* bytes) {
+            return column_of(arrivals,
+                             [&](const Arrival& one) { return wire::to_hex(one.*bytes); });
+        };
+        const auto origin = [&](std::optional<std::int64_t> Origin::* number) {
+            return column_of(arrivals,
+                             [&](const Arrival& one) { return (one.origin.*number).value_or(-1); });
+        };
+        return database_.transaction().exec_params(
+            sql_receive, options_.consumer,
+            std::chrono::floor<std::chrono::days>(options_.keep).count(),
+            column_of(stretches, [](const auto& one) { return one.first.first; }),
+            column_of(stretches, [](const auto& one) { return one.first.second; }),
+            column_of(stretches, [](const auto& one) { return one.second.first; }),
+            column_of(stretches, [](const auto& one) { return one.second.last; }),
+            column_of(stretches, [](const auto& one) { return one.second.checkpoint; }),
+            column_of(arrivals, [](const Arrival& one) { return one.partition.first; }),
+            column_of(arrivals, [](const Arrival& one) { return one.partition.second; }),
+            column_of(arrivals, &Arrival::offset), column_of(arrivals, &Arrival::time_ms),
+            hex(&Arrival::id), hex(&Arrival::source), column_of(arrivals, &Arrival::created_ms),
+            column_of(arrivals, [](const Arrival& one) { return one.origin.topic; }),
+            origin(&Origin::partition), origin(&Origin::offset), origin(&Origin::time_ms),
+            hex(&Arrival::legacy_id), column_of(moves, [](bool one) { return one ? "t" : "f"; }));
+    }
+
+    const Options& options_;
+    const Handler handler_;
+    Database database_;
+    Ledger ledger_;
+    std::string lack_;
+};
+
+} // namespace
+
+std::expected<std::unique_ptr<Consumer>, Error> Consumer::create(Options options, Handler handler) {
+    if (!handler) {
+        return std::unexpected(Error{.detail = "a handler is needed"});
+    }
+    return ConsumerFactory::create(std::move(options), [&](const Options& kept) {
+        return std::make_unique<PostgresStore>(kept, std::move(handler));
+    });
+}
+
+} // namespace concordat::inbox

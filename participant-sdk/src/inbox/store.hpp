@@ -1,0 +1,71 @@
+// What the consumer needs of a database: a session, the inbox's SQL functions, and the handler.
+//
+// Threading: one thread. Errors: std::exception, after which the caller closes the store unless
+// the record was at fault. All functions after close() in this class need an open store.
+#pragma once
+
+#include "participant-sdk/src/inbox/checkpoint.hpp"
+#include "participant-sdk/src/inbox/kafka_source.hpp"
+#include "participant-sdk/src/inbox/tracker.hpp"
+
+#include <expected>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+
+namespace concordat::inbox {
+
+// The offsets of one partition in one transaction.
+struct Stretch {
+    std::int64_t first = 0;
+    std::int64_t last = 0;
+    std::string checkpoint;
+};
+using Stretches = std::map<Partition, Stretch>;
+
+struct Maintenance {
+    bool has_more = false; // call again after the next poll
+    std::string complaint{};
+};
+
+class Store {
+public:
+    Store() = default;
+    virtual ~Store() = default;
+    Store(const Store&) = delete;
+    Store& operator=(const Store&) = delete;
+
+    virtual void open() = 0;
+    [[nodiscard]] virtual bool is_open() const = 0;
+    virtual void close() noexcept = 0;
+
+    // Reads the schema and the rights. Returns a tracker if the caller has none, or needs another.
+    [[nodiscard]] virtual std::unique_ptr<Tracker> examine(KafkaSource& source,
+                                                           bool has_tracker) = 0;
+    // Takes one short step to expire old ids.
+    [[nodiscard]] virtual Maintenance maintain() = 0;
+    [[nodiscard]] virtual std::optional<Progress> position(const Partition& partition) = 0;
+    // The answer of concordat_inbox_resume(), or an empty text for NULL.
+    [[nodiscard]] virtual std::string resume(const Partition& partition,
+                                             const GroupOffset& from) = 0;
+
+    // Commits unless `work` throws. Only `work` may call the next three functions.
+    virtual void transact(const std::function<void()>& work) = 0;
+    // Advances the cursors and replaces their checkpoints. Returns a verdict for each arrival.
+    [[nodiscard]] virtual std::vector<Verdict> receive(Stretches& stretches,
+                                                       std::span<const Arrival> arrivals) = 0;
+    virtual void park(const Arrival& arrival, const Record& record, const std::string& reason) = 0;
+    [[nodiscard]] virtual std::expected<void, HandlerError> handle(const Record& record) = 0;
+    // Whether the last transaction failed for a reason that is not the handler's.
+    [[nodiscard]] virtual bool is_to_blame() const noexcept = 0;
+};
+
+struct ConsumerFactory {
+    // Its argument outlives the store.
+    using MakeStore = std::function<std::unique_ptr<Store>(const Options&)>;
+    [[nodiscard]] static std::expected<std::unique_ptr<Consumer>, Error>
+    create(Options options, const MakeStore& make_store);
+};
+
+} // namespace concordat::inbox

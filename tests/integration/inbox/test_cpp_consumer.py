@@ -1,0 +1,210 @@
+"""The C++ consumer with real Kafka, on each database."""
+
+import json
+from collections import Counter, defaultdict
+from contextlib import closing, contextmanager
+from dataclasses import replace
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from inbox_databases import DAY, NEW, REPEAT, OnPostgres
+from inbox_model import Model, Record, Topics
+from kafka import KafkaBroker
+from relay_process import Worker, probe
+from run_seed import generator
+from stack import DEADLINE_SECONDS, SOURCE, wait_until
+
+VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
+
+
+class Shipping:
+    """A consumer with its own topics. In Kafka, their names begin with that of the database."""
+
+    def __init__(self, inbox, kafka, folder):
+        self.inbox, self.brokers, self.folder = inbox, kafka.bootstrap, folder
+        self.producer = Producer({"bootstrap.servers": self.brokers, "enable.idempotence": True})
+        self.group = Consumer({"bootstrap.servers": self.brokers, "group.id": inbox.name})
+        self.ends, self.topics = Counter(), []
+        key = "key" if isinstance(inbox, OnPostgres) else "`key`"
+        inbox.run(
+            f"CREATE TABLE effect (consumer text, message_id text, topic text, part int, off bigint, {key} text, "
+            "value text, n serial, CONSTRAINT edible CHECK (value <> 'poison'))"
+        )
+
+    def close(self):
+        self.group.close()
+        self.producer = None
+
+    def create(self, *topics, partitions=1):
+        self.topics += [self.inbox.name + topic for topic in topics]
+        probe("create", self.brokers, *(f"{self.inbox.name}{topic}:{partitions}:retention.ms=-1" for topic in topics))
+
+    def send(self, value, topic="order", partition=0, **more):
+        self.producer.produce(self.inbox.name + topic, value, partition=partition, **more)
+        self.ends[topic, partition] += 1
+
+    def places(self, offsets):
+        return [TopicPartition(self.inbox.name + topic, part, offset) for (topic, part), offset in offsets.items()]
+
+    def reset(self, offsets):
+        self.group.commit(offsets=self.places(offsets), asynchronous=False)
+
+    @contextmanager
+    def worker(self, *arguments):
+        assert self.producer.flush(DEADLINE_SECONDS) == 0
+        names = ("--consumer", "shipping", "--group", self.inbox.name)
+        with Worker(self.folder, self.brokers, self.inbox.url, *self.topics, *names, *arguments) as worker:
+            yield worker
+
+    def finish(self, worker):
+        def offsets():
+            return [one.offset for one in self.group.committed(self.places(self.ends), DEADLINE_SECONDS)]
+
+        assert self.producer.flush(DEADLINE_SECONDS) == 0
+        wait_until(lambda: offsets() == list(self.ends.values()), worker.log)
+        return worker.terminate()
+
+    def read_all(self, *arguments):
+        with self.worker(*arguments) as worker:
+            return self.finish(worker)
+
+    def effects(self):
+        return [value for (value,) in self.inbox.run("SELECT value FROM effect ORDER BY n")]
+
+
+@pytest.fixture(scope="session")
+def kafka():
+    with KafkaBroker() as broker:
+        yield broker
+
+
+@pytest.fixture
+def shipping(inbox, kafka, tmp_path):
+    with closing(Shipping(inbox, kafka, tmp_path)) as made:
+        yield made
+
+
+def test_the_vectors(shipping):
+    """Each run of the consumer reads the next record of all cases. Other records fill the gaps between offsets."""
+    logs, steps, expected = defaultdict(dict), defaultdict(dict), []
+    for number, case in enumerate(VECTORS["once"]):
+        for step, (record, is_applied) in enumerate(zip(case["records"], case["applied"], strict=True)):
+            topic, value = f"{number}{record['topic']}", f"{case['name']} {step}"
+            prefix = f"{shipping.inbox.name}{number}".encode()
+            headers = [(name, prefix * name.endswith("-topic") + bytes.fromhex(data)) for name, data in record["headers"]]
+            sent = {"value": value, "headers": headers, "timestamp": record.get("time_ms", 1766476800000)}
+            logs[topic][record["offset"]] = sent
+            steps[step][topic, 0] = record["offset"]
+            expected += [value] * is_applied
+    shipping.create(*logs)
+    for starts in steps.values():
+        for (topic, _), start in starts.items():
+            for offset in range(shipping.ends[topic, 0], start + 1):
+                shipping.send(topic=topic, **logs[topic].get(offset, {"value": ""}))
+        shipping.reset(starts)
+        shipping.read_all("--strict")
+    assert sorted(filter(None, shipping.effects())) == sorted(expected)
+
+
+class RealTopics(Topics):
+    """The value of a record is its index in `records`."""
+
+    def __init__(self, random, shipping):
+        super().__init__(random)
+        self.shipping = shipping
+        shipping.create("order", "refund", "retry", partitions=2)
+
+    def append(self, record):
+        record = replace(record, offset=self.shipping.ends[record.topic, record.partition])
+        headers = {"id": record.id, "ce_source": record.source}
+        if record.origin:
+            headers["kafka_original-topic"] = self.shipping.inbox.name + record.origin[0]
+            for name, size, number in zip(("partition", "offset", "timestamp"), (4, 8, 8), record.origin[1:], strict=True):
+                headers[f"kafka_original-{name}"] = number.to_bytes(size)
+        value = str(len(self.records))
+        self.shipping.send(value, record.topic, record.partition, timestamp=record.time_ms, headers=headers)
+        self.records.append(record)
+
+
+def test_the_consumer_agrees_with_the_model(shipping, inbox):
+    """Each run starts at any offsets. Between two runs a month passes, so the consumer expires all ids."""
+    random = generator("C++ consumer")
+    model, topics, repeats = Model(), RealTopics(random, shipping), 0
+    for months in (4, 3, 2, 1):
+        now = inbox.now - months * 30 * DAY
+        for step in range(100):
+            topics.produce(now + step)
+        starts = {place: random.randrange(end) if months > 1 else 0 for place, end in shipping.ends.items()}
+        shipping.reset(starts)
+        inbox.run("DELETE FROM effect")
+        inbox.run("UPDATE concordat_inbox_id SET day = %s", f"2020-01-0{months}")
+        faults = ("--fail-prefix", random.randint(1, 9), "--fail-times", 3)
+        with shipping.worker("--strict", "--batch", random.choice((7, 500)), *faults) as worker:
+            wait_until(lambda: not inbox.run("SELECT 1 FROM concordat_inbox_id WHERE day < '2021-01-01'"), worker.log)
+            shipping.finish(worker)
+        applied = [topics.records[int(value)] for value in shipping.effects()]
+        skipped = [one for one in topics.records if one.offset >= starts[one.topic, one.partition] and one not in applied]
+        for answer, records in ((NEW, applied), (REPEAT, skipped)):
+            for record in records:
+                assert answer in model.answers(record, now), record
+                model.commit(record, answer, now)
+        repeats += len(skipped)
+    assert inbox.run("SELECT sum(skipped), sum(next_offset) FROM concordat_inbox_position") == [(repeats, 400)]
+
+
+def test_a_record_is_parked_and_retried(shipping, inbox):
+    """The handler hides the error of its statement."""
+    shipping.create("order")
+    for value in ("one", "poison", "two"):
+        shipping.send(value, headers={"id": value})
+    with shipping.worker("--park", "--attempts", 2, "--swallow") as worker:
+        wait_until(lambda: shipping.effects() == ["one", "two"], worker.log)
+        assert inbox.run("SELECT record_offset, id, payload FROM concordat_inbox_parked") == [(1, b"poison", b"poison")]
+        inbox.run("ALTER TABLE effect DROP CONSTRAINT edible")
+        inbox.run("UPDATE concordat_inbox_cursor SET retry_from = 1")
+        wait_until(lambda: shipping.effects() == ["one", "two", "poison"], worker.log)
+        counts = shipping.finish(worker)
+    assert (counts["handled"], counts["parked"], counts["rewinds"]) == (3, 1, 0)
+    assert not inbox.run("SELECT 1 FROM concordat_inbox_parked")
+
+
+def test_a_dead_letter_is_replayed_as_the_manual_says(shipping, inbox):
+    shipping.create("order")
+    probe("create", shipping.brokers, f"{inbox.name}dead:1")
+    for name in ("replayed", "copied"):
+        shipping.send("poison", headers={"id": name, "ce_source": "till"}, timestamp=inbox.now)
+    assert shipping.read_all("--dead-letter", f"{inbox.name}dead", "--attempts", 1)["dead_lettered"] == 2
+    inbox.run("DELETE FROM concordat_inbox WHERE message_id = 'replayed'")
+    for name in ("replayed", "copied"):
+        shipping.send(name, headers={"id": name, "ce_source": "till"}, timestamp=inbox.now)
+    shipping.read_all()
+    assert shipping.effects() == ["replayed"]
+
+
+def test_an_unknown_record_stops_only_a_strict_consumer(shipping, inbox):
+    shipping.create("order")
+    then = inbox.now - 20 * DAY
+    inbox.receive_released(Record(2, then, topic=shipping.topics[0]))
+    inbox.maintain()
+    for value in "0123":
+        shipping.send(value, timestamp=then)
+    with shipping.worker() as worker:
+        assert shipping.finish(worker)["unknown"] == 3
+        assert worker.log().count("concordat inbox settle") == 1
+    shipping.reset({("order", 0): 0})
+    with shipping.worker("--strict", "--park", "--attempts", 1) as worker:
+        wait_until(lambda: worker.log().count("concordat inbox settle") > 2, worker.log)
+        inbox.settle(2)
+        shipping.finish(worker)
+    assert shipping.effects() == ["3", "0", "1"]
+
+
+def test_an_emptied_database_gets_all_records_again(shipping, inbox):
+    shipping.create("order")
+    shipping.send("one")
+    shipping.read_all()
+    for table in ("effect", *(f"concordat_inbox{end}" for end in ("", "_id", "_position", "_cursor", "_legacy"))):
+        inbox.run(f"DELETE FROM {table}")
+    shipping.send("two")
+    assert shipping.read_all()["rewinds"] >= 1
+    assert shipping.effects() == ["one", "two"]
