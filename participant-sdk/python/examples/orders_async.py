@@ -27,7 +27,7 @@ class Order(BaseModel):
 @service.on("orders")
 async def place(connection: asyncpg.Connection, order: Order) -> None:
     await connection.execute("INSERT INTO orders VALUES ($1, $2)", order.order, order.quantity)
-    await current_branch().publish("orders", order, key=order.order, type="order.placed")
+    await current_branch().publish("orders", order, key=order.order, type="order.placed", strict=True)
 
 
 @asynccontextmanager

@@ -72,7 +72,7 @@ export class Ledger implements OnModuleInit {
     account.balance += posting.amount;
     if (account.balance < 0) throw new Refused("insufficient funds");
     await this.accounts.save(account);
-    await currentBranch().publish("postings", posting, { key: account.id });
+    await currentBranch().publish("postings", posting, { key: account.id, strict: true });
     return { balance: account.balance };
   }
 }

@@ -7,7 +7,9 @@
 const { Client } = require("./client/client.cjs");
 const { CutError } = require("./client/cuts.cjs");
 const { Groups } = require("./client/groups.cjs");
-const { once, publish } = require("./events/events.cjs");
+const { UnknownRecord, once } = require("./events/inbox.cjs");
+const { publish } = require("./events/outbox.cjs");
+const { Payload } = require("./events/payload.cjs");
 const { wrapFetch } = require("./joining/joined_fetch.cjs");
 const { Joining } = require("./joining/joining.cjs");
 const { LockError } = require("./locks/lock.cjs");
@@ -46,10 +48,12 @@ module.exports = {
   NotBegun,
   OutcomeUnknown,
   Participants,
+  Payload,
   Refused,
   SagaStopped,
   TransactionError,
   TryLater,
+  UnknownRecord,
   ambient,
   currentBranch,
   currentTransaction,

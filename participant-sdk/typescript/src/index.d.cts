@@ -276,13 +276,34 @@ export function currentXid(): string | undefined;
 
 // Events
 
+/** The exact value of a Kafka record. An event with one of these forms is always checked as with `strict`. */
+export class Payload {
+  private constructor();
+  readonly value: Uint8Array | null;
+  static bytes(data: ArrayBufferView | ArrayBuffer): Payload;
+  /** UTF-8, without quotes. */
+  static text(text: string): Payload;
+  /** A string gets quotes, and null becomes `null`. */
+  static json(value: unknown, json?: Json): Payload;
+  /** No value, which deletes the key from a compacted topic. */
+  static tombstone(): Payload;
+}
+
 export interface EventOptions {
+  /** A UUID. Default: a random one. */
+  id?: string | undefined;
+  /** Rejects instead of warning: bare bytes, a reserved header, autocommit, and a payload just above the limit. */
+  strict?: boolean | undefined;
+  /** Default: 900,000. The relay and the topic must allow a higher limit. */
+  maxPayloadBytes?: number | undefined;
+  /** Default: the log of the service, or `console`. */
+  log?: Log | undefined;
   /** Events with the same key keep their order. */
-  key?: string | undefined;
+  key?: string | Uint8Array | undefined;
   type?: string | undefined;
   /** The library adds `traceparent` and `tracestate`. */
   headers?: Record<string, string> | undefined;
-  /** Writes a payload that is no string. A string is sent as it is. */
+  /** Writes a bare payload that is no string. A string is sent as it is. */
   json?: Json | undefined;
 }
 
@@ -305,17 +326,32 @@ export interface KafkaMessage {
 /** A record of KafkaJS, Confluent's client, node-rdkafka or @platformatic/kafka. */
 export type KafkaRecord = { topic: string; partition: number } & (KafkaMessage | { message: KafkaMessage });
 
+export interface OnceOptions {
+  /** Set it if the topic has `LogAppendTime`. */
+  logAppendTime?: boolean;
+  /** For how long the inbox keeps ids. Default: 8. */
+  keepDays?: number;
+  /** Rejects instead of warning: with `UnknownRecord`, and on an old schema. */
+  strict?: boolean | undefined;
+  /** Default: `console`. */
+  log?: Log | undefined;
+}
+
+/** The inbox cannot know whether the consumer has processed a record. `concordat inbox settle` decides it. */
+export class UnknownRecord extends Error {}
+
 /**
  * Runs the effect of a record in a transaction, unless this consumer has processed the record before. Returns whether
  * the effect ran. After an error nothing is recorded, so the next delivery runs it again.
- * @param options `logAppendTime` if the topic has it; `keepDays` if the inbox keeps ids for other than 8 days
+ *
+ * In a running transaction each call has a savepoint, and the calls run in turn. Send no other statements meanwhile.
  */
 export function once<Tx>(
   store: Store<Tx>,
   consumer: string,
   record: KafkaRecord,
   effect: (tx: Tx) => unknown,
-  options?: { logAppendTime?: boolean; keepDays?: number },
+  options?: OnceOptions,
 ): Promise<boolean>;
 
 // Tables

@@ -186,7 +186,7 @@ class Django(WithCursors):
         transaction.on_commit(lambda: self.note(f"{name}:commit"), using=self.alias)
 
 
-def configure_django(stores):
+def django_databases(stores):
     databases = {"default": {}}
     for name in (name for name in stores if name.startswith("django")):
         url = sa.make_url(stores[name]["database"])
@@ -194,7 +194,11 @@ def configure_django(stores):
         place = {"HOST": url.host, "PORT": url.port, "USER": url.username, "NAME": url.database}
         backend = f"django.db.backends.{url.drivername.replace('mariadb', 'mysql')}"
         databases[name] = {"ENGINE": backend, "PASSWORD": url.password or "", "OPTIONS": pool, **place}
-    settings.configure(DATABASES=databases)
+    return databases
+
+
+def configure_django(stores):
+    settings.configure(DATABASES=django_databases(stores))
     django.setup()
 
 

@@ -26,7 +26,7 @@ from support import INSERT, ORDER, engine_of, orders_on, rows, send
 
 def test_an_ordinary_transaction_publishes(url, database):
     engine = engine_of(url, poolclass=sa.NullPool)
-    events = Events(SQLAlchemyStore(engine))
+    events = Events(SQLAlchemyStore(engine), strict=True)
     with Session(engine) as session, session.begin():
         events.publish(session, "orders", ORDER, key="A-1", type="order.placed")
     with Session(engine) as session:
@@ -40,7 +40,7 @@ def test_a_function_publishes_with_its_commit(url, database):
 
     @service.on("orders")
     def place(_session, order):
-        current_branch().publish("orders", order, key=order["order"], type="order.placed")
+        current_branch().publish("orders", order, key=order["order"], type="order.placed", strict=True)
 
     with Rehearsal(service) as orders:
         orders.prepare("orders", ORDER).abort()

@@ -342,13 +342,15 @@ def test_a_consumer_and_a_service_without_probes_find_the_highest_revision(serve
     service.start()
     with contextlib.ExitStack() as stack:
         stack.callback(service.stop)
-        nine = ", ".join(f"{name} text" for name in "abcdefghi")
+        inputs = ", ".join(f"{name} text" for name in "abcdefghijklmno")
         for revision in (99, 100):
-            server.execute("stock", f"CREATE PROCEDURE concordat_seen_{revision}({nine}) SELECT {revision} = 100")
-            stack.callback(server.execute, "stock", f"DROP PROCEDURE concordat_seen_{revision}")
+            server.execute("stock", f"CREATE PROCEDURE concordat_receive_{revision}({inputs}) SELECT {revision} = 100")
+            stack.callback(server.execute, "stock", f"DROP PROCEDURE concordat_receive_{revision}")
         monkeypatch.setattr("concordat_sdk._internal.revisions.LONGEST_AGE", 0)
         assert not events.once("shop", record | {"offset": 1}, lambda *_: None)
-        wait_until(lambda: "seen_100" in service._store._revisions.call("seen", ()), "recovery reads the revisions")
+        wait_until(
+            lambda: "receive_100" in service._store._revisions.call("receive", ()), "recovery reads the revisions"
+        )
 
 
 def test_reading_the_revisions_takes_no_snapshot_in_the_callers_transaction(server, lamps):

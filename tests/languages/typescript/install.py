@@ -19,7 +19,7 @@ HERE = Path(__file__).resolve().parent
 SOURCE = HERE.parents[2]
 SDK = SOURCE / "participant-sdk" / "typescript"
 SCHEMAS = [SOURCE / "migrations" / name for name in ("participant.sql", "participant-mysql.sql")]
-VECTORS = SDK.parent / "contract" / "lease-vectors.json"
+VECTORS = sorted((SDK.parent / "contract").glob("*-vectors.json"))
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat"
 TESTS_OF_VARIANT = {"oldest": "scene", "released-examples": ("all.", "applications.", "database.")}  # prefixes
 NPM_CI = ("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
@@ -68,7 +68,8 @@ def assemble(build: Path, kept: Path) -> None:
     (package / "migrations").mkdir()
     for file in SCHEMAS:
         shutil.copy(file, package / "migrations")
-    shutil.copy(VECTORS, work)
+    for file in VECTORS:
+        shutil.copy(file, work)
     (build / "node_modules").unlink(missing_ok=True)
     (build / "node_modules").symlink_to(kept / "node_modules")
 

@@ -32,6 +32,7 @@ import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/pr
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource, type MigrationInterface, type QueryRunner } from "typeorm";
 import { recorder, until } from "./database.js";
+import { testEvents } from "./event_cases.js";
 import { assertRefuses, without } from "./lost_hooks.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, prismaOnMysql } from "./scene_stores.js";
 
@@ -99,10 +100,10 @@ await test("a consumer, and a service without probes, find the highest revision 
     );
   service.start();
   assert.deepEqual([await isNew(ofConsumer), await isFenced()], [true, false]);
-  const nine = [..."abcdefghi"].map((name) => `${name} text`).join();
+  const inputs = [..."abcdefghijklmno"].map((name) => `${name} text`).join();
   const corrections = {
-    seen_99: `(${nine}) SELECT 0`,
-    seen_100: `(${nine}) SELECT 1`,
+    receive_99: `(${inputs}) SELECT 0`,
+    receive_100: `(${inputs}) SELECT 1`,
     fenced_99: "(a text, b text) SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'corrected'",
   };
   t.after(() => service.stop());
@@ -301,6 +302,9 @@ await test("a redirect fails a joined POST", async (t) => {
     /302/,
   );
 });
+
+const cells = async (sql: string) => [(await pool.query({ sql, rowsAsArray: true }))[0]].flat(2);
+for (const [name, make] of Object.entries(MYSQL_APPLICATIONS)) await testEvents(name, make, url, cells);
 
 await Promise.all(services.map((service) => service.stop()));
 await pool.end();

@@ -9,7 +9,7 @@ from concordat_sdk.branch import Branch, current_branch
 from concordat_sdk.calls import Reply
 from concordat_sdk.client import AsyncClient, AsyncHandle, Client, Handle
 from concordat_sdk.cuts import Cut, CutError
-from concordat_sdk.errors import Conflict, NoTransaction, Refused, TryLater, WorkEnded
+from concordat_sdk.errors import Conflict, NoTransaction, Refused, TryLater, UnknownRecord, WorkEnded
 from concordat_sdk.events import AsyncEvents, Events
 from concordat_sdk.group_list import Group
 from concordat_sdk.groups import AsyncGroups, Groups, Route
@@ -17,6 +17,7 @@ from concordat_sdk.joining.scope import current_xid, outgoing_call, outside
 from concordat_sdk.mysql.schema import mysql_schema_statements
 from concordat_sdk.options import Options
 from concordat_sdk.participants import AsyncParticipants, Participants
+from concordat_sdk.payloads import Payload
 from concordat_sdk.results import (
     Aborted,
     AlreadyCommitted,
@@ -57,6 +58,7 @@ __all__ = [
     "Options",
     "OutcomeUnknown",
     "Participants",
+    "Payload",
     "Refused",
     "Reply",
     "Route",
@@ -66,6 +68,7 @@ __all__ = [
     "Store",
     "TransactionError",
     "TryLater",
+    "UnknownRecord",
     "WorkEnded",
     "current_branch",
     "current_xid",

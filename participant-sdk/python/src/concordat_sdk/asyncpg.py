@@ -13,7 +13,7 @@ from asyncpg.prepared_stmt import PreparedStatement  # type: ignore[import-untyp
 
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk.branch import Branch
-from concordat_sdk.gate import Gate, Proxy
+from concordat_sdk.gate import Gate, Proxy, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost, numbered
 
 _HOOKS = Hooks("asyncpg 0.30", Pool=("_get_new_connection", "_setup"))
@@ -51,6 +51,14 @@ class AsyncpgStore:
     def is_lost(self, error: BaseException) -> bool:
         """Tells whether the connection broke."""
         return is_connection_lost(error, without_state=isinstance(error, OSError | asyncpg.InterfaceError))
+
+    def has_autocommit(self, tx: asyncpg.Connection) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        return isinstance(tx, asyncpg.Pool) or not is_in_transaction(tx)
+
+    def discard_connection(self, tx: asyncpg.Connection) -> None:
+        """Closes the connection of a failed transaction."""
+        tx.terminate()
 
     @asynccontextmanager
     async def guard_work(self, tx: asyncpg.Connection, _branch: Branch) -> AsyncIterator[asyncpg.Connection]:

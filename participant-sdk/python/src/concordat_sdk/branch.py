@@ -8,13 +8,14 @@ import functools
 import inspect
 from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
 from typing import Any, TypeVar
+from uuid import UUID
 
 from concordat_sdk._internal import numbers
+from concordat_sdk._internal.events.outbox import Event
 from concordat_sdk.calls import Call
 from concordat_sdk.concurrency import run
 from concordat_sdk.database import Database
 from concordat_sdk.errors import WorkEnded
-from concordat_sdk.events import event_values
 
 Hook = TypeVar("Hook", bound=Callable[[], object])
 Statement = Callable[[Any], Coroutine[Any, Any, Any]]  # it gets the transaction
@@ -65,15 +66,19 @@ class Branch:
         key: object = None,
         type: str = "",
         headers: Mapping[str, str] | None = None,
+        id: UUID | str | None = None,
+        strict: bool = False,
+        max_payload_bytes: int | None = None,
     ) -> Any:
         """Writes an event that is published if the branch commits. Raises WorkEnded after the function.
 
-        The payload is sent as JSON. Bytes are sent as they are, and must be UTF-8. The event carries the trace context.
+        `Events` and its `publish` describe the arguments. The event carries the trace context.
         A blocking service gets the event's id. An asynchronous service gets an awaitable for the id. If it does not
         await it, the event is written after the function.
         """
-        values = event_values(topic, payload, key, type, headers, self._headers)
-        return self._state.send(functools.partial(self._state.database.publish, values=values))
+        event = Event(topic, payload, key, type, headers, self._headers, id, strict=strict)
+        event.check(max_payload_bytes)
+        return self._state.send(functools.partial(event.write_in_branch, self._state.database))
 
     def fence(self, lock: str, token: int) -> Any:
         """Fails the work with SQLSTATE LK409 if the database has seen a newer token of the lock. Call it before writes.

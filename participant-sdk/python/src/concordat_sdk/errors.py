@@ -50,6 +50,10 @@ class NoTransaction(RuntimeError):
     """A call that may write was not sent, because it would not be part of a running transaction."""
 
 
+class UnknownRecord(RuntimeError):
+    """The inbox cannot know whether the consumer has processed a record. `concordat inbox settle` decides it."""
+
+
 class Unavailable(ConnectionError):
     """The database cannot be used now, and the call has had no effect."""
 

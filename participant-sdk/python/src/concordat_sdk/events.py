@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import inspect
-import json
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, Generic
+from uuid import UUID
 
-from concordat_sdk import codec, metrics, sql, tracing
+from concordat_sdk import metrics
+from concordat_sdk._internal.events.inbox import Inbox
+from concordat_sdk._internal.events.outbox import Event
+from concordat_sdk._internal.events.records import Record
 from concordat_sdk.concurrency import run
-from concordat_sdk.database import PING
-from concordat_sdk.mysql import events as mysql
-from concordat_sdk.store import Adapter, AsyncStore, Store, Tx, Value, resolved
+from concordat_sdk.store import Adapter, AsyncStore, Store, Tx, Value
 
 KEEP_DAYS = 8
 
@@ -20,107 +21,46 @@ def event_values(
     topic: str, payload: Any, key: object, type: str, headers: Mapping[str, str] | None, call: Mapping[str, str]
 ) -> list[Value]:
     """Returns the arguments of concordat_publish(). `call` has the trace context for work without an active span."""
-    given = dict(headers or {})
-    sent = given if "traceparent" in given else tracing.trace_headers(call) | given
-    text = payload.decode() if isinstance(payload, bytes) else codec.encode(payload)
-    key = key.decode() if isinstance(key, bytes) else key
-    return [topic, text, None if key is None else str(key), type, json.dumps(sent) if sent else None]
-
-
-def _field(record: Any, name: str) -> Any:
-    value = record.get(name) if isinstance(record, Mapping) else getattr(record, name, None)
-    return value() if callable(value) else value
-
-
-def _headers(record: Any) -> dict[str, str]:
-    return {
-        name: value.decode(errors="backslashreplace").replace("\0", "\\x00") if isinstance(value, bytes) else str(value)
-        for name, value in dict(_field(record, "headers") or {}).items()
-        if value is not None
-    }
-
-
-def _record_values(record: Any, headers: Mapping[str, str]) -> list[Value]:
-    """Returns the arguments of concordat_seen() from `topic` to `created_ms`."""
-    time = _field(record, "timestamp")
-    if isinstance(time, tuple):  # confluent-kafka
-        is_append_time, time = time[0] == 2, time[1]
-    else:
-        is_append_time, time = (
-            _field(record, "timestamp_type") == 1,
-            _field(record, "time_ms") if time is None else time,
-        )
-    position = [_field(record, "topic"), _field(record, "partition"), _field(record, "offset"), time]
-    if None in position:
-        raise TypeError("a record needs a topic, a partition, an offset and a timestamp")
-    created = headers.get("outbox-created-at", "")
-    created_ms = int(created) if created.isdecimal() and len(created) < 16 else 0 if is_append_time else None
-    return [*position, headers.get("id") or headers.get("ce_id"), headers.get("ce_source"), created_ms]
+    return Event(topic, payload, key, type, headers, call).as_text()
 
 
 class _Events:
-    def __init__(self, store: Adapter, keep_days: int) -> None:
+    def __init__(
+        self, store: Adapter, keep_days: int, strict: bool = False, max_payload_bytes: int | None = None
+    ) -> None:
         self.metrics = metrics.Metrics()
         self._store = store
-        self._keep_days = keep_days
+        self._inbox = Inbox(store, self.metrics, keep_days, strict=strict)
+        self._is_strict = strict
+        self._max_payload_bytes = max_payload_bytes
 
-    async def _publish(self, tx: Any, values: list[Value]) -> str:
-        if tx is None:
-            raise TypeError("publish() needs the connection or the session of the open transaction")
-        if self._store.is_mysql():
-            return await mysql.publish(self._store, tx, values)
-        return str(await self._store.query(sql.PUBLISH.format(""), values, tx))
-
-    async def _read_revisions(self) -> None:
-        """The query fixes the snapshot of its transaction, so it must come last in the caller's."""
-        if self._store.is_mysql() and self._store._revisions.is_stale:
-            async with self._store.transaction() as tx:
-                await self._store._revisions.read(lambda text, values: self._store.query(text, values, tx))
-
-    async def _is_seen(self, tx: Any, values: list[Value]) -> bool:
-        if self._store.is_mysql():
-            return await mysql.is_seen(self._store, tx, values)
-        return bool(await self._store.query(sql.SEEN, values, tx))
-
-    async def _require_transaction(self, tx: Any) -> None:
-        """Fails if the function has swallowed an error that has ended the transaction."""
-        if self._store.is_mysql():
-            await mysql.require_transaction(self._store, tx)
-        else:
-            await self._store.query(PING, (), tx)
+    async def _publish(self, tx: Any, event: Event) -> str:
+        event.check(self._max_payload_bytes)
+        return await event.write(self._store, tx)
 
     async def _once(self, consumer: str, record: Any, function: Callable[..., Any]) -> bool:
         if inspect.iscoroutinefunction(function) and not self._store.is_async:
             raise TypeError("the function is `async def`: use AsyncEvents")
-        headers, result = _headers(record), "failed"
-        values = [consumer, *_record_values(record, headers), self._keep_days]
-        try:
-            with tracing.span(f"process {values[1]}", {"messaging.consumer.group.name": consumer}, headers):
-                if not (is_nested := self._store.has_outer_transaction()):
-                    await self._read_revisions()
-                async with self._store.transaction() as tx:
-                    is_new = not await self._is_seen(tx, values)
-                    if is_new:
-                        await resolved(function(tx, record))
-                        await self._require_transaction(tx)
-                if is_nested:
-                    await self._read_revisions()
-            result = "handled" if is_new else "duplicate"
-            self.metrics.record(metrics.BATCHES, consumer)
-            return is_new
-        finally:
-            self.metrics.record(metrics.RECORDS, consumer, result)
-            self._store.release_thread()
+        return await self._inbox.once(consumer, Record(record), lambda tx: function(tx, record))
 
 
 class Events(_Events, Generic[Tx]):
     """The outbox and the inbox for a blocking store, outside of branches. Any thread may call it.
 
     `keep_days` is the time for which concordat_inbox_maintain() keeps ids. `metrics()` returns Prometheus text.
+    `max_payload_bytes` is 900,000 by default. `strict` turns these warnings into errors: a record that the inbox cannot
+    judge, an old schema, a reserved header, an event outside a transaction, and a payload just above the limit.
     """
 
-    def __init__(self, store: Store[Tx], *, keep_days: int = KEEP_DAYS) -> None:
-        super().__init__(Adapter(store, is_async=False), keep_days)
+    def __init__(
+        self,
+        store: Store[Tx],
+        *,
+        keep_days: int = KEEP_DAYS,
+        strict: bool = False,
+        max_payload_bytes: int | None = None,
+    ) -> None:
+        super().__init__(Adapter(store, is_async=False), keep_days, strict, max_payload_bytes)
 
     def publish(
         self,
@@ -131,19 +71,21 @@ class Events(_Events, Generic[Tx]):
         key: object = None,
         type: str = "",
         headers: Mapping[str, str] | None = None,
+        id: UUID | str | None = None,
     ) -> str:
         """Writes an event in the open transaction `tx`, and returns its id. Raises the errors of the store.
 
-        The payload is sent as JSON. Bytes are sent as they are, and must be UTF-8. The event carries the active trace.
+        A `Payload` says what is sent, and is always checked strictly. Bytes are sent as they are, and other values as
+        JSON. An invalid event raises ValueError. The event carries the active trace.
         """
-        return run(self._publish(tx, event_values(topic, payload, key, type, headers, {})))
+        return run(self._publish(tx, Event(topic, payload, key, type, headers, {}, id, strict=self._is_strict)))
 
     def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], object]) -> bool:
         """Calls `function(tx, record)` in a new transaction, unless the consumer has processed the record before.
 
         Returns False for a duplicate. If the function raises, the transaction rolls back and the error passes. The
         record comes from confluent-kafka, kafka-python or aiokafka. It can also be a mapping with `topic`,
-        `partition`, `offset`, `time_ms` and `headers`.
+        `partition`, `offset`, `time_ms` and `headers`. Raises ValueError in autocommit mode.
         """
         return run(self._once(consumer, record, function))
 
@@ -151,8 +93,15 @@ class Events(_Events, Generic[Tx]):
 class AsyncEvents(_Events, Generic[Tx]):
     """The outbox and the inbox for an asynchronous store. The arguments are those of `Events`."""
 
-    def __init__(self, store: AsyncStore[Tx], *, keep_days: int = KEEP_DAYS) -> None:
-        super().__init__(Adapter(store, is_async=True), keep_days)
+    def __init__(
+        self,
+        store: AsyncStore[Tx],
+        *,
+        keep_days: int = KEEP_DAYS,
+        strict: bool = False,
+        max_payload_bytes: int | None = None,
+    ) -> None:
+        super().__init__(Adapter(store, is_async=True), keep_days, strict, max_payload_bytes)
 
     async def publish(
         self,
@@ -163,9 +112,10 @@ class AsyncEvents(_Events, Generic[Tx]):
         key: object = None,
         type: str = "",
         headers: Mapping[str, str] | None = None,
+        id: UUID | str | None = None,
     ) -> str:
         """Writes an event in the open transaction `tx`, and returns its id. See `Events.publish`."""
-        return await self._publish(tx, event_values(topic, payload, key, type, headers, {}))
+        return await self._publish(tx, Event(topic, payload, key, type, headers, {}, id, strict=self._is_strict))
 
     async def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], Awaitable[object]]) -> bool:
         """Awaits `function(tx, record)` in a new transaction, unless the record is a duplicate. See `Events.once`."""

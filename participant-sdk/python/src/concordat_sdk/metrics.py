@@ -32,6 +32,7 @@ IN_DOUBT = Family("concordat_branches_in_doubt", "Prepared branches that wait fo
 OLDEST = Family("concordat_branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.")
 RECORDS = Family("concordat_inbox_records_total", "Kafka records.", ("consumer", "result"))
 BATCHES = Family("concordat_inbox_batches_total", "Transactions that the inbox has committed.", ("consumer",))
+REWINDS = Family("concordat_inbox_rewinds_total", "Partitions that were read again after lost commits.", ("consumer",))
 
 SERVICE_SERIES: dict[Family, tuple[str, ...]] = {
     VOTES: ("yes", "no"),

@@ -68,6 +68,14 @@ class PsycopgStore:
             error, without_state=True
         )
 
+    def has_autocommit(self, tx: Connection) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        return tx.autocommit and not is_in_transaction(tx)
+
+    def discard_connection(self, tx: Connection) -> None:
+        """Closes the connection of a failed transaction."""
+        tx.close()
+
     @contextmanager
     def guard_work(self, tx: Connection, _branch: Branch) -> Iterator[Connection]:
         """Yields a twin of the connection that stops working with the function, and so do its cursors."""

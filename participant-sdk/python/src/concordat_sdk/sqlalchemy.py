@@ -266,6 +266,14 @@ class SQLAlchemyStore:
         tx.flush()
         return execute(tx.connection(), sql, values)
 
+    def has_autocommit(self, tx: Session | sa.Connection) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        return not branch_connection(tx) and _has_autocommit(tx if isinstance(tx, sa.Connection) else tx.connection())
+
+    def discard_connection(self, tx: Session) -> None:
+        """Closes the connection of a failed transaction."""
+        tx.connection().invalidate()
+
     @contextlib.contextmanager
     def guard_work(self, tx: Session, branch: Branch) -> Iterator[Session]:
         """Yields the session. It cannot commit, it ends with the function, and its listeners follow the outcome."""

@@ -15,6 +15,7 @@ from concordat_sdk.sqlalchemy import (
     TRANSACTION,
     Engine,
     SessionWork,
+    _has_autocommit,
     branch_connection,
     execute,
     hold_connection,
@@ -59,6 +60,17 @@ class AsyncSQLAlchemyStore:
             await tx.flush()
             tx = await tx.connection()
         return await tx.run_sync(execute, sql, values)
+
+    async def has_autocommit(self, tx: AsyncSession | AsyncConnection) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        if branch_connection(getattr(tx, "sync_session", None)):
+            return False
+        connection = tx if isinstance(tx, AsyncConnection) else await tx.connection()
+        return await connection.run_sync(_has_autocommit)
+
+    async def discard_connection(self, tx: AsyncSession) -> None:
+        """Closes the connection of a failed transaction."""
+        await (await tx.connection()).invalidate()
 
     @asynccontextmanager
     async def guard_work(self, tx: AsyncSession, branch: Branch) -> AsyncIterator[AsyncSession]:

@@ -15,6 +15,12 @@ pool_limit()
     Returns the most connections that the application's pool opens, or None.
 has_outer_transaction()
     Tells whether `transaction` would only join a transaction that this thread has open.
+sets_savepoints()
+    Tells whether `transaction` sets a savepoint in that case. Otherwise `once` sets one.
+has_autocommit(tx)
+    Tells without a query whether a statement on `tx` may commit by itself. It may be a coroutine.
+discard_connection(tx)
+    Closes the connection of a failed transaction, so that the pool opens another. It may be a coroutine.
 enable_joining()
     Is called once by a service with a name. A store has it if the application's ordinary queries become part of joined
     work without `local_transaction()`.
@@ -151,6 +157,18 @@ class Adapter:
     def has_outer_transaction(self) -> bool:
         """Tells whether `transaction` would only join one that this thread has open."""
         return bool(self.optional("has_outer_transaction"))
+
+    def sets_savepoints(self) -> bool:
+        """Tells whether `transaction` sets a savepoint in an outer transaction."""
+        return bool(self.optional("sets_savepoints"))
+
+    async def has_autocommit(self, tx: Any) -> bool | None:
+        """Tells whether a statement on `tx` may commit by itself. Returns None if the store cannot tell."""
+        return cast("bool | None", await resolved(self.optional("has_autocommit", tx)))
+
+    async def discard_connection(self, tx: Any) -> None:
+        """Closes the connection of a failed transaction, if the store can."""
+        await resolved(self.optional("discard_connection", tx))
 
     def is_mysql(self) -> bool:
         """Tells whether the database is MySQL or MariaDB."""

@@ -5,6 +5,7 @@ const { PG, outliveConnections } = require("../postgres/pg_driver.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 
 /** @import { Store } from "../index.cjs" */
 
@@ -41,6 +42,7 @@ class DrizzleStore extends DriverStore {
     });
     this.#driver = driver;
     this.#pool = pool;
+    addTraits(this, { isAutocommit: (tx) => isPoolOrIdle(tx.session?.client) });
     this.connections = mysqlPool ? pool.config?.connectionLimit || undefined : pool.options.max;
     if (!mysqlPool) outliveConnections(pool);
     if (hooks.inspect(mysqlPool ? { db, mysqlPool } : { db, pool }))

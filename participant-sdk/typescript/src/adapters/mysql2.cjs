@@ -4,6 +4,7 @@ const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 
 /** @import { Store } from "../index.cjs" */
 
@@ -31,6 +32,7 @@ class Mysql2Store extends DriverStore {
       queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
     });
     this.#pool = pool;
+    addTraits(this, { isAutocommit: isPoolOrIdle });
     this.connections = pool.config?.connectionLimit || undefined;
     if (hooks.inspect({ pool })) forbidInParts(this, pool, "getConnection");
   }

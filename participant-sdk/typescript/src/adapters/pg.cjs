@@ -3,6 +3,7 @@ const { PG, leaseFrom, openBeside, outliveConnections, queryValue } = require(".
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 
 /** @import { Store } from "../index.cjs" */
 /** @import { PgControl } from "../postgres/pg_driver.cjs" */
@@ -32,6 +33,7 @@ class PgStore extends DriverStore {
       queryIn: queryValue,
     });
     this.#pool = pool;
+    addTraits(this, { isAutocommit: isPoolOrIdle });
     this.connections = pool.options.max;
     outliveConnections(pool);
     if (hooks.inspect({ pool })) forbidInParts(this, pool, "connect");

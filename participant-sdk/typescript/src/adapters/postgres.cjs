@@ -4,6 +4,7 @@ const { readFileSync } = require("../shared/builtins.cjs");
 const { serverError, showsLoss } = require("../shared/failures.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Connection, Store, TransactionControl, Value } from "../index.cjs" */
@@ -147,6 +148,13 @@ class PostgresStore {
       throw new TypeError("PostgresStore needs what postgres() returns: this library works only with PostgreSQL");
     this.#sql = sql;
     this.connections = sql.options.max;
+    addTraits(this, {
+      // A single connection may be in a transaction that the application has begun with SQL.
+      isAutocommit: (tx) => !tx.savepoint && !tx.release && sql.options.max > 1,
+      commitsOrFails: (tx) => this.#controls.has(tx),
+      isBroken: (tx) => this.control(tx)?.isBroken?.(),
+      savepoint: (tx, task) => tx.savepoint(task),
+    });
     const query = sql.unsafe(""); // is never awaited, so it does not run
     if (this[PRIVATE_HOOKS].inspect({ sql, query }) && sql.batch)
       this[PRIVATE_HOOKS].inspect({ batch: sql.batch([sql`SELECT 1`]) });

@@ -6,6 +6,7 @@ const { Conflict, describe, otherDatabase } = require("../shared/errors.cjs");
 const { forbidInParts } = require("../shared/stores/ambient.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits } = require("../shared/stores/traits.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
 const { PrismaMysql, explainMysql } = require("./prisma_mysql.cjs");
 
@@ -50,6 +51,8 @@ class PrismaControl {
   guard = new Guard(transactionEnding);
   /** @type {any} */
   tx;
+  /** An operation of the work has failed. */
+  hasFailed = false;
   /** The store has rolled back, because the work took too long. */
   #isLate = false;
   /** The library's statement that is under way. @type {string | undefined} */
@@ -60,7 +63,9 @@ class PrismaControl {
     const sql = model ? undefined : sqlOf(args);
     if (sql !== undefined && sql === this.#own) return query(args);
     if (!this.guard.admit(sql)) return operation.startsWith("$execute") ? 0 : [];
-    return this.guard.track(Promise.resolve(query(args)));
+    const result = Promise.resolve(query(args));
+    result.catch(() => (this.hasFailed = true));
+    return this.guard.track(result);
   };
 
   /** @param {string} sql @param {Value[]} values */
@@ -118,7 +123,7 @@ async function openLike(adapter) {
 /** @implements {Store<any>} */
 class PrismaStore {
   [PRIVATE_HOOKS] = new PrivateHooks(HOOKS);
-  /** @type {WeakMap<object, TransactionControl>} */
+  /** @type {WeakMap<object, PrismaControl>} */
   #controls = new WeakMap();
   #client;
   #adapter;
@@ -137,6 +142,11 @@ class PrismaStore {
     /** @type {Dialect} */
     this.dialect = this.#mysql ? "mysql" : "postgresql";
     this.#timeout = timeout;
+    addTraits(this, {
+      isAutocommit: (tx) => !this.#controls.has(tx) && typeof tx.$connect === "function",
+      commitsOrFails: (tx) => !isFacade(client) && this.#controls.get(tx)?.hasFailed === false,
+      isBroken: (tx) => this.control(tx)?.isBroken?.(),
+    });
     this.connections = isPg ? (adapter.config?.max ?? 10) : undefined;
     this.openConnection = isPg ? () => openLike(adapter) : this.#mysql?.openConnection;
     if (isPg && hooks.inspect({ pgAdapter: adapter }) && adapter.externalPool) outliveConnections(adapter.externalPool);
@@ -166,7 +176,7 @@ class PrismaStore {
     return queryValue(tx ?? this.#client, sql, values);
   }
 
-  /** @param {any} tx */
+  /** @param {any} tx @returns {TransactionControl | undefined} */
   control(tx) {
     return this.#controls.get(tx);
   }

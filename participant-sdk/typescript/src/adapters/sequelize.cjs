@@ -6,6 +6,7 @@ const { otherDatabase } = require("../shared/errors.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
@@ -172,6 +173,7 @@ class SequelizeStore extends DriverStore {
       queryIn,
     });
     this.#sequelize = sequelize;
+    addTraits(this, { nul: "\\0" });
     const { connectionManager } = sequelize;
     const transaction = new sequelize.Sequelize.Transaction(sequelize, {});
     if (!hooks.inspect({ connectionManager, queryInterface: sequelize.getQueryInterface(), transaction })) return;

@@ -6,6 +6,7 @@ const { currentContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { ParticipantOptions, Store, Value } from "../index.cjs" */
@@ -162,6 +163,10 @@ class TypeOrmStore extends DriverStore {
     });
     const { extra, poolSize, migrationsRun, synchronize } = dataSource.options;
     this.#dataSource = dataSource;
+    addTraits(this, {
+      isAutocommit: ({ queryRunner }) =>
+        queryRunner ? isPoolOrIdle(queryRunner.databaseConnection) : currentContext()?.store !== this,
+    });
     this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);
     this.connections = extra?.max ?? (extra?.connectionLimit || undefined) ?? poolSize ?? 10;
     joinBranches(dataSource);

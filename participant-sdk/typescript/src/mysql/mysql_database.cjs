@@ -5,7 +5,6 @@ const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
-const { insertEvent } = require("./mysql_statements.cjs");
 const { MysqlWork } = require("./mysql_work.cjs");
 const { revisionsOf } = require("./revisions.cjs");
 
@@ -234,9 +233,9 @@ class MysqlDatabase {
     await this.store.query(this.#revisions.call("fenced", [lock, token]), [], tx);
   }
 
-  /** @param {unknown} tx @param {Value[]} values of an event */
-  publish(tx, values) {
-    return insertEvent(this.store, tx, values);
+  /** @param {unknown} tx @param {import("../events/outbox.cjs").OutboxEvent} event */
+  publish(tx, event) {
+    return event.write(tx);
   }
 
   async close() {

@@ -89,6 +89,10 @@ class MysqlControl extends Control {
     return this.mysql.isBroken;
   }
 
+  discard() {
+    this.#break();
+  }
+
   commit() {
     return this.mysql.commit();
   }

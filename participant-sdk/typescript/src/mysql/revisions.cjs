@@ -4,6 +4,8 @@ const { literal } = require("./mysql_statements.cjs");
 /** @import { Value } from "../index.cjs" */
 
 const LONGEST_AGE = 30_000;
+/** @type {Record<string, number>} */
+const FIRST_REVISIONS = { receive: 19, inbox_resume: 19, inbox_advance: 19, inbox_park: 19 };
 const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'`;
@@ -25,9 +27,10 @@ class Revisions {
     if (begunAt >= this.#readAt) [this.#highest, this.#readAt] = [highest, begunAt];
   }
 
-  /** @param {string} name without the prefix and the revision @param {Value[]} values */
+  /** @param {string} name without the prefix and the revision @param {(Value | Buffer)[]} values */
   call(name, values) {
-    return `CALL concordat_${name}_${this.#highest.get(name) ?? 1}(${values.map(literal).join(", ")})`;
+    const revision = this.#highest.get(name) ?? FIRST_REVISIONS[name] ?? 1;
+    return `CALL concordat_${name}_${revision}(${values.map(literal).join(", ")})`;
   }
 }
 

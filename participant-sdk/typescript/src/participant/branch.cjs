@@ -1,10 +1,10 @@
 // What a function knows of its branch, and can do with it.
-const { eventValues } = require("../events/events.cjs");
+const { OutboxEvent } = require("../events/outbox.cjs");
 const { isObject } = require("../shared/json.cjs");
 
 /** @import { Attempt } from "./attempt.cjs" */
 /** @import { Database } from "./database.cjs" */
-/** @import { CurrentBranch, Hook, Json } from "../index.cjs" */
+/** @import { CurrentBranch, Hook, Json, Log } from "../index.cjs" */
 /** @import { Call } from "./routes.cjs" */
 
 const FIRST_UNDO_BRANCH = 32768;
@@ -15,10 +15,10 @@ const isUndo = ({ operation, branch, body }) =>
 
 /**
  * @param {Call} call
- * @param {{ participant: string, attempt: Attempt, tx: unknown, database: Database, json: Json }} work
+ * @param {{ participant: string, attempt: Attempt, tx: unknown, database: Database, json: Json, log: Log }} work
  * @returns {CurrentBranch}
  */
-function branchOf(call, { participant, attempt, tx, database, json }) {
+function branchOf(call, { participant, attempt, tx, database, json, log }) {
   const { xid, branch, headers, payload } = call;
   /** @param {string} name */
   const header = (name) => headers[name.toLowerCase()]?.toString();
@@ -49,7 +49,7 @@ function branchOf(call, { participant, attempt, tx, database, json }) {
     },
     async publish(topic, event, options) {
       checkWorking();
-      return database.publish(tx, eventValues(topic, event, { json, ...options }));
+      return database.publish(tx, new OutboxEvent(database.store, topic, event, { json, log, ...options }));
     },
   };
 }

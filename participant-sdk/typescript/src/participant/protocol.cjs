@@ -177,7 +177,7 @@ class Protocol {
     await database.info();
     const participant = call.body.participant ?? this.functions.resolve(undefined);
     /** @type {Plan["branch"]} */
-    const branch = (attempt, tx) => branchOf(call, { participant, attempt, tx, database, json });
+    const branch = (attempt, tx) => branchOf(call, { participant, attempt, tx, database, json, log: this.log });
     const attempt = await new Attempt(database, { ...plan, branch }).run();
     if (attempt.failure && attempt.stage === "working") this.prepared.runHooks(call, attempt.hooks, "aborted");
     return attempt;

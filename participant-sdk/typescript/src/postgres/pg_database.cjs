@@ -260,9 +260,9 @@ class PgDatabase {
     return fence(this, tx, lock, token);
   }
 
-  /** @param {unknown} tx @param {Value[]} values of an event @returns {Promise<string>} */
-  publish(tx, values) {
-    return this.call("publish", values, (sql) => this.store.query(sql, values, tx));
+  /** @param {unknown} tx @param {import("../events/outbox.cjs").OutboxEvent} event */
+  async publish(tx, event) {
+    return event.write(tx, (await this.info()).schema);
   }
 
   /**

@@ -112,6 +112,9 @@ class PgControl extends Control {
     client.on("error", this.#break);
     /** @type {Record<string | symbol, unknown>} */
     const own = { query: this.#guardedQuery, release: this.giveUp, end: this.giveUp };
+    // The handle is in its transaction even while BEGIN is owed.
+    if (client.getTransactionStatus)
+      own.getTransactionStatus = () => (client.getTransactionStatus() === "E" ? "E" : "T");
     this.guarded = new Proxy(client, { get: (_, name) => (Object.hasOwn(own, name) ? own[name] : client[name]) });
   }
 
@@ -182,6 +185,10 @@ class PgControl extends Control {
 
   isBroken() {
     return this.#isBroken;
+  }
+
+  discard() {
+    this.#break();
   }
 
   async commit() {

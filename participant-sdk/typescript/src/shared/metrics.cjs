@@ -24,6 +24,7 @@ const DEFINITIONS = /** @type {const} */ ({
   inDoubt: ["branches_in_doubt", "Prepared branches that wait for their outcome.", [], []],
   oldestInDoubt: ["branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.", [], []],
   records: ["inbox_records_total", "Kafka records.", ["consumer", "result"], []],
+  rewinds: ["inbox_rewinds_total", "Partitions that were read again after lost commits.", ["consumer"], []],
   batches: ["inbox_batches_total", "Transactions that the inbox has committed.", ["consumer"], []],
 });
 

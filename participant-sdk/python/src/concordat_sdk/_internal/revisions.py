@@ -9,6 +9,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Sized
 
 LONGEST_AGE = 30  # seconds
+FIRST_REVISIONS = dict.fromkeys(("receive", "inbox_resume", "inbox_advance", "inbox_park"), 19)  # all others have 1
 LATER_REVISIONS = """SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'"""
@@ -35,9 +36,13 @@ class Revisions:
         if begun_at >= self._read_at:
             self._highest, self._read_at = highest, begun_at
 
+    def name(self, procedure: str) -> str:
+        """Returns the name with its prefix and its revision."""
+        return f"concordat_{procedure}_{self._highest.get(procedure) or FIRST_REVISIONS.get(procedure, 1)}"
+
     def call(self, procedure: str, values: Sized) -> str:
         """Returns the statement, with a placeholder for each value."""
-        return f"CALL concordat_{procedure}_{self._highest.get(procedure, 1)}({', '.join(['%s'] * len(values))})"
+        return f"CALL {self.name(procedure)}({', '.join(['%s'] * len(values))})"
 
 
 _by_store: weakref.WeakValueDictionary[int, Revisions] = weakref.WeakValueDictionary()  # a store may be unhashable

@@ -58,6 +58,18 @@ class DjangoStore:
         """Yields the link for the package's own statements on MySQL."""
         return nullcontext(_HeldConnection(tx))
 
+    def has_autocommit(self, tx: Any) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        return not getattr(tx, "in_atomic_block", False)
+
+    def discard_connection(self, tx: Any) -> None:
+        """Closes the connection of a failed transaction."""
+        tx.connection.close()
+
+    def sets_savepoints(self) -> bool:
+        """Returns True, because `atomic` does."""
+        return True
+
     @contextmanager
     def guard_work(self, _tx: Any, branch: Branch) -> Iterator[Any]:
         """Yields a proxy of the connection that ends with the function. `on_commit` waits for the outcome."""

@@ -27,18 +27,18 @@ async def publish(store: Adapter, tx: Any, values: Sequence[Value]) -> str:
     return event_id
 
 
-async def is_seen(store: Adapter, tx: Any, values: Sequence[Value]) -> bool:
+async def is_seen(store: Adapter, tx: Any, values: Sequence[Value], savepoint: str = "concordat_inbox") -> bool:
     """Notes a record in the inbox. Returns whether it was there before."""
     if await store.query(store._revisions.call("seen", values), values, tx):
         return True
-    await store.query("SAVEPOINT concordat_inbox", (), tx)
+    await store.query(f"SAVEPOINT {savepoint}", (), tx)
     return False
 
 
-async def require_transaction(store: Adapter, tx: Any) -> None:
-    """Raises WorkEnded if the transaction of `is_seen` is gone, as after a deadlock that the function has ignored."""
+async def require_transaction(store: Adapter, tx: Any, savepoint: str = "concordat_inbox") -> None:
+    """Raises WorkEnded if the transaction of the savepoint is gone, as after an ignored deadlock."""
     try:
-        await store.query("RELEASE SAVEPOINT concordat_inbox", (), tx)
+        await store.query(f"RELEASE SAVEPOINT {savepoint}", (), tx)
     except Exception as error:
         if error_number(error) == NO_SAVEPOINT:
             raise WorkEnded(ENDED) from None

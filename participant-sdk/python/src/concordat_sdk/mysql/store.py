@@ -59,6 +59,14 @@ class MySQLStore:
         """Yields the link for the package's own statements."""
         return nullcontext(DriverLink(tx))
 
+    def has_autocommit(self, tx: Any) -> bool:
+        """Tells whether a statement on `tx` may commit by itself."""
+        return not hasattr(tx, "get_autocommit") or bool(tx.get_autocommit())
+
+    def discard_connection(self, tx: Any) -> None:
+        """Closes the connection of a failed transaction."""
+        DriverLink(tx).close()
+
     @contextmanager
     def guard_work(self, tx: Any, _branch: object) -> Iterator[Any]:
         """Yields a proxy of the connection that stops working with the function, and so do its cursors."""

@@ -4,6 +4,7 @@ const { deferred, ignore } = require("../waiting.cjs");
 const { Guard } = require("./guard.cjs");
 const { Nesting } = require("./nesting.cjs");
 const { PRIVATE_HOOKS } = require("./private_hooks.cjs");
+const { addTraits } = require("./traits.cjs");
 
 /** @import { Connection, Dialect, Hooks, TransactionControl, Value } from "../../index.cjs" */
 /** @import { MysqlControl } from "../../mysql/mysql_driver.cjs" */
@@ -80,6 +81,12 @@ class DriverStore {
     this.#driver = driver;
     this.#orm = orm;
     this[PRIVATE_HOOKS] = orm.hooks;
+    addTraits(this, {
+      commitsOrFails: (tx) => this.#controls.has(tx),
+      isBroken: (tx) => this.#controls.get(tx)?.isBroken(),
+      discard: (tx) => this.#controls.get(tx)?.discard(),
+      watch: (tx, savepoint) => this.#controls.get(tx)?.nesting.run(savepoint) ?? savepoint(),
+    });
   }
 
   /** @param {(tx: Tx) => Promise<void>} work */

@@ -1,0 +1,29 @@
+"""A consumer that ships each order once: confluent-kafka and psycopg."""
+
+import json
+import os
+import signal
+
+from concordat_sdk.kafka import Consumer
+from concordat_sdk.psycopg import PsycopgStore
+from confluent_kafka import Message
+from psycopg import Connection
+from psycopg_pool import ConnectionPool
+
+
+def ship(connection: Connection, record: Message) -> None:
+    order = json.loads(record.value() or b"")["order"]
+    if not isinstance(order, str):
+        raise TypeError("the order is no text")
+    connection.execute("INSERT INTO shipment (order_id) VALUES (%s)", [order])
+
+
+config = {
+    "bootstrap.servers": os.environ["KAFKA_BROKERS"],
+    "group.id": os.environ.get("CONSUMER", "shipping"),
+    "session.timeout.ms": 10_000,
+}
+with ConnectionPool(os.environ["DATABASE_URL"], min_size=1, timeout=5, reconnect_timeout=5) as pool:
+    consumer = Consumer(PsycopgStore(pool.connection), config)
+    signal.signal(signal.SIGTERM, lambda *_: consumer.stop())
+    consumer.run(["outbox.event.order"], ship)

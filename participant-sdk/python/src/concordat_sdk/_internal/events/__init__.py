@@ -1,0 +1,1 @@
+"""The outbox, the inbox, and the part of a consumer that needs no Kafka client."""

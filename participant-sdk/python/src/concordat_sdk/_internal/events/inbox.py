@@ -1,0 +1,191 @@
+"""Stores the id of a record in the transaction of its effect."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+import weakref
+from collections.abc import AsyncIterator, Callable
+from dataclasses import dataclass
+from typing import Any
+
+from concordat_sdk import metrics, sql, tracing
+from concordat_sdk._internal import revisions
+from concordat_sdk._internal.events.checks import has_transaction, warn_once
+from concordat_sdk._internal.events.records import Record
+from concordat_sdk.database import INSTALL, PING
+from concordat_sdk.errors import UnknownRecord, error_number
+from concordat_sdk.mysql import events as mysql
+from concordat_sdk.store import Adapter, Value, resolved
+
+RESULTS = ("handled", "duplicate", "unknown")  # by the verdict of concordat_receive()
+MISSING_NUMBERS = (1142, 1143, 1305, 1370)  # a procedure or a right
+HAS_RECEIVE = "SELECT to_regproc('concordat_receive') IS NOT NULL"
+MAY_RECEIVE = "SELECT concordat_may_receive()"
+AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: turn autocommit off"
+OLD_SCHEMA = f"without concordat_receive() the inbox can repeat or skip records: {INSTALL}, and grant the new tables"
+
+_savepoints = itertools.count()  # on MySQL a savepoint replaces an older one with its name
+
+
+class OldSchema(RuntimeError):
+    """The database lacks concordat_receive(), or the user lacks its rights."""
+
+
+@dataclass
+class _Known:
+    """What the inboxes of one store have found out."""
+
+    has_transactions: bool = False
+    can_receive: bool = False
+    old_since: float = float("-inf")
+
+
+_by_store: weakref.WeakKeyDictionary[object, _Known] = weakref.WeakKeyDictionary()
+
+
+class Inbox:
+    """Any thread may call it."""
+
+    def __init__(self, store: Adapter, counts: metrics.Metrics, keep_days: int, *, strict: bool) -> None:
+        self.store = store
+        self.metrics = counts
+        self._keep_days = keep_days
+        self._is_strict = strict
+        self._known = _Known()
+        with contextlib.suppress(TypeError):  # a store may be unhashable
+            self._known = _by_store.setdefault(store._store, self._known)
+
+    async def once(self, consumer: str, record: Record, effect: Callable[[Any], object]) -> bool:
+        """Processes a record in a transaction of the store. Returns whether the effect ran."""
+        try:
+            with span(consumer, record):
+                result = await self._transact(consumer, record, effect)
+        except BaseException as error:
+            self.count_failure(consumer, error)
+            raise
+        self.count(consumer, result)
+        return result == "handled"
+
+    def count(self, consumer: str, result: str) -> None:
+        """Counts a record whose transaction has committed."""
+        self.metrics.record(metrics.BATCHES, consumer)
+        self.metrics.record(metrics.RECORDS, consumer, result)
+
+    def count_failure(self, consumer: str, error: BaseException) -> None:
+        """Counts a record whose transaction has failed."""
+        self.metrics.record(metrics.RECORDS, consumer, "unknown" if isinstance(error, UnknownRecord) else "failed")
+
+    @contextlib.asynccontextmanager
+    async def transaction(self) -> AsyncIterator[Any]:
+        """Begins a transaction, or a savepoint in the caller's. Raises ValueError in autocommit mode."""
+        store = self.store
+        try:
+            if not (is_nested := store.has_outer_transaction()):
+                await self._read_revisions()
+            async with store.transaction() as tx:
+                has_autocommit = await store.has_autocommit(tx)
+                if has_autocommit or (has_autocommit is None and not self._known.has_transactions):
+                    if not await has_transaction(store, tx):
+                        raise ValueError(AUTOCOMMIT)
+                    self._known.has_transactions = True
+                async with (
+                    self._savepoint(tx) if is_nested and not store.sets_savepoints() else contextlib.nullcontext()
+                ):
+                    yield tx
+            if is_nested:
+                await self._read_revisions()
+        finally:
+            store.release_thread()
+
+    async def call(self, tx: Any, name: str, *values: Value | bytes) -> Any:
+        """Calls a function or a procedure. Stores bind no bytes, so those go as hexadecimal text."""
+        if self.store.is_mysql():
+            start, decoded = f"CALL {self.store._revisions.name(name)}", "UNHEX(%s)"
+        else:
+            start, decoded = f"SELECT concordat_{name}", "decode(%s, 'hex')"
+        marks = ", ".join([decoded if isinstance(one, bytes) else "%s" for one in values])
+        return await self.store.query(
+            f"{start}({marks})", [one.hex() if isinstance(one, bytes) else one for one in values], tx
+        )
+
+    async def process(
+        self, tx: Any, consumer: str, record: Record, effect: Callable[[Any], object], *, is_old: bool = False
+    ) -> str:
+        """Runs the effect of a new record in `tx`, and returns one of RESULTS."""
+        store, savepoint = self.store, f"concordat_inbox_{next(_savepoints)}"
+        if is_old:
+            values = record.for_seen(consumer, self._keep_days)
+            seen = (
+                mysql.is_seen(store, tx, values, savepoint) if store.is_mysql() else store.query(sql.SEEN, values, tx)
+            )
+            result = RESULTS[bool(await seen)]
+        else:
+            result = await self._receive(tx, consumer, record)
+            if result == "handled" and store.is_mysql():
+                await store.query(f"SAVEPOINT {savepoint}", (), tx)
+        if result == "handled":
+            await resolved(effect(tx))
+            # This fails if the effect has swallowed an error that has ended the transaction.
+            await (mysql.require_transaction(store, tx, savepoint) if store.is_mysql() else store.query(PING, (), tx))
+        elif result == "unknown":
+            problem = (
+                f"the inbox cannot know whether {consumer} has processed offset {record.offset} of "
+                f"{record.topic}[{record.partition}]: run `concordat inbox settle`"
+            )
+            if self._is_strict:
+                raise UnknownRecord(problem)
+            warn_once(
+                f"{problem}. Without `strict` such records are skipped", (consumer, record.topic, record.partition)
+            )
+        return result
+
+    async def _transact(self, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:
+        if self._is_strict or time.monotonic() - self._known.old_since >= revisions.LONGEST_AGE:
+            try:
+                async with self.transaction() as tx:
+                    return await self.process(tx, consumer, record, effect)
+            except OldSchema:  # the rollback has undone what a procedure wrote before it missed a right
+                if self._is_strict:
+                    raise
+                self._known.old_since = time.monotonic()
+                warn_once(OLD_SCHEMA)
+        async with self.transaction() as tx:
+            return await self.process(tx, consumer, record, effect, is_old=True)
+
+    async def _receive(self, tx: Any, consumer: str, record: Record) -> str:
+        if not self._known.can_receive and not self.store.is_mysql():
+            if not (await self.store.query(HAS_RECEIVE, (), tx) and await self.store.query(MAY_RECEIVE, (), tx)):
+                raise OldSchema(OLD_SCHEMA)
+            self._known.can_receive = True
+        try:
+            return RESULTS[int(await self.call(tx, "receive", *record.for_receive(consumer, self._keep_days)))]
+        except Exception as error:
+            self._known.can_receive = False  # a restore may have brought an older schema back
+            if error_number(error) in MISSING_NUMBERS:
+                raise OldSchema(OLD_SCHEMA) from error
+            raise
+
+    async def _read_revisions(self) -> None:
+        """The query fixes the snapshot of its transaction, so it must come last in the caller's."""
+        if self.store.is_mysql() and self.store._revisions.is_stale:
+            async with self.store.transaction() as tx:
+                await self.store._revisions.read(lambda text, values: self.store.query(text, values, tx))
+
+    @contextlib.asynccontextmanager
+    async def _savepoint(self, tx: Any) -> AsyncIterator[None]:
+        savepoint = f"SAVEPOINT concordat_inbox_{next(_savepoints)}"
+        await self.store.query(savepoint, (), tx)
+        try:
+            yield
+        except BaseException:
+            with contextlib.suppress(Exception):  # the whole transaction has ended
+                await self.store.query(f"ROLLBACK TO {savepoint}", (), tx)
+            raise
+        await self.store.query(f"RELEASE {savepoint}", (), tx)
+
+
+def span(consumer: str, record: Record) -> contextlib.AbstractContextManager[Any]:
+    """Continues the trace of a record."""
+    return tracing.span(f"process {record.topic}", {"messaging.consumer.group.name": consumer}, record.headers)

@@ -1,0 +1,257 @@
+"""A consumer on confluent-kafka that gives each record one effect in the database."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+import confluent_kafka
+from confluent_kafka import KafkaError, KafkaException, Message, TopicPartition
+
+from concordat_sdk import concurrency
+from concordat_sdk._internal.events.cursor import Cursor
+from concordat_sdk._internal.events.inbox import Inbox
+from concordat_sdk.errors import describe
+from concordat_sdk.events import KEEP_DAYS
+from concordat_sdk.metrics import Metrics
+from concordat_sdk.store import Adapter, AsyncStore, Store, Tx
+
+_log = logging.getLogger("concordat")
+_T = TypeVar("_T")
+
+_SHORTEST_PAUSE = 0.1  # all times are seconds
+_LONGEST_PAUSE = 5.0
+_RESUME_INTERVAL = 5.0
+_COMMIT_INTERVAL = 1.0
+_KAFKA_TIMEOUT = 10.0
+_FIXED = {"enable.auto.commit": "false", "isolation.level": "read_committed"}
+_EARLIEST = ("earliest", "smallest", "beginning")
+_LATEST = ("latest", "largest", "end")
+
+
+@dataclass
+class _Partition:
+    topic: str
+    number: int
+    cursor: Cursor
+    is_positioned: bool = False  # the client's next record is the cursor's next one
+    resume_at: float = 0
+    pause: float = _SHORTEST_PAUSE
+    committed: str | None = None  # the checkpoint that Kafka has
+
+    def at(self, offset: int = confluent_kafka.OFFSET_INVALID) -> TopicPartition:
+        return TopicPartition(self.topic, self.number, offset)
+
+    def back_off(self, error: Exception, step: str) -> None:
+        # The client rejects a seek until it has begun to fetch.
+        if not (isinstance(error, KafkaException) and error.args == (KafkaError._STATE,)):
+            _log.warning(
+                "%s fails %s, and tries again in %.1f s: %s", self.cursor.name, step, self.pause, describe(error)
+            )
+        self.is_positioned, self.resume_at = False, time.monotonic() + self.pause
+        self.pause = min(2 * self.pause, _LONGEST_PAUSE)
+
+
+class _Consumer:
+    _client: confluent_kafka.Consumer
+
+    def _configure(
+        self, store: Adapter, config: Mapping[str, Any], name: str | None, max_attempts: int | None, keep_days: int
+    ) -> None:
+        policy = config.get("auto.offset.reset", "earliest")
+        if not config.get("group.id") or policy not in (*_EARLIEST, *_LATEST):
+            raise ValueError("a consumer needs a group.id, and auto.offset.reset must be earliest or latest")
+        for setting, value in _FIXED.items():
+            if str(config.get(setting, value)).lower() != value:
+                raise ValueError(f"{setting} must be {value}: leave it out")
+        if max_attempts is not None and max_attempts < 1:
+            raise ValueError("max_attempts must be at least 1, or None")
+        self.metrics = Metrics()
+        self._inbox = Inbox(store, self.metrics, keep_days, strict=True)
+        # The client must not jump to the end when Kafka has deleted its offset.
+        self._config = {**config, **_FIXED, "auto.offset.reset": "earliest"}
+        self._starts_at_end = policy in _LATEST
+        self._name: str = name or config["group.id"]
+        self._max_attempts = max_attempts
+        self._partitions: dict[tuple[object, object], _Partition] = {}
+        self._thread: ThreadPoolExecutor | None = None
+        self._is_stopped = False
+
+    def stop(self) -> None:
+        """Makes `run` finish its record, commit the offsets and return. Any thread or signal handler may call it."""
+        self._is_stopped = True
+
+    async def _run(self, topics: Sequence[str], handler: Callable[[Any, Message], object]) -> None:
+        if isinstance(topics, str):
+            raise TypeError("topics must be a list of names")
+        self._client, commit_at = confluent_kafka.Consumer(self._config), 0.0
+        try:
+            self._client.subscribe(list(topics), on_assign=self._add, on_revoke=self._revoke, on_lost=self._drop)
+            while not self._is_stopped:
+                # A poll follows each transaction, so that a slow database does not cost the membership.
+                first = min(self._partitions.values(), key=lambda one: one.resume_at, default=None)
+                wait = _SHORTEST_PAUSE
+                if first and first.resume_at <= time.monotonic():
+                    await self._resume(first)
+                    wait = 0
+                message = await self._ask(self._client.poll, wait)
+                if message is not None:
+                    await self._take(message, handler)
+                if time.monotonic() >= commit_at:
+                    await self._ask(self._commit)
+                    commit_at = time.monotonic() + _COMMIT_INTERVAL
+        finally:
+            await self._ask(self._close)
+
+    async def _ask(self, function: Callable[..., _T], *arguments: Any) -> _T:
+        """Keeps the blocking client out of an event loop."""
+        return (
+            await asyncio.wrap_future(self._thread.submit(function, *arguments))
+            if self._thread
+            else function(*arguments)
+        )
+
+    async def _take(self, message: Message, handler: Callable[[Any, Message], object]) -> None:
+        partition = self._partitions.get((message.topic(), message.partition()))
+        if (problem := message.error()) is not None:
+            if problem.fatal():
+                raise KafkaException(problem)
+            if problem.code() == KafkaError._PARTITION_EOF:
+                return
+            if partition:  # the client may have skipped records that it cannot read
+                partition.back_off(KafkaException(problem), "to fetch")
+            else:
+                _log.warning("consumer %s: %s", self._name, problem.str())
+        elif partition and not partition.is_positioned:
+            await self._ask(self._client.pause, [partition.at()])
+        elif partition:
+            try:
+                await partition.cursor.take(message, handler)
+                partition.pause = _SHORTEST_PAUSE
+            except Exception as error:  # noqa: BLE001 - the cursor has counted the attempt
+                partition.back_off(error, f"at offset {message.offset()}")
+
+    async def _resume(self, partition: _Partition) -> None:
+        cursor, before = partition.cursor, partition.cursor.offset
+        try:
+            start = await self._ask(self._start, partition) if before is None else (before, cursor.checkpoint)
+            await cursor.resume(*start)
+            if cursor.offset is None:
+                await cursor.resume((await self._ask(self._range, partition))[1], None)
+            if cursor.offset != before or not partition.is_positioned:
+                await self._ask(self._seek, partition, cursor.offset)
+            partition.is_positioned, partition.resume_at = True, time.monotonic() + _RESUME_INTERVAL
+        except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
+            partition.back_off(error, "to find its position")
+
+    def _start(self, partition: _Partition) -> tuple[int | None, str | None]:
+        [found] = self._client.committed([partition.at()], _KAFKA_TIMEOUT)
+        if found.error:
+            raise KafkaException(found.error)
+        if found.offset >= 0:
+            return found.offset, found.metadata if found.metadata and found.metadata.isascii() else None
+        return None if self._starts_at_end else self._range(partition)[0], None
+
+    def _range(self, partition: _Partition) -> tuple[int, int]:
+        return self._client.get_watermark_offsets(partition.at(), _KAFKA_TIMEOUT)
+
+    def _seek(self, partition: _Partition, offset: int) -> None:
+        """The client drops what it has fetched before a seek."""
+        first = self._range(partition)[0]
+        self._client.resume([partition.at()])
+        self._client.seek(partition.at(max(offset, first)))
+        if offset < first:
+            _log.error(
+                "%s cannot read offsets %d to %d: Kafka has deleted them", partition.cursor.name, offset, first - 1
+            )
+
+    def _commit(self) -> None:
+        offsets = [
+            TopicPartition(one.topic, one.number, one.cursor.offset, one.cursor.checkpoint)
+            for one in self._partitions.values()
+            if one.cursor.offset is not None and one.cursor.checkpoint and one.cursor.checkpoint != one.committed
+        ]
+        try:
+            for result in self._client.commit(offsets=offsets, asynchronous=False) if offsets else ():
+                if result.error:
+                    raise KafkaException(result.error)
+        except KafkaException as error:
+            _log.warning("consumer %s cannot commit its offsets now: %s", self._name, error)
+            return
+        for one in self._partitions.values():
+            one.committed = one.cursor.checkpoint
+
+    def _add(self, _client: object, places: list[TopicPartition]) -> None:
+        for one in places:
+            cursor = Cursor(self._inbox, self._name, one.topic, one.partition, self._max_attempts)
+            self._partitions[one.topic, one.partition] = _Partition(one.topic, one.partition, cursor)
+
+    def _revoke(self, client: object, places: list[TopicPartition]) -> None:
+        self._commit()
+        self._drop(client, places)
+
+    def _drop(self, _client: object, places: list[TopicPartition]) -> None:
+        for one in places:
+            self._partitions.pop((one.topic, one.partition), None)
+
+    def _close(self) -> None:
+        self._commit()
+        self._partitions.clear()
+        self._client.close()
+
+
+class Consumer(_Consumer, Generic[Tx]):
+    """Processes each record once, in the order of its partition, on a blocking store.
+
+    It waits while the database is away, and reads again what the database has lost. It is always strict.
+
+    config: the settings of confluent-kafka. `auto.offset.reset` is `earliest` by default.
+    name: the consumer in the inbox. The default is `group.id`.
+    max_attempts: how often the handler may fail before its record is parked. None never parks a record.
+    keep_days: see `Events`.
+    """
+
+    def __init__(
+        self,
+        store: Store[Tx],
+        config: Mapping[str, Any],
+        *,
+        name: str | None = None,
+        max_attempts: int | None = 10,
+        keep_days: int = KEEP_DAYS,
+    ) -> None:
+        self._configure(Adapter(store, is_async=False), config, name, max_attempts, keep_days)
+
+    def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], object]) -> None:
+        """Calls `handler(tx, record)` in a transaction for each new record, until `stop` or a fatal KafkaException."""
+        if inspect.iscoroutinefunction(handler):
+            raise TypeError("the handler is `async def`: use AsyncConsumer")
+        if self._inbox.store.has_outer_transaction():
+            raise RuntimeError("a consumer commits its own transactions: run it outside of atomic()")
+        concurrency.run(self._run(topics, handler))
+
+
+class AsyncConsumer(_Consumer, Generic[Tx]):
+    """A `Consumer` on an asynchronous store. The Kafka client runs on a thread."""
+
+    def __init__(
+        self,
+        store: AsyncStore[Tx],
+        config: Mapping[str, Any],
+        *,
+        name: str | None = None,
+        max_attempts: int | None = 10,
+        keep_days: int = KEEP_DAYS,
+    ) -> None:
+        self._configure(Adapter(store, is_async=True), config, name, max_attempts, keep_days)
+
+    async def run(self, topics: Sequence[str], handler: Callable[[Tx, Message], Awaitable[object]]) -> None:
+        """Awaits `handler(tx, record)` in a transaction for each new record, until `stop` or a cancellation."""
+        with ThreadPoolExecutor(1, "concordat-kafka") as self._thread:
+            await self._run(topics, handler)

@@ -1,0 +1,115 @@
+// A consumer on KafkaJS that gives each record one effect in the database.
+const { outsideTransaction } = require("../shared/context.cjs");
+const { metricsOf, prometheusText } = require("../shared/metrics.cjs");
+const { Pending, deferred, ignore, repeat } = require("../shared/waiting.cjs");
+const { Partition, SHORTEST_PAUSE } = require("./kafkajs_partition.cjs");
+
+/** @import { EachBatchPayload, Kafka } from "kafkajs" */
+/** @import { Store } from "../index.cjs" */
+/** @import { ConsumerOptions, Handler } from "./kafkajs.cjs" */
+
+const LONGEST_FETCH = 500; // a seek takes effect only with the next fetch
+const HEARTBEAT_CHECK = 500;
+
+class Consumer {
+  /** @type {Map<string, Partition>} */
+  #partitions = new Map();
+  /** Revoked partitions that may still be in a transaction. */
+  #leaving = new Pending();
+  #ended = deferred();
+  #isStopped = false;
+  /** @type {Promise<void> | undefined} */
+  #running;
+  #member;
+  #concurrency;
+
+  /** @param {Store<any>} store @param {Kafka} kafka @param {ConsumerOptions} options */
+  constructor(store, kafka, options) {
+    const { name = options.groupId, maxAttempts = 10, fromBeginning = true, log = console } = options;
+    if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
+    const client = kafka.consumer({ maxWaitTimeInMs: LONGEST_FETCH, ...options, readUncommitted: false });
+    this.#member = { ...options, name, maxAttempts, fromBeginning, log, store, client, admin: kafka.admin() };
+    this.#concurrency = options.partitionsConsumedConcurrently ?? 1;
+    this.#ended.promise.catch(ignore); // run() awaits it only after the start
+    client.on(client.events.GROUP_JOIN, ({ payload }) => this.#assign(payload.memberAssignment));
+    client.on(client.events.REBALANCING, () => this.#assign({}));
+    client.on(client.events.CRASH, ({ payload }) => {
+      this.#assign({});
+      if (!payload.restart) this.#ended.reject(payload.error);
+    });
+  }
+
+  /** @param {(string | RegExp)[]} topics @param {Handler<any>} handler */
+  async run(topics, handler) {
+    if (typeof handler !== "function") throw new TypeError("the handler must be a function");
+    if (this.#running) throw new Error("a consumer runs only once");
+    await (this.#running = outsideTransaction(() => this.#run(topics, handler)));
+  }
+
+  async stop() {
+    this.#isStopped = true;
+    this.#ended.resolve();
+    await this.#running?.catch(ignore);
+  }
+
+  collectMetrics() {
+    return metricsOf(this.#member.store).collect();
+  }
+
+  metrics() {
+    return prometheusText(this.collectMetrics());
+  }
+
+  /** @param {(string | RegExp)[]} topics @param {Handler<any>} handler */
+  async #run(topics, handler) {
+    const { client, admin } = this.#member;
+    const stopTending = repeat(async () => {
+      for (const partition of this.#partitions.values()) await partition.tend();
+    }, SHORTEST_PAUSE);
+    try {
+      await admin.connect();
+      await client.connect();
+      // The client must not jump to the end when Kafka has deleted its offset.
+      await client.subscribe({ topics, fromBeginning: true });
+      await client.run({
+        autoCommit: false,
+        eachBatchAutoResolve: false,
+        partitionsConsumedConcurrently: this.#concurrency,
+        eachBatch: (payload) => this.#take(payload, handler),
+      });
+      await this.#ended.promise;
+    } finally {
+      await Promise.all([
+        stopTending(),
+        this.#leaving.drained(),
+        ...[...this.#partitions.values()].map((one) => one.stop()),
+      ]);
+      await client.disconnect().finally(() => admin.disconnect());
+    }
+  }
+
+  /** @param {EachBatchPayload} payload @param {Handler<any>} handler */
+  async #take(payload, handler) {
+    // KafkaJS sends no heartbeat while a handler waits for the database.
+    const stopBeating = repeat(() => payload.heartbeat().catch(ignore), HEARTBEAT_CHECK);
+    try {
+      await this.#partitions.get(`${payload.batch.topic} ${payload.batch.partition}`)?.take(payload, handler);
+    } finally {
+      await stopBeating();
+    }
+  }
+
+  /** @param {Record<string, number[]>} assignment */
+  #assign(assignment) {
+    for (const partition of this.#partitions.values()) {
+      partition.isRevoked = true;
+      this.#leaving.add(partition.stop());
+    }
+    this.#partitions = new Map();
+    for (const [topic, numbers] of this.#isStopped ? [] : Object.entries(assignment))
+      for (const number of numbers)
+        this.#partitions.set(`${topic} ${number}`, new Partition(this.#member, topic, number));
+  }
+}
+
+module.exports = { Consumer };

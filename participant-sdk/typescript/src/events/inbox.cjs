@@ -1,0 +1,185 @@
+// Stores the id of a record in the transaction of its effect.
+const { revisionsOf } = require("../mysql/revisions.cjs");
+const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE } = require("../postgres/statements.cjs");
+const { currentContext } = require("../shared/context.cjs");
+const { explain } = require("../shared/failures.cjs");
+const { metricsOf } = require("../shared/metrics.cjs");
+const { withTransaction } = require("../shared/stores/ambient.cjs");
+const { traitsOf } = require("../shared/stores/traits.cjs");
+const { awaitQueries } = require("../shared/waiting.cjs");
+const { Delivery } = require("./records.cjs");
+const { inSavepoint } = require("./savepoints.cjs");
+const { warnOnce } = require("./warnings.cjs");
+
+/** @import { OnceOptions, Store, Value } from "../index.cjs" */
+
+/** @typedef {(tx: any) => unknown} Effect */
+
+const RECHECK_AFTER = 30_000;
+const MYSQL_MISSING = [1142, 1143, 1305, 1370]; // a procedure or a right
+const MAY_RECEIVE = "SELECT concordat_may_receive() AND $1::text = ''"; // without values some stores return nothing
+const AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: begin a transaction";
+const OLD_SCHEMA =
+  "without concordat_receive() the inbox can repeat or skip records: " +
+  "run installSchema() or `concordat schema apply`, and grant the new tables";
+
+class UnknownRecord extends Error {
+  name = "UnknownRecord";
+}
+
+/** The database lacks concordat_receive(), or the user lacks its rights. */
+class OldSchema extends Error {}
+
+class Inbox {
+  #store;
+  #revisions;
+  #hasTransactions;
+  #canReceive = false;
+  #oldSince = -Infinity;
+
+  /** @param {Store<any>} store */
+  constructor(store) {
+    this.#store = store;
+    this.#revisions = store.dialect === "mysql" ? revisionsOf(store) : undefined;
+    this.#hasTransactions = store.dialect === "mysql"; // only the package's stores have that dialect
+  }
+
+  /** Calls a function or a procedure. @param {unknown} tx @param {string} name @param {(Value | Buffer)[]} values */
+  call(tx, name, values) {
+    if (this.#revisions) return this.#store.query(this.#revisions.call(name, values), [], tx);
+    const marks = values.map((one, at) => (Buffer.isBuffer(one) ? `decode($${at + 1}, 'hex')` : `$${at + 1}`));
+    const texts = values.map((one) => (Buffer.isBuffer(one) ? one.toString("hex") : one));
+    return this.#store.query(`SELECT concordat_${name}(${marks.join(", ")})`, texts, tx);
+  }
+
+  /** Runs the task in a new transaction. @template T @param {(tx: any) => Promise<T>} task @returns {Promise<T>} */
+  async transaction(task) {
+    await this.#readRevisions();
+    return withTransaction(this.#store, (tx) => this.#refuseAutocommit(tx).then(() => task(tx)));
+  }
+
+  /** Returns the label of the result. @param {Delivery} delivery @param {Effect} effect @param {OnceOptions} options */
+  async once(delivery, effect, options) {
+    const context = currentContext();
+    /** @param {(task: (tx: any) => Promise<string>) => Promise<string>} atomically */
+    const run = async (atomically) => {
+      try {
+        if (options.strict || performance.now() - this.#oldSince >= RECHECK_AFTER)
+          return await atomically((tx) => this.process(tx, delivery, effect, options));
+      } catch (error) {
+        // The rollback has undone what a procedure wrote before it missed a right.
+        if (options.strict || !(error instanceof OldSchema)) throw error;
+        this.#oldSince = performance.now();
+        warnOnce(this.#store, options.log ?? console, OLD_SCHEMA);
+      }
+      return atomically(async (tx) =>
+        Number(await this.call(tx, "seen", delivery.forSeen())) ? "duplicate" : this.#apply(tx, effect),
+      );
+    };
+    if (context?.store !== this.#store || !context.tx) return run((task) => this.transaction(task));
+    // The query for the revisions fixes the snapshot, so it follows the effect. A savepoint fails in autocommit mode.
+    return withTransaction(this.#store, () =>
+      run((task) =>
+        inSavepoint(context, async (tx) => {
+          const result = await task(tx);
+          await this.#readRevisions(tx);
+          return result;
+        }),
+      ),
+    );
+  }
+
+  /**
+   * Runs the effect of a new record in `tx`, and returns the label of the result.
+   * @param {unknown} tx
+   * @param {Delivery} delivery
+   * @param {Effect} effect
+   * @param {OnceOptions} options
+   */
+  async process(tx, delivery, effect, { strict, log = console }) {
+    const verdict = await this.#receive(tx, delivery);
+    if (verdict === 0) return this.#apply(tx, effect);
+    if (verdict === 1) return "duplicate";
+    if (verdict !== 2) throw new TypeError("the store's query() has not returned the verdict of the inbox");
+    const [consumer, topic, partition, offset] = delivery.place;
+    const record = `offset ${offset} of ${topic}[${partition}]`;
+    const problem = `the inbox cannot know whether ${consumer} has processed ${record}: run \`concordat inbox settle\``;
+    if (strict) throw new UnknownRecord(problem);
+    warnOnce(
+      this.#store,
+      log,
+      `${problem}. Without \`strict\` such records are skipped`,
+      `${partition} ${topic} ${consumer}`,
+    );
+    return "unknown";
+  }
+
+  /** Counts the result of a record's transaction. @param {string} consumer @param {Promise<string>} transaction */
+  async counted(consumer, transaction) {
+    const metrics = metricsOf(this.#store);
+    try {
+      metrics.count("records", consumer, await transaction);
+      metrics.count("batches", consumer);
+    } catch (error) {
+      metrics.count("records", consumer, error instanceof UnknownRecord ? "unknown" : "failed");
+    }
+    return transaction;
+  }
+
+  /** @param {unknown} tx @param {Effect} effect */
+  async #apply(tx, effect) {
+    await awaitQueries(effect(tx));
+    // After a swallowed error PostgreSQL rejects this statement, but answers COMMIT with a silent rollback.
+    if (!this.#revisions && !traitsOf(this.#store).commitsOrFails?.(tx)) await this.#store.query(PING, [""], tx);
+    return "handled";
+  }
+
+  /** @param {unknown} tx @param {Delivery} delivery */
+  async #receive(tx, delivery) {
+    const store = this.#store;
+    if (!this.#canReceive && !this.#revisions) {
+      const exists = await store.query(HAS_FUNCTION, ["concordat_receive"], tx);
+      if (!exists || !(await store.query(MAY_RECEIVE, [""], tx))) throw new OldSchema(OLD_SCHEMA);
+      this.#canReceive = true;
+    }
+    try {
+      return Number(await this.call(tx, "receive", delivery.forReceive(this.#revisions ? "\0" : traitsOf(store).nul)));
+    } catch (cause) {
+      this.#canReceive = false; // a restore may have brought an older schema back
+      throw MYSQL_MISSING.includes(explain(store, cause)?.errno ?? 0) ? new OldSchema(OLD_SCHEMA, { cause }) : cause;
+    }
+  }
+
+  /** @param {unknown} tx */
+  async #refuseAutocommit(tx) {
+    if (this.#hasTransactions) return;
+    await this.#store.query(SET_PROBE, ["open"], tx);
+    if ((await this.#store.query(READ_PROBE, [PROBE_NAME], tx)) !== "open") throw new TypeError(AUTOCOMMIT);
+    this.#hasTransactions = true;
+  }
+
+  /** @param {unknown} [tx] */
+  async #readRevisions(tx) {
+    if (this.#revisions?.isStale) await this.#revisions.read((sql) => this.#store.query(sql, [], tx));
+  }
+}
+
+/** @type {WeakMap<object, Inbox>} */
+const byStore = new WeakMap();
+
+/** @param {Store<any>} store */
+function inboxOf(store) {
+  const inbox = byStore.get(store) ?? new Inbox(store);
+  byStore.set(store, inbox);
+  return inbox;
+}
+
+/** @type {typeof import("../index.cjs").once} */
+async function once(store, consumer, record, effect, options = {}) {
+  const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
+  return (await inbox.counted(consumer, inbox.once(delivery, effect, options))) === "handled";
+}
+
+exports.UnknownRecord = UnknownRecord;
+exports.inboxOf = inboxOf;
+exports.once = once;

@@ -1,0 +1,104 @@
+// Checks an event, and writes it to the outbox.
+const { literal } = require("../mysql/mysql_statements.cjs");
+const { functionCall } = require("../postgres/statements.cjs");
+const { randomUUID } = require("../shared/builtins.cjs");
+const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { traitsOf } = require("../shared/stores/traits.cjs");
+const { traceHeaders } = require("../shared/tracing.cjs");
+const { Payload, asBytes, toBytes } = require("./payload.cjs");
+const { TOPIC } = require("./records.cjs");
+const { warnOnce } = require("./warnings.cjs");
+
+/** @import { EventOptions, Store } from "../index.cjs" */
+
+const MAX_PAYLOAD = 900_000;
+const MAX_RECORD = 1_000_000; // of a relay with default settings
+const RESERVED = ["id", "ce_id", "outbox-created-at"];
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
+const BARE_BYTES = "publish() turns bare bytes into JSON: use Payload.bytes(), or Payload.json() to keep that";
+
+/** The constructor throws if the event cannot arrive as it is. It only warns where released programs must go on. */
+class OutboxEvent {
+  #store;
+  #log;
+  #isStrict;
+  #row;
+  /** The event is one of 0.5.0, which concordat_publish() checks and writes. */
+  #isText;
+
+  /** @param {Store<any>} store @param {string} topic @param {unknown} payload @param {EventOptions} [options] */
+  constructor(store, topic, payload, options = {}) {
+    const { id, key = null, headers = {}, json = DEFAULT_JSON } = options;
+    this.#store = store;
+    this.#log = options.log ?? console;
+    this.#isStrict = options.strict || payload instanceof Payload;
+    if (asBytes(payload)) this.#object(new TypeError(BARE_BYTES));
+    for (const name of RESERVED.filter((name) => Object.hasOwn(headers, name)))
+      this.#object(new TypeError(`the relay drops the reserved header ${name}: rename it, or use the option \`id\``));
+    const bare = () => (typeof payload === "string" ? payload : (json.stringify(payload) ?? "null"));
+    const value = payload instanceof Payload ? payload.value : bare();
+    const all = "traceparent" in headers ? headers : { ...traceHeaders(), ...headers };
+    const count = Object.keys(all).length;
+    this.#row = { id, topic, value, key, type: options.type ?? "", headers: count > 0 ? JSON.stringify(all) : null };
+    const isBinary = [value, key].some((one) => (typeof one === "string" ? one.includes("\0") : asBytes(one)));
+    this.#isText = store.dialect !== "mysql" && !this.#isStrict && id === undefined && !isBinary;
+    this.#checkSize(options.maxPayloadBytes);
+    // The servers add a space after each colon and comma of JSON.
+    if (!this.#isText) this.#checkRow(this.#isStrict ? 2 * count - 1 : 0);
+  }
+
+  /** @param {Error} problem */
+  #object(problem, isFatal = false) {
+    if (this.#isStrict || isFatal) throw problem;
+    warnOnce(this.#store, this.#log, problem.message);
+  }
+
+  /** @param {number | undefined} ownLimit */
+  #checkSize(ownLimit) {
+    const [size, limit] = [Buffer.byteLength(this.#row.value ?? ""), ownLimit ?? MAX_PAYLOAD];
+    if (size <= limit) return;
+    const problem = `a payload has more than ${limit} bytes: if relay and topic allow that, raise maxPayloadBytes`;
+    this.#object(new RangeError(problem), size > MAX_RECORD || ownLimit !== undefined);
+  }
+
+  /** @param {number} spaces */
+  #checkRow(spaces) {
+    const { id, topic, key, type, headers } = this.#row;
+    if (typeof topic !== "string" || !TOPIC.test(topic))
+      throw new TypeError(`the topic ${JSON.stringify(topic)} does not match [A-Za-z0-9._-]{1,249}`);
+    if (id !== undefined && !UUID.test(id)) throw new TypeError("the id of an event must be a UUID");
+    const size = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
+    if (size(key) > 4096 || size(type) > 255 || size(headers) + spaces > 8192)
+      throw new RangeError("the key of an event may have 4096 bytes, its type 255, and its headers 8192");
+  }
+
+  /** Returns the event's id. @param {unknown} tx @param {string} [schema] quoted */
+  async write(tx, schema) {
+    const [store, { topic, value, key, type, headers }] = [this.#store, this.#row];
+    if (traitsOf(store).isAutocommit?.(tx)) this.#object(new TypeError(AUTOCOMMIT));
+    if (this.#isText) {
+      const values = /** @type {(string | null)[]} */ ([topic, value, key, type, headers]);
+      return String(await store.query(functionCall("publish", values, schema), values, tx));
+    }
+    const id = this.#row.id?.toLowerCase() ?? randomUUID();
+    const [texts, bytes] = [[id, topic, type, headers], [value, key].map(toBytes)];
+    const start = `INSERT INTO ${schema ? `${schema}.` : ""}concordat_outbox (event_id, topic, type, headers, payload`;
+    if (store.dialect === "mysql") {
+      await store.query(`${start}, event_key) VALUES (${[...texts, ...bytes].map(literal).join(", ")})`, [], tx);
+    } else {
+      const sql = `${start}, key) VALUES ($1::text::uuid, $2, $3, $4::text::jsonb, decode($5, 'hex'), decode($6, 'hex'))`;
+      await store.query(sql, [...texts, ...bytes.map((one) => one?.toString("hex") ?? null)], tx);
+    }
+    return id;
+  }
+}
+
+/** @type {typeof import("../index.cjs").publish} */
+async function publish(store, tx, topic, payload, options) {
+  if (!tx) throw new TypeError("publish() needs the transaction that the event belongs to");
+  return new OutboxEvent(store, topic, payload, options).write(tx);
+}
+
+exports.OutboxEvent = OutboxEvent;
+exports.publish = publish;

@@ -1,0 +1,16 @@
+// Warnings that would otherwise come with every event.
+
+const MOST_SUBJECTS = 10_000;
+/** @type {WeakMap<object, Set<string>>} */
+const byStore = new WeakMap();
+
+/** @param {object} store @param {import("../index.cjs").Log} log @param {string} text */
+function warnOnce(store, log, text, subject = text) {
+  const warned = byStore.get(store) ?? new Set();
+  if (warned.has(subject)) return;
+  if (warned.size >= MOST_SUBJECTS) warned.clear();
+  byStore.set(store, warned.add(subject));
+  log.warn(`concordat: ${text}`);
+}
+
+exports.warnOnce = warnOnce;

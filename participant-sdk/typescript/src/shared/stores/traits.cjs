@@ -1,0 +1,30 @@
+// What the outbox and the inbox know about the package's own stores.
+
+/**
+ * @typedef {object} Traits
+ * @property {(tx: any) => boolean} [isAutocommit] the handle is known to be outside a transaction
+ * @property {(tx: any) => boolean} [commitsOrFails] the commit cannot turn into a silent rollback
+ * @property {(tx: any) => boolean | undefined} [isBroken] the transaction has lost its connection
+ * @property {(tx: any) => void} [discard] keeps the connection from returning to its pool
+ * @property {<T>(tx: any, task: (tx: any) => Promise<T>) => Promise<T>} [savepoint] replaces the library's statements
+ * @property {<T>(tx: any, savepoint: () => Promise<T>) => Promise<T>} [watch] notices statements of other tasks
+ * @property {string} [nul] what the ORM sends to PostgreSQL for U+0000
+ */
+
+const TRAITS = Symbol("traits");
+
+/** @param {any} store @returns {Traits} */
+const traitsOf = (store) => store[TRAITS] ?? {};
+
+/** @param {object} store @param {Traits} traits */
+const addTraits = (store, traits) => void Object.assign(store, { [TRAITS]: { ...traitsOf(store), ...traits } });
+
+/** @param {any} client a pool or a connection of pg or mysql2 */
+const isPoolOrIdle = (client) =>
+  client?.totalCount !== undefined ||
+  client?.releaseConnection !== undefined ||
+  (client?.readyForQuery === true && client.getTransactionStatus?.() === "I");
+
+exports.addTraits = addTraits;
+exports.isPoolOrIdle = isPoolOrIdle;
+exports.traitsOf = traitsOf;

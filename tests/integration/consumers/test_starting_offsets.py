@@ -1,0 +1,74 @@
+"""Where the consumers of Python and TypeScript begin, if they cannot begin at the group's offset."""
+
+import sys
+
+import pytest
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
+from language import Language
+from stack import Program
+from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
+
+FROM_THE_END = """
+import asyncio, json, signal, sys
+import asyncpg
+from concordat_sdk.asyncpg import AsyncpgStore
+from concordat_sdk.kafka import AsyncConsumer
+
+async def ship(tx, record):
+    await tx.execute("INSERT INTO shipment VALUES ($1)", json.loads(record.value())["order"])
+
+async def main(url, brokers, topic):
+    config = {"bootstrap.servers": brokers, "group.id": "late", "auto.offset.reset": "latest"}
+    async with asyncpg.create_pool(url, min_size=1) as pool:
+        consumer = AsyncConsumer(AsyncpgStore(pool), config)
+        signal.signal(signal.SIGTERM, lambda *_: consumer.stop())
+        await consumer.run([topic], ship)
+
+asyncio.run(main(*sys.argv[1:]))
+"""
+
+
+def address_of(shop):
+    [broker] = shop.group.list_topics(timeout=PATIENCE).brokers.values()
+    return f"{broker.host}:{broker.port}"
+
+
+def assert_only_a_new_order_ships(shop):
+    shop.send([(-1, '{"order": "new"}')])
+    shop.wait(lambda: shop.sql("SELECT 1 FROM shipment WHERE order_id = 'new'"), "the new order ships")
+    shop.stop()
+    assert shop.shipped() == 1
+
+
+@pytest.mark.parametrize("shipping", ["python", "typescript"], indirect=True)
+def test_deleted_offsets_are_logged(shipping):  # noqa: F811
+    shipping.order()
+    shipping.wait(shipping.rewind, "Kafka takes the offset 0")
+    admin, replica = AdminClient({"bootstrap.servers": address_of(shipping)}), shipping.replicas[0]
+    for deletion in admin.delete_records([TopicPartition(TOPIC, *end) for end in shipping.ends.items()]).values():
+        deletion.result(PATIENCE)
+    replica.start()
+    gone = f"{TOPIC}[0] cannot read offsets 0 to {shipping.ends[0] - 1}:"
+    shipping.wait(lambda: gone in replica.log_text(), "the consumer names the deleted offsets")
+    assert_only_a_new_order_ships(shipping)
+
+
+@pytest.mark.parametrize("shipping", ["python"], indirect=True)
+def test_an_asynchronous_consumer_begins_at_the_end(shipping, tmp_path):  # noqa: F811
+    shipping.order()
+    python = ["env", *map("=".join, Language("python").environment().items()), sys.executable, "-c", FROM_THE_END]
+    command = [*python, shipping.cluster.url("shipping"), address_of(shipping), TOPIC]
+
+    def is_readable():  # Kafka marks the end of a transaction after it has answered the producer
+        return all(
+            shipping.group.get_watermark_offsets(TopicPartition(TOPIC, n), PATIENCE)[1] >= end
+            for n, end in shipping.ends.items()
+        )
+
+    shipping.wait(is_readable, "the old orders are committed")
+    shipping.replicas = [Program("late consumer", command, tmp_path / "late.log")]
+    shipping.replicas[0].start()
+    cursors = "SELECT count(*) FROM concordat_inbox_cursor"
+    shipping.wait(lambda: shipping.sql(cursors) == (len(shipping.ends),), "the consumer has its positions")
+    assert_only_a_new_order_ships(shipping)

@@ -1,0 +1,175 @@
+// The tests of publish(), once() and a consumer's transactions, which run for each store on both kinds of servers.
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import {
+  Participants,
+  Payload,
+  UnknownRecord,
+  currentBranch,
+  once,
+  publish,
+  withTransaction,
+  type EventOptions,
+} from "concordat-sdk";
+import { Rehearsal } from "concordat-sdk/testing";
+import { recorder } from "./database.js";
+import type { Application } from "./scene_stores.js";
+
+const load = createRequire(createRequire(import.meta.url).resolve("concordat-sdk"));
+const { Cursor } = load("./events/cursor.cjs");
+const VECTORS = JSON.parse(readFileSync(new URL("../event-vectors.json", import.meta.url), "utf8"));
+
+const bytes = (hex: string, times = 1) => Buffer.from(hex.repeat(times), "hex");
+const recordAt = (offset: number) => ({ topic: "order", partition: 0, offset, timestamp: 1766476800000 });
+const insert = (id: string) => `INSERT INTO effect VALUES ('${id}')`;
+const nothing = () => {};
+
+/** `cells` runs a statement outside the store, and returns the cells of all rows. */
+export const testEvents = (
+  name: string,
+  make: (url: string) => Application,
+  url: string,
+  cells: (sql: string) => Promise<unknown[]>,
+) =>
+  test(`events with ${name}`, async (t) => {
+    const app = make(url);
+    await app.connect?.();
+    const { store } = app;
+    const isMysql = store.dialect === "mysql";
+    await cells("CREATE TABLE effect (id varchar(10) PRIMARY KEY)");
+    t.after(() => Promise.all([app.close(), cells("DROP TABLE effect"), cells("DELETE FROM concordat_outbox")]));
+    const stored = (id: string) =>
+      cells(`SELECT ${isMysql ? "event_key" : "key"}, payload FROM concordat_outbox WHERE event_id = '${id}'`);
+    const send = (payload: unknown, options?: EventOptions, topic = "order") =>
+      withTransaction(store, (tx) => publish(store, tx, topic, payload, options));
+    const running =
+      (...statements: string[]) =>
+      async (tx: unknown) => {
+        for (const sql of statements) await app.sql(tx, sql);
+      };
+
+    await t.test("the vectors of publish", async () => {
+      for (const { name, form, hex, value, repeat, id, headers = { a: "ü" }, ...rest } of VECTORS.publish) {
+        const payload = Payload[form as "json"](
+          form === "bytes" ? bytes(hex, repeat) : repeat ? value.repeat(repeat) : value,
+        );
+        const key = rest.key && bytes(rest.key);
+        const sent = send(payload, { id, key, headers }, rest.topic);
+        if (rest.refused) await assert.rejects(sent, /^(Type|Range)Error/, name);
+        else
+          assert.deepEqual(
+            await stored(await sent),
+            [key ?? null, rest.sent === null ? null : bytes(rest.sent, repeat)],
+            name,
+          );
+        if (rest.returned) assert.equal(await sent, rest.returned);
+      }
+    });
+
+    await t.test("the vectors of once", async () => {
+      for (const { name, records, applied } of VECTORS.once) {
+        const [consumer, results] = [randomUUID(), [] as boolean[]];
+        for (const { topic, offset, time_ms, headers: pairs } of records) {
+          const headers = pairs.map(([name, hex]: [string, string]) => ({ [name]: bytes(hex) }));
+          const record = { ...recordAt(offset), topic, headers, ...(time_ms && { timestamp: time_ms }) };
+          results.push(await once(store, consumer, record, nothing, { strict: true }));
+        }
+        assert.deepEqual(results, applied, name);
+      }
+    });
+
+    await t.test("bare values are sent as before", async () => {
+      const log = recorder();
+      for (const [value, sent] of [
+        [null, "null"],
+        ["a", "a"],
+        [bytes("ff"), '{"type":"Buffer","data":[255]}'],
+      ])
+        assert.equal(String((await stored(await send(value, { log, headers: { id: "7" } })))[1]), sent);
+      await send("a".repeat(900_001), { log });
+      assert.match(log.lines.join("\n"), /^.*reserved header id.*\n.*Payload.bytes.*\n.*maxPayloadBytes$/);
+      await assert.rejects(send(bytes("ff"), { strict: true }), /Payload.bytes/);
+      await assert.rejects(send("a".repeat(1_000_001)), /maxPayloadBytes/);
+      await send("a".repeat(1_000_001), { maxPayloadBytes: 1_000_001, strict: true });
+    });
+
+    await t.test("an explicit form needs a transaction or a branch", async () => {
+      if (app.root) await assert.rejects(publish(store, app.root, "order", Payload.json(1)), /open transaction/);
+      await app.ordinary?.((tx) => publish(store, tx, "order", Payload.json(1)));
+      const [service, id] = [new Participants(store, { log: recorder() }), randomUUID()];
+      service.on("orders", () => currentBranch().publish("order", Payload.tombstone(), { id, key: bytes("ff") }));
+      await new Rehearsal(service).step("orders", {}).finally(() => service.stop());
+      assert.deepEqual(await stored(id), [bytes("ff"), null]);
+    });
+
+    await t.test("a caught error leaves nothing in the caller's transaction", async () => {
+      const consumer = randomUUID();
+      const batch = await withTransaction(store, (outer) =>
+        Promise.allSettled([
+          once(store, consumer, recordAt(0), (tx) => running(insert("a"))(tx).then(() => assert.fail())),
+          once(store, consumer, recordAt(1), () =>
+            once(store, consumer, recordAt(2), () => app.sql(outer, insert("b"))),
+          ),
+          once(store, consumer, recordAt(0), running(insert("c"), insert("c"))),
+        ]),
+      );
+      assert.deepEqual(
+        batch.map(({ status }) => status),
+        ["rejected", "fulfilled", "rejected"],
+      );
+      assert.deepEqual(await cells("SELECT id FROM effect"), ["b"]);
+      if (!isMysql)
+        await assert.rejects(once(store, consumer, recordAt(0), (tx) => running(insert("b"))(tx).catch(nothing)));
+      assert.ok(await once(store, consumer, recordAt(0), nothing));
+    });
+
+    await t.test("an unknown record is reported", async () => {
+      const [consumer, log] = [randomUUID(), recorder()];
+      const columns = `consumer, topic, ${isMysql ? "part" : "partition"}, next_offset, newest_ms, updated_at`;
+      await cells(`INSERT INTO concordat_inbox_position (${columns}) VALUES ('${consumer}', 'order', 0, 9, 0, now())`);
+      await assert.rejects(once(store, consumer, recordAt(3), nothing, { strict: true }), UnknownRecord);
+      for (const offset of [3, 4]) assert.equal(await once(store, consumer, recordAt(offset), nothing, { log }), false);
+      assert.match(log.lines.join("\n"), /^.*offset 3 of order\[0\].*concordat inbox settle.*$/);
+    });
+
+    await t.test("the rights of the last release keep working", async (t) => {
+      const [username, log, { password }] = [`old_${name}`, recorder(), new URL(url)];
+      await cells(`CREATE USER ${username}${isMysql ? ` IDENTIFIED BY '${password}'` : ""}`);
+      if (isMysql) await cells(`GRANT EXECUTE ON * TO ${username}`);
+      for (const table of ["inbox", "inbox_position"]) await cells(`GRANT ALL ON concordat_${table} TO ${username}`);
+      const old = make(Object.assign(new URL(url), { username }).href);
+      t.after(old.close);
+      t.after(() => cells(`${isMysql ? "" : `DROP OWNED BY ${username}; `}DROP USER ${username}`));
+      await old.connect?.();
+      const record = { ...recordAt(0), timestamp: Date.now(), headers: { id: new Uint8Array([0, 255]) } };
+      await assert.rejects(once(old.store, username, record, nothing, { strict: true }), /schema apply/);
+      const isNew = () => once(old.store, username, record, nothing, { log });
+      assert.deepEqual([await withTransaction(old.store, isNew), await isNew(), log.lines.length], [true, false, 1]);
+      assert.equal(await once(store, username, { ...record, offset: 1 }, nothing), false);
+    });
+
+    await t.test("only failures of the record count as attempts", async () => {
+      const consumer = randomUUID();
+      const cursor = new Cursor(store, { name: consumer, maxAttempts: 1, log: recorder() }, "order", 0);
+      await cursor.resume();
+      assert.equal(cursor.offset, null);
+      await cursor.resume("0");
+      if (isMysql)
+        await cells("CREATE PROCEDURE IF NOT EXISTS fail(n int) SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = n");
+      const outages = isMysql
+        ? [1290, 1213, 1114].map((errno) => `CALL fail(${errno})`)
+        : ["25006", "40P01", "53100"].map((state) => `DO 'BEGIN RAISE SQLSTATE ''${state}''; END'`);
+      const fail = () => assert.fail("deadlock detected");
+      const deferred = ["CREATE TEMP TABLE t (n int UNIQUE INITIALLY DEFERRED)", "INSERT INTO t VALUES (1), (1)"];
+      const poison = running(...(isMysql ? [insert("d")] : deferred));
+      for (const effect of [...outages.map((sql) => running(sql)), running(insert("d")), fail, fail, poison, poison]) {
+        const value = effect === poison ? Buffer.alloc(9_000_000) : bytes("ff");
+        await cursor.take({ ...recordAt(cursor.offset), key: null, value }, effect).catch(() => cursor.resume());
+      }
+      const parked = `SELECT payload FROM concordat_inbox_parked WHERE consumer = '${consumer}' ORDER BY record_offset`;
+      assert.deepEqual([cursor.offset, await cells(parked)], ["3", [bytes("ff"), null]]);
+    });
+  });

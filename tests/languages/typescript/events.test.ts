@@ -1,0 +1,36 @@
+// Events on PostgreSQL.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { once, withTransaction, type Store } from "concordat-sdk";
+import { PgStore } from "concordat-sdk/pg";
+import { Pool } from "pg";
+import { pool, rows, url, withOrders } from "./database.js";
+import { testEvents } from "./event_cases.js";
+import { APPLICATIONS } from "./scene_stores.js";
+
+const store = new PgStore(pool);
+const record = { topic: "order", partition: 0, offset: 0, timestamp: Date.now() };
+
+for (const [name, make] of Object.entries(APPLICATIONS))
+  testEvents(name, make, url, async (sql) => (await rows(sql))?.flat());
+
+test("a store in autocommit mode is refused", async () => {
+  const own: Store<Pool> = { transaction: (work) => work(pool), query: (sql, values) => store.query(sql, values) };
+  await assert.rejects(
+    once(own, "autocommit", record, () => {}),
+    /autocommit/,
+  );
+  assert.ok(await once(store, "autocommit", record, () => {}));
+});
+
+test("a transaction fails if a failed record has undone another task's statement", () =>
+  withOrders(async () => {
+    const batch = withTransaction(store, async (client) => {
+      let start = () => {};
+      const other = new Promise<void>((resolve) => (start = resolve)).then(() =>
+        client.query("INSERT INTO orders VALUES ('a', 1)"),
+      );
+      await once(store, "overlap", record, () => (start(), other.then(() => assert.fail()))).catch(() => {});
+    });
+    await assert.rejects(batch, /also undone other statements/);
+  }));
