@@ -272,6 +272,8 @@ receive: BEGIN
         CALL concordat_inbox_identity_19(COALESCE(origin_topic, the_topic), 0, 0, 0, the_id, the_source, the_identity);
         -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
         SET is_lossy = LOCATE(x'efbfbd', CONCAT(COALESCE(legacy_id, x''), COALESCE(legacy_source, x''))) > 0;
+    ELSEIF legacy_id IS NOT NULL THEN -- a dead letter, whose id only concordat_inbox keeps
+        CALL concordat_inbox_identity_19(the_topic, the_part, the_offset, the_ms, NULL, NULL, the_identity);
     END IF;
     IF origin_topic IS NULL OR origin_part IS NULL OR origin_offset IS NULL OR origin_ms IS NULL THEN
         SET origin_topic = the_topic, origin_part = the_part, origin_offset = the_offset, origin_ms = the_ms;
@@ -304,9 +306,12 @@ receive: BEGIN
             CALL concordat_inbox_read_bit_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
         END IF;
         BEGIN
-            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = is_seen OR NOT is_lossy; -- INSERT IGNORE would hide other errors too
+            -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
+            DECLARE CONTINUE HANDLER FOR 1062 -- INSERT IGNORE would hide other errors too
+                SET is_seen = is_seen OR NOT is_lossy AND (origin_topic = the_topic OR COALESCE(legacy_next, 0) > 0);
             INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity,
-                message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset));
+                message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200),
+                                COALESCE(LEFT(legacy_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset)));
         END;
         IF legacy_day >= first_kept AND NOT is_seen AND NOT is_lossy THEN
             CALL concordat_inbox_had_19(the_consumer, old_identity, first_kept, legacy_day, written, is_seen);

@@ -53,7 +53,8 @@ BEGIN
             is_seen := true;
         END IF;
         IF NOT concordat_inbox_enter_legacy(old_row) THEN
-            is_seen := is_seen OR NOT is_lossy;
+            -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
+            is_seen := is_seen OR NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR legacy.next_offset > 0);
         ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy THEN
             is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
         END IF;

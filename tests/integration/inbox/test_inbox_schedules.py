@@ -38,6 +38,11 @@ def test_any_order_of_deliveries(inbox):
     assert inbox.run("SELECT count(*) FROM concordat_inbox_offsets")[0][0] > 0
 
 
+def test_topics_with_equal_ids_share_a_retry_topic(inbox):
+    for offset, topic in enumerate(("order", "refund")):
+        assert inbox.receive(Record(offset, inbox.now, b"7", topic="retry", origin=(topic, 0, 5, inbox.now))) == NEW
+
+
 def test_released_and_new_consumers_take_turns(released):
     inbox, random = released, generator("in turns")
     model, topics, answers = Model(), Topics(random), Counter()
