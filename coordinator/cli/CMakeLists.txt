@@ -22,8 +22,6 @@ concordat_add_library(
             documents.cpp
             group_findings.cpp
             group_survey.cpp
-            inbox_commands.cpp
-            inbox_on_mysql.cpp
             json_members.cpp
             lock_commands.cpp
             lock_watch_command.cpp
@@ -53,6 +51,10 @@ concordat_add_library(
             cuts/databases.cpp
             cuts/restore_point.cpp
             cuts/snapshot.cpp
+            inbox/inbox_commands.cpp
+            inbox/inbox_database.cpp
+            inbox/inbox_on_mysql.cpp
+            inbox/inbox_status.cpp
             lock_run/done_once.cpp
             lock_run/lock_keeper.cpp
             lock_run/lock_run.cpp

@@ -37,10 +37,6 @@ class Inbox:
         values = (*record.place, record.id, record.source, None, None, *origin, legacy_id, None)
         return self.call("receive", consumer, *values, on=on)
 
-    def settle(self, offset, consumer="shipping"):
-        sql = "UPDATE concordat_inbox_legacy SET processed_from = %s, settled_ms = %s WHERE consumer = %s"
-        self.run(sql, offset, self.now, consumer)
-
 
 class OnPostgres(Inbox):
     def connect(self):
@@ -73,7 +69,9 @@ class OnPostgres(Inbox):
         self.now = now
         self.run("SELECT set_config('test.now', %s, false)", str(now))
         clock = "coalesce(to_timestamp(current_setting('test.now', true)::bigint / 1000.0), transaction_timestamp())"
-        users = "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE proname ~ 'inbox|seen|_receive' AND prosrc ~ 'now[(]'"
+        users = (
+            "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE proname ~ 'inbox|seen|_receive' AND prosrc ~ 'now[(]'"
+        )
         for (source,) in self.run(users):
             self.run(source.replace("now()", clock))
             self.run(f"ALTER TABLE concordat_inbox_position ALTER updated_at SET DEFAULT {clock}")

@@ -7,7 +7,7 @@ from guide_snippets import statement
 
 
 def test_a_record_is_new_only_once(database: Database) -> None:
-    seen = statement("events", "SELECT concordat_seen")
+    seen = statement("events", "SELECT concordat_receive")
     assert database.execute(seen) == [(False,)]
     database.execute(statement("events", "SELECT concordat_inbox_maintain"))
     assert database.execute(seen) == [(True,)]

@@ -1,4 +1,4 @@
-#include "coordinator/cli/inbox_on_mysql.hpp"
+#include "coordinator/cli/inbox/inbox_on_mysql.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -76,8 +76,7 @@ std::expected<Json, MysqlError> read_consumers(MysqlDatabase& database, std::int
 
 } // namespace
 
-std::expected<Json, MysqlError> read_mysql_inbox(const MysqlOptions& options, std::int64_t limit) {
-    MysqlDatabase database(options);
+std::expected<Json, MysqlError> read_mysql_inbox(MysqlDatabase& database, std::int64_t limit) {
     const auto consumers = read_consumers(database, limit);
     const auto topics =
         consumers ? database.run({mysql_topics}) : std::unexpected(consumers.error());

@@ -12,7 +12,7 @@
 namespace concordat::cli {
 
 /// Counting stops at `limit` ids for each consumer and day.
-[[nodiscard]] std::expected<Json, MysqlError> read_mysql_inbox(const MysqlOptions& options,
+[[nodiscard]] std::expected<Json, MysqlError> read_mysql_inbox(MysqlDatabase& database,
                                                                std::int64_t limit);
 
 } // namespace concordat::cli

@@ -1,0 +1,213 @@
+// `concordat inbox`: the status, parked records, and an operator's answer for unknown records.
+
+#include "coordinator/cli/commands.hpp"
+#include "coordinator/cli/inbox/inbox_status.hpp"
+#include "coordinator/cli/json_members.hpp"
+#include "participant-sdk/base/wire/hex.hpp"
+
+#include <fmt/format.h>
+
+#include <memory>
+
+namespace concordat::cli {
+namespace {
+
+struct InboxArguments {
+    InboxAddress address;
+    std::string consumer;
+    std::string topic;
+    std::int32_t partition = -1;
+    std::int64_t offset = -1;
+    std::int64_t processed_from = 0;
+    std::size_t limit = 100;
+};
+
+// Runs statements on the rows that the arguments select.
+struct InboxSelection {
+    const InboxDatabase& database;
+    const InboxArguments& arguments;
+    const Settings& settings;
+
+    [[nodiscard]] const char* choose(const char* postgres, const char* mysql) const {
+        return database.mysql == nullptr ? postgres : mysql;
+    }
+
+    // The statement has {where} once, and {part} for the column of the partition.
+    [[nodiscard]] std::vector<Row> run(const std::string& sql) const {
+        const char* const part = choose("partition", "part");
+        std::string where = "WHERE TRUE";
+        Row values;
+        for (const auto& [column, text] :
+             {std::pair{"consumer", arguments.consumer}, std::pair{"topic", arguments.topic}}) {
+            if (!text.empty()) {
+                where += fmt::format(" AND {} = ?", column);
+                values.push_back(text);
+            }
+        }
+        if (arguments.partition >= 0) {
+            where += fmt::format(" AND {} = {}", part, arguments.partition);
+        }
+        if (arguments.offset >= 0) {
+            where += fmt::format(" AND record_offset = {}", arguments.offset);
+        }
+        return database.run(
+            fmt::format(fmt::runtime(sql), fmt::arg("where", where), fmt::arg("part", part)),
+            values);
+    }
+
+    [[nodiscard]] std::size_t count(const std::string& table) const {
+        return std::stoull(run("SELECT count(*) FROM " + table + " {where}").at(0).at(0));
+    }
+
+    // Runs the statement if the arguments select rows of the table.
+    [[nodiscard]] ExitCode change(const std::string& table, const std::string& sql,
+                                  std::string_view result) const {
+        const std::size_t rows = count(table);
+        if (rows == 0) {
+            fmt::print(stderr, "concordat: no row of {} matches\n", table);
+            return ExitCode::not_found;
+        }
+        std::ignore = run(sql);
+        fmt::print("{}\n", settings.json ? Json{{"count", rows}}.dump()
+                                         : fmt::format("{}: {}", result, rows));
+        return ExitCode::ok;
+    }
+};
+
+// A record's bytes must not steer the terminal.
+std::string escaped_bytes(std::string_view bytes) {
+    const std::string quoted = fmt::format("{:?}", bytes);
+    return quoted.substr(1, quoted.size() - 2);
+}
+
+ExitCode list_parked(const InboxSelection& selection) {
+    std::string columns;
+    for (const char* name : {"reason", "id", selection.choose("key", "record_key"),
+                             selection.settings.json ? "payload" : "id"}) {
+        columns += fmt::format(
+            fmt::runtime(selection.choose(", encode({}, 'hex')", ", LOWER(HEX({}))")), name);
+    }
+    Json records = Json::array();
+    std::vector<Row> rows{{"CONSUMER", "TOPIC", "PARTITION", "OFFSET", "ID", "REASON"}};
+    for (const Row& row : selection.run(
+             fmt::format("SELECT consumer, topic, {{part}}, record_offset, time_ms{} FROM "
+                         "concordat_inbox_parked {{where}} ORDER BY 1, 2, 3, 4 LIMIT {}",
+                         columns, selection.arguments.limit))) {
+        const std::string reason = wire::from_hex(row[5]).value_or("");
+        rows.push_back({escaped_bytes(row[0]), escaped_bytes(row[1]), row[2], row[3],
+                        escaped_bytes(wire::from_hex(row[6]).value_or("")), escaped_bytes(reason)});
+        records.push_back({{"consumer", row[0]},
+                           {"topic", row[1]},
+                           {"partition", std::stoll(row[2])},
+                           {"offset", std::stoll(row[3])},
+                           {"time_ms", std::stoll(row[4])},
+                           {"reason", reason},
+                           {"id_hex", row[6]},
+                           {"key_hex", row[7]},
+                           {"payload_hex", row[8]}});
+    }
+    const std::size_t total = selection.count("concordat_inbox_parked");
+    if (selection.settings.json) {
+        const Json document{{"records", records}, {"total", total}};
+        fmt::print("{}\n", document.dump(-1, ' ', false, Json::error_handler_t::replace));
+        return ExitCode::ok;
+    }
+    fmt::print("{}", format_table(rows));
+    if (total > records.size()) {
+        fmt::print(stderr, "concordat: {} of {} records; raise --limit for more\n", records.size(),
+                   total);
+    }
+    return ExitCode::ok;
+}
+
+ExitCode retry_parked(const InboxSelection& selection) {
+    return selection.change(
+        "concordat_inbox_parked",
+        "UPDATE concordat_inbox_cursor c SET retry_from = coalesce((SELECT "
+        "least(min(record_offset), coalesce(c.retry_from, c.parked_below)) FROM "
+        "concordat_inbox_parked p {where} AND (p.consumer, p.topic, p.{part}) = (c.consumer, "
+        "c.topic, c.{part}) HAVING count(*) > 0), retry_from) WHERE parked_below > 0",
+        "Parked records that the consumer will read again");
+}
+
+ExitCode discard_parked(const InboxSelection& selection) {
+    return selection.change("concordat_inbox_parked", "DELETE FROM concordat_inbox_parked {where}",
+                            "Discarded records");
+}
+
+ExitCode settle_unknown(const InboxSelection& selection) {
+    return selection.change(
+        "concordat_inbox_position",
+        fmt::format(
+            "INSERT INTO concordat_inbox_legacy (consumer, topic, {{part}}, processed_from, "
+            "settled_ms) SELECT consumer, topic, {{part}}, {0}, {1} FROM concordat_inbox_position "
+            "{{where}} {2} processed_from = {0}, settled_ms = {1}",
+            selection.arguments.processed_from,
+            selection.choose("date_part('epoch', now()) * 1000",
+                             "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) DIV 1000"),
+            selection.choose("ON CONFLICT (consumer, topic, partition) DO UPDATE SET",
+                             "ON DUPLICATE KEY UPDATE")),
+        "Settled partitions");
+}
+
+} // namespace
+
+void add_inbox_commands(CommandLine& line) {
+    CLI::App& group = *line.parser.add_subcommand("inbox", "The inbox of one database");
+    group.require_subcommand(1);
+    const auto arguments = std::make_shared<InboxArguments>();
+    const auto add = [&](const char* name, const char* help,
+                         ExitCode (*work)(const InboxSelection&)) {
+        CLI::App* const command = group.add_subcommand(name, help);
+        command
+            ->add_option("--database", arguments->address.database,
+                         "libpq connection string (passwords belong into PGPASSFILE), or a "
+                         "mysql:// or mariadb:// URL")
+            ->envname("CONCORDAT_DATABASE")
+            ->required();
+        command->add_option("--password-file", arguments->address.password_file,
+                            "MySQL and MariaDB: file whose first line is the password");
+        line.on(*command, [arguments, work](Session& session) {
+            return with_inbox(arguments->address, session.settings(),
+                              [&](const InboxDatabase& database) {
+                                  return work({.database = database,
+                                               .arguments = *arguments,
+                                               .settings = session.settings()});
+                              });
+        });
+        return command;
+    };
+    add("status", "Show what each consumer remembers, and the partitions",
+        [](const InboxSelection& all) { return show_inbox(all.database, all.settings); });
+    auto* const parked = add("parked", "List the records whose handler kept failing", list_parked);
+    auto* const retry =
+        add("retry", "Let a consumer read again from its parked records", retry_parked);
+    auto* const discard = add("discard", "Delete one parked record", discard_parked);
+    auto* const settle = add("settle", "Say which unknown records were processed", settle_unknown);
+    const auto has_text = [](const std::string& text) { return text.empty() ? "is empty" : ""; };
+    for (CLI::App* command : {parked, retry, discard, settle}) {
+        command->add_option("--consumer", arguments->consumer, "The consumer's name")
+            ->check(has_text)
+            ->required(command != parked);
+        command->add_option("--topic", arguments->topic, "Only this topic")
+            ->check(has_text)
+            ->required(command == discard || command == settle);
+        command->add_option("--partition", arguments->partition, "Only this partition")
+            ->check(CLI::NonNegativeNumber)
+            ->required(command == discard);
+    }
+    parked->add_option("--limit", arguments->limit, "The most records to show")
+        ->check(CLI::Range(1, 100'000))
+        ->capture_default_str();
+    discard->add_option("--offset", arguments->offset, "The record's offset")
+        ->check(CLI::NonNegativeNumber)
+        ->required();
+    settle
+        ->add_option(
+            "--processed-from", arguments->processed_from,
+            "Skip unknown records from this offset on, and apply earlier ones. 0 skips all")
+        ->check(CLI::NonNegativeNumber)
+        ->required();
+}
+
+} // namespace concordat::cli

@@ -1,0 +1,90 @@
+"""The cost of Python's once(), beside that of 0.5.0 on its own schema, and with ten times the ids.
+
+    build/venv/bin/python tests/bench/inbox.py [postgresql] [mysql] [mariadb]
+
+The variants take turns, with synced commits. A figure is the median time of a call whose effect is one INSERT.
+"""
+
+import os
+import statistics
+import subprocess
+import sys
+import time
+import uuid
+from contextlib import closing
+from pathlib import Path
+
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS / "harness"), str(TESTS / "integration/inbox")]
+
+from inbox_databases import OnMysql, OnPostgres  # noqa: E402
+from language import Language  # noqa: E402
+from mysql_server import MysqlServer  # noqa: E402
+from postgres import PostgresCluster  # noqa: E402
+
+ROUNDS, CALLS = 30, 50
+
+
+def consume(url):
+    """Prints the median of one round for each line of input."""
+    import sqlalchemy
+    from concordat_sdk import Events
+    from concordat_sdk.sqlalchemy import SQLAlchemyStore
+
+    driver = "postgresql+psycopg" if url.startswith("postgresql") else "mysql+pymysql"
+    events = Events(SQLAlchemyStore(sqlalchemy.create_engine(driver + url[url.index(":") :])))
+    effect = sqlalchemy.text("INSERT INTO shipment VALUES (1)")
+    for number, _ in enumerate(sys.stdin):
+        times = []
+        for offset in range(number * CALLS, (number + 1) * CALLS):
+            record = {"topic": "order", "partition": 0, "offset": offset, "time_ms": int(time.time() * 1000)}
+            record["headers"] = {"id": str(uuid.uuid4())}
+            start = time.perf_counter()
+            assert events.once("shipping", record, lambda tx, _: tx.execute(effect))
+            times.append(time.perf_counter() - start)
+        print(statistics.median(times), flush=True)
+
+
+def start(database, variant, powers):
+    database.install_released()
+    database.run("CREATE TABLE shipment (n int)")
+    database.run("CREATE TABLE digit AS " + " UNION ".join(f"SELECT {n} AS n" for n in range(10)))
+    digest = "md5(concat({}))".format(", ".join(f"d{n}.n" for n in range(powers)))
+    identity = f"{digest}::uuid" if isinstance(database, OnPostgres) else f"unhex({digest})"
+    database.run(
+        f"INSERT INTO concordat_inbox (day, consumer, message_id, identity) SELECT current_date, 'shipping', {digest}, "
+        f"{identity} FROM {', '.join(f'digit d{n}' for n in range(powers))}"
+    )
+    if variant == "current":
+        database.upgrade()
+        database.run(
+            "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '' FROM concordat_inbox"
+        )
+    library = Language("python", variant)
+    library.install()
+    command, pipe = [sys.executable, __file__, "--consume", database.url], subprocess.PIPE
+    return subprocess.Popen(command, env=os.environ | library.environment(), stdin=pipe, stdout=pipe, text=True)
+
+
+def measure(kind):
+    is_postgres = kind == "postgresql"
+    with closing(PostgresCluster() if is_postgres else MysqlServer(kind, "--innodb-buffer-pool-size=256M")) as server:
+        if not server.is_running():
+            server.start()
+        variants = (("released-library", 4), ("current", 4), ("current", 5))
+        times = {start((OnPostgres if is_postgres else OnMysql)(server), *variant): [] for variant in variants}
+        for worker, found in [*times.items()] * ROUNDS:
+            print(file=worker.stdin, flush=True)
+            found.append(float(worker.stdout.readline()))
+        for worker in times:
+            worker.communicate()
+    old, new, full = map(statistics.median, times.values())
+    print(f"{kind}: {new * 1e6:.0f} µs, {new / old:.2f} times 0.5.0; 100,000 ids cost {full / new:.2f} times 10,000")
+
+
+if __name__ == "__main__":
+    if sys.argv[1:2] == ["--consume"]:
+        consume(sys.argv[2])
+    else:
+        for name in sys.argv[1:] or ("postgresql", "mysql", "mariadb"):
+            measure(name)

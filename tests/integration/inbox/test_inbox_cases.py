@@ -1,0 +1,111 @@
+"""What one session's schedule cannot show: parallel handlers, maintenance beside them, and older consumers."""
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import pytest
+from inbox_databases import DAY, NEW, REPEAT, UNKNOWN, OnPostgres
+from inbox_model import Record
+from stack import wait_until
+
+
+def begin(inbox, isolation="READ COMMITTED"):
+    session = inbox.connect()
+    if isinstance(inbox, OnPostgres):
+        inbox.run(f"BEGIN ISOLATION LEVEL {isolation}; SET lock_timeout = '50s'", on=session)
+    else:
+        inbox.run("BEGIN", on=session)
+    return session
+
+
+@pytest.mark.parametrize("age", [0, 20 * DAY])
+def test_handlers_of_one_partition_do_not_wait_for_each_other(inbox, age):
+    records = [Record(n, inbox.now - age, b"%d" % n) for n in range(9)]
+    inbox.receive(records[0])
+    sessions = {record: begin(inbox) for record in records[1:]}
+    assert {inbox.receive(record, on=session) for record, session in sessions.items()} == {NEW}
+    for record, session in sessions.items():
+        inbox.run("ROLLBACK" if record.offset == 4 else "COMMIT", on=session)
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    assert inbox.run("SELECT * FROM concordat_inbox_id") == []
+    assert [inbox.receive(record) for record in records] == [*[REPEAT] * 4, NEW, *[REPEAT] * 4]
+
+
+@pytest.mark.parametrize(("end", "answer"), [("COMMIT", REPEAT), ("ROLLBACK", NEW)])
+def test_a_copy_from_another_day_waits_for_the_first(inbox, end, answer):
+    first, record = begin(inbox), Record(0, inbox.now - DAY, b"a")
+    inbox.receive(record, on=first)
+    with ThreadPoolExecutor() as pool:
+        second = pool.submit(inbox.receive, replace(record, partition=1, time_ms=inbox.now), on=begin(inbox))
+        wait_until(inbox.is_waiting, "the copy waits")
+        inbox.run(end, on=first)
+        assert second.result() == answer
+
+
+def test_an_id_that_expires_after_the_snapshot_still_counts(inbox):
+    inbox.set_clock(inbox.now - 20 * DAY)
+    inbox.receive(record := Record(0, inbox.now, b"a"))
+    session = begin(inbox, "REPEATABLE READ")
+    inbox.run("SELECT * FROM concordat_inbox_offsets", on=session)
+    inbox.maintain(on=inbox.connect())
+    assert inbox.receive(record, on=session) == REPEAT
+
+
+def test_the_inbox_does_not_fix_the_snapshot_of_the_effect(inbox):
+    inbox.run("CREATE TABLE stock (quantity int)")
+    inbox.receive_released(Record(9, inbox.now, b"a"))
+    session = begin(inbox)
+    inbox.call("inbox_advance", "shipping", "order", 0, 0, 0, None, on=session)
+    assert inbox.receive(Record(0, inbox.now - DAY, b"b"), on=session) == NEW
+    inbox.run("INSERT INTO stock VALUES (1)")
+    assert inbox.run("SELECT * FROM stock", on=session) == [(1,)]
+
+
+def test_maintenance_that_meets_a_slow_handler_stops_no_other_consumer(inbox):
+    for consumer in ("billing", "shipping"):
+        inbox.receive(Record(0, inbox.now), consumer)
+    inbox.receive(Record(1, inbox.now), on=(slow := begin(inbox)))
+    with ThreadPoolExecutor() as pool:
+        maintenance = pool.submit(inbox.maintain, on=inbox.connect())
+        wait_until(lambda: maintenance.done() or inbox.is_waiting(), "maintenance meets the handler")
+        assert inbox.receive_released(Record(1, inbox.now), "billing") == NEW
+        inbox.run("COMMIT", on=slow)
+        maintenance.result()
+
+
+def test_the_migration_keeps_ids_and_waits_for_no_handler(released):
+    inbox, record = released, Record(0, released.now - DAY, b"a")
+    inbox.run("BEGIN")
+    inbox.receive_released(record)
+    handler, inbox.session = inbox.session, inbox.connect()
+    inbox.upgrade()
+    inbox.run("COMMIT", on=handler)
+    assert inbox.receive(replace(record, offset=1, time_ms=inbox.now)) == REPEAT
+
+
+def test_ids_that_a_released_library_has_damaged_prove_nothing(inbox):
+    damaged = "\ufffd".encode()
+    inbox.receive_released(Record(0, inbox.now, damaged))
+    records = [Record(n, inbox.now, bytes([128 + n])) for n in (0, 1, 2, 2)]
+    assert [inbox.receive(record, legacy_id=damaged) for record in records] == [UNKNOWN, NEW, NEW, REPEAT]
+
+
+def test_an_old_copy_of_a_topic_with_other_offsets_is_unknown(inbox):
+    inbox.receive(record := Record(5, inbox.now, b"a"))
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    assert inbox.receive(Record(5, record.time_ms - 1, b"b")) == UNKNOWN
+    assert inbox.receive(Record(5, inbox.now, b"c")) == NEW
+
+
+@pytest.mark.parametrize("server", ["postgresql"], indirect=True)
+def test_a_role_with_the_rights_of_a_release_works_with_a_warning(inbox):
+    warnings = []
+    inbox.session.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+    inbox.run("CREATE ROLE old; GRANT SELECT, INSERT, UPDATE ON concordat_inbox, concordat_inbox_position TO old")
+    inbox.run("SET ROLE old")
+    assert [inbox.call("seen", "shipping", "order", 0, n, inbox.now, "a") for n in (0, 1)] == [False, True]
+    assert ["lacks rights" in text for text in warnings] == [True]
+    inbox.run("RESET ROLE")
+    assert inbox.receive(Record(0, inbox.now, b"a")) == REPEAT

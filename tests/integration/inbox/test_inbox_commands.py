@@ -1,0 +1,52 @@
+"""`concordat inbox` with parked and unknown records."""
+
+import json
+import subprocess
+
+from inbox_databases import DAY, NEW, REPEAT, UNKNOWN
+from inbox_model import Record
+from stack import program
+
+
+def concordat(inbox, *arguments, output="json"):
+    line = [program("concordat"), "--timeout", "90", "-o", output, "inbox", *arguments, "--database", inbox.url]
+    return subprocess.run(line, capture_output=True, text=True, timeout=120, check=False)
+
+
+def test_parked_records_are_listed_retried_and_discarded(inbox):
+    name, checkpoints = "it's {where}?", {}
+    for consumer in (name, "other"):
+        checkpoints[consumer] = inbox.call("inbox_advance", consumer, "order", 0, 0, 9, None)
+        for offset in (4, 7):
+            inbox.call("inbox_park", consumer, "order", 0, offset, 1, b"\xff", None, b"\0", "\x1b[2J北".encode())
+    assert "Parked records: 4" in concordat(inbox, "status", output="table").stdout
+    assert concordat(inbox, "parked", output="table").stdout.splitlines()[1].split()[-2:] == [r"\xff", r"\x1b[2J北"]
+    listed = json.loads(concordat(inbox, "parked", "--consumer", name, "--limit=1").stdout)
+    assert ([one["payload_hex"] for one in listed["records"]], listed["total"]) == (["00"], 2)
+
+    discard = ("discard", "--topic=order", "--partition=0", "--offset=4", "--consumer")
+    assert [concordat(inbox, *discard, one).returncode == 0 for one in ("", name, name)] == [False, True, False]
+    assert json.loads(concordat(inbox, "retry", "--consumer", name).stdout) == {"count": 1}
+    answers = [inbox.call("inbox_resume", one, "order", 0, 10, text).split()[:2] for one, text in checkpoints.items()]
+    assert answers == [["retry", "7"], ["same", "10"]]
+
+
+def test_an_operator_settles_what_a_released_consumer_has_passed(released):
+    inbox = released
+    unread, processed = (Record(offset, inbox.now - 30 * DAY, b"%d" % offset) for offset in (3, 200))
+    assert inbox.receive_released(processed) == NEW
+    inbox.maintain()
+    assert "concordat schema apply" in concordat(inbox, "parked").stderr
+    assert concordat(inbox, "status").returncode == 0
+    inbox.upgrade()
+    inbox.run("BEGIN")
+    assert [inbox.receive(unread), inbox.receive(processed)] == [UNKNOWN, UNKNOWN]
+    inbox.run("ROLLBACK")
+    assert concordat(inbox, "settle", "--consumer=shipping", "--topic=order", "--processed-from=200").returncode == 0
+    assert [inbox.receive(record) for record in (unread, processed, unread)] == [NEW, REPEAT, REPEAT]
+
+
+def test_status_notices_that_ids_do_not_expire(inbox):
+    inbox.set_clock(inbox.now - 30 * DAY)
+    inbox.receive(Record(0, inbox.now))
+    assert "The oldest id is 3" in concordat(inbox, "status", output="table").stdout
