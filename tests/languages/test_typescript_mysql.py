@@ -19,6 +19,7 @@ def test_typescript_on_mysql() -> None:
         server.create_database("shop")
         server.create_user("modest", "USAGE")
         server.execute(None, "GRANT ALL ON shop.* TO modest")
+        server.execute(None, "GRANT USAGE ON *.* TO shop WITH GRANT OPTION")
         urls = {
             "DATABASE_URL": server.url("shop") + "?allowPublicKeyRetrieval=true",
             "MODEST_URL": server.url("shop", login=f"modest:{PASSWORD}"),

@@ -27,6 +27,7 @@ from test_frameworks import django_store
 VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
 ON_BOTH = ["sqlalchemy", "sqlalchemy-async", "django-unpooled"]
 STORES = ["psycopg", "asyncpg", *ON_BOTH, *(f"{name}-mariadb" for name in ("pymysql", *ON_BOTH))]
+pytestmark = pytest.mark.filterwarnings("ignore:Model .* was already registered")  # each test makes its application
 on_both_servers = pytest.mark.parametrize("shop", ["sqlalchemy", "sqlalchemy-mariadb"], indirect=True)
 
 
