@@ -7,10 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"time"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/events"
-	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
@@ -18,15 +17,38 @@ import (
 type Event struct {
 	// Topic is required.
 	Topic string
-	// Payload is encoded by encoding/json. A json.RawMessage passes as it is.
+	// Payload is a [Payload], or a value for encoding/json. So a bare string gets quotes, and nil is the text null.
 	Payload any
-	// Key keeps the events of one entity in order.
+	// Key keeps the events of one entity in order. It may hold any bytes.
 	Key string
 	// Type names the kind of event, such as "order.placed".
 	Type string
 	// Headers become headers of the Kafka record. The trace context is added unless they have a traceparent.
 	Headers map[string]string
+	// ID is a UUID, by default a random one. Consumers skip a second event with the same ID.
+	ID string
 }
+
+// Payload says which bytes Kafka gets. [Bytes], [Text], [JSON] and [Tombstone] return one.
+type Payload struct {
+	value []byte
+	err   error
+}
+
+// Bytes sends the bytes as they are. A nil slice is an empty value.
+func Bytes(value []byte) Payload { return Payload{value: append([]byte{}, value...)} }
+
+// Text sends the text without quotes.
+func Text(value string) Payload { return Bytes([]byte(value)) }
+
+// JSON sends the value as encoding/json writes it. Publish reports an error of the encoding.
+func JSON(value any) Payload {
+	text, err := json.Marshal(value)
+	return Payload{text, err}
+}
+
+// Tombstone sends no value, which deletes the key from a compacted topic.
+func Tombstone() Payload { return Payload{} }
 
 // Publish writes an event to the outbox, in an open transaction of the application. It fails if the event is invalid,
 // or if the database reports an error. A participant's function can use [ActiveBranch.Publish] instead.
@@ -35,66 +57,43 @@ func (p *Participants[Tx]) Publish(ctx context.Context, tx Tx, event Event) erro
 }
 
 func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
-	if event.Topic == "" {
-		return errors.New("concordat: the event has no topic")
+	payload, isExplicit := shared.As[Payload](shared.Indirect(reflect.ValueOf(event.Payload)))
+	if !isExplicit {
+		payload = JSON(event.Payload)
 	}
-	payload, err := json.Marshal(event.Payload)
-	if err != nil {
-		return fmt.Errorf("concordat: the payload of the event cannot be encoded: %w", err)
+	if payload.err != nil {
+		return fmt.Errorf("concordat: the payload of the event cannot be encoded: %w", payload.err)
 	}
 	if trace := p.options.Propagator.trace(ctx); trace != nil && event.Headers["traceparent"] == "" {
 		headers := maps.Clone(trace)
 		maps.Copy(headers, event.Headers)
 		event.Headers = headers
 	}
-	return p.db.Publish(ctx, queryOf(p.store, &tx), events.Event(event), string(payload))
-}
-
-// Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
-// The record is a [Record], or a record of franz-go, kafka-go, Sarama or confluent-kafka-go.
-//
-// Once returns nil if the effect is committed, by this call or an earlier one. Commit the offset only then.
-// Otherwise it returns the error of the function or of the database.
-func (p *Participants[Tx]) Once(
-	ctx context.Context, consumer string, record any, handle func(context.Context, Tx) error,
-) error {
-	parsed, err := parseRecord(record)
+	row := events.Event{
+		ID: event.ID, Topic: event.Topic, Key: event.Key, Type: event.Type, Headers: event.Headers,
+		Payload: payload.value,
+	}
+	flaws, err := row.Check(p.options.MaxPayloadBytes)
 	if err != nil {
 		return err
 	}
-	result := "duplicate"
-	handleUnseen := func(ctx context.Context, tx Tx) error {
-		if seen, err := p.protocol.db.Seen(ctx, queryOf(p.protocol.store, &tx), consumer, parsed); seen || err != nil {
-			return err
+	if _, isBytes := event.Payload.([]byte); isBytes {
+		flaws = append(flaws, "bare bytes become base64 in JSON: use concordat.Bytes or concordat.JSON")
+	}
+	if adapters.HasAutocommit(tx) {
+		flaws = append(flaws, "an event needs a transaction, but its handle has autocommit")
+	}
+	for _, flaw := range flaws {
+		if isExplicit || p.options.Strict {
+			return errors.New("concordat: " + flaw)
 		}
-		result = "handled"
-		return handle(ctx, tx)
+		p.warnOnce(flaw, "concordat: "+flaw)
 	}
-	if err = p.protocol.db.Refresh(ctx, p.protocol.pool); err == nil {
-		err = p.protocol.runLocally(ctx, handleUnseen)
-	}
-	if err != nil {
-		result = "failed"
-	}
-	p.protocol.metrics.Count(participant.RecordsMetric, consumer, result)
-	return err
+	return p.db.Publish(ctx, queryOf(p.store, &tx), row)
 }
 
-// Record identifies a Kafka record for [Participants.Once].
-type Record struct {
-	Topic     string
-	Partition int32
-	Offset    int64
-	Time      time.Time
-	// Headers may have the event's id as "id" or "ce_id". Without an id the position identifies the record.
-	Headers map[string]string
-	// IsLogAppendTime is true if the broker has set Time.
-	IsLogAppendTime bool
-}
-
-func parseRecord(record any) (events.Record, error) {
-	if own, isOwn := shared.As[Record](shared.Indirect(reflect.ValueOf(record))); isOwn {
-		return events.Record(own), nil
+func (p *protocol[Tx]) warnOnce(subject any, text string) {
+	if _, hasWarned := p.warnings.LoadOrStore(subject, true); !hasWarned {
+		p.options.Log.Warn(text)
 	}
-	return events.RecordOf(record)
 }

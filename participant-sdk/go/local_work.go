@@ -70,12 +70,22 @@ func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
 // runLocally runs the work in a transaction that no coordinator knows. The end of the context prevents the commit, but
 // interrupts neither commit nor rollback: the outcome would be unknown, and the driver would close the connection.
 func (p *protocol[Tx]) runLocally(ctx context.Context, work func(context.Context, Tx) error) error {
+	err := p.transactLocally(ctx, func(_ adapters.Transaction[Tx], run func() error) error { return run() }, work)
+	shared.ResumePanic(ctx, p.options.Log, err)
+	return err
+}
+
+// transactLocally lets the library send statements around the work. It returns a panic of the work as an error.
+func (p *protocol[Tx]) transactLocally(
+	ctx context.Context, around func(adapters.Transaction[Tx], func() error) error,
+	work func(context.Context, Tx) error,
+) error {
 	ctx, local := p.newLocalWork(ctx, &ActiveBranch{Number: noBranchNumber, Participant: p.options.Name})
 	var workErr error
 	steady := context.WithoutCancel(ctx)
 	err := transact(steady, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
 		if workErr = ctx.Err(); workErr == nil {
-			workErr = cmp.Or(local.call(ctx, tx, work), ctx.Err())
+			workErr = cmp.Or(around(tx, func() error { return local.call(ctx, tx, work) }), ctx.Err())
 		}
 		return workErr
 	})
@@ -85,7 +95,6 @@ func (p *protocol[Tx]) runLocally(ctx context.Context, work func(context.Context
 	case workErr != nil || !shared.IsConnectionLost(err): // the outcome of a commit without an answer is unknown
 		p.tracker.Start(key, local.hooks, shared.Aborted)
 	}
-	shared.ResumePanic(ctx, p.options.Log, err)
 	return err
 }
 

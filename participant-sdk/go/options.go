@@ -57,6 +57,11 @@ type Options struct {
 	// IgnoredTables lists the tables on MySQL that are not InnoDB and that no branch writes. Any other such table is a
 	// problem for readiness.
 	IgnoredTables []string
+	// Strict turns the warnings of [Participants.Publish] and [Participants.Once] into errors. Without it, Once skips a
+	// record that may have been processed or not.
+	Strict bool
+	// MaxPayloadBytes limits the payload of an event. The default is 900,000, which suits a default relay.
+	MaxPayloadBytes int
 }
 
 // prepares returns how many transactions the service may prepare at the same time.
@@ -92,6 +97,7 @@ func (o Options) withDefaults(connections int) Options {
 		o.MaxPrepares = max(1, min(o.MaxPrepares, connections-2))
 	}
 	o.MaxQueued = cmp.Or(o.MaxQueued, 64)
+	o.MaxPayloadBytes = cmp.Or(o.MaxPayloadBytes, 900_000)
 	o.Grace = cmp.Or(o.Grace, 5*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())
 	o.PoolTimeout = cmp.Or(o.PoolTimeout, 3*time.Second)

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -26,6 +28,9 @@ type protocol[Tx any] struct {
 	tracker *participant.Tracker
 	metrics *participant.Metrics
 	entries participant.Entries
+
+	warnings        sync.Map // the subjects of warnOnce
+	inboxOutdatedAt atomic.Pointer[time.Time]
 }
 
 func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer string, err error) {

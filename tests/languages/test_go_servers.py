@@ -58,7 +58,10 @@ def test_its_own_tests_pass(go, server):
         "CREATE TABLE seats (id int PRIMARY KEY)",
         "GRANT SELECT, INSERT, UPDATE, DELETE, EXECUTE ON hall.* TO limited",
     )
+    server.create_user("released", "EXECUTE")
+    for table in ("concordat_inbox", "concordat_inbox_position"):
+        server.execute("hall", f"GRANT ALL ON {table} TO released")
     rest = f"{PASSWORD}@tcp(127.0.0.1:{server.port})/hall"
     with PostgresCluster(max_prepared_transactions=0, settings=UNSYNCED) as postgres:
         databases = {"MYSQL_DSN": f"{USER}:{rest}", "LIMITED_DSN": f"limited:{rest}", "DATABASE_URL": postgres.url()}
-        run_suite(go, "mysql", **databases)
+        run_suite(go, "mysql", RELEASED_DSN=f"released:{rest}", **databases)

@@ -12,7 +12,14 @@ pytestmark = pytest.mark.timeout(1500)  # without a cache, Go's linters compile 
 
 GO_TESTS = "tests/languages/go"
 each_go_module = pytest.mark.parametrize(
-    "module", ["participant-sdk/go", "participant-sdk/go/examples", "participant-sdk/examples/purchase/stock", GO_TESTS]
+    "module",
+    [
+        "participant-sdk/go",
+        "participant-sdk/go/franz",
+        "participant-sdk/go/examples",
+        "participant-sdk/examples/purchase/stock",
+        GO_TESTS,
+    ],
 )
 
 

@@ -4,10 +4,14 @@ go 1.25.0
 
 replace example.org/concordat.git/participant-sdk/go => ../
 
+replace example.org/concordat.git/participant-sdk/go/franz => ../franz
+
 require (
 	example.org/concordat.git/participant-sdk/go v0.5.0
+	example.org/concordat.git/participant-sdk/go/franz v0.5.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.13.0
+	github.com/twmb/franz-go v1.21.7
 	gorm.io/driver/postgres v1.6.3
 	gorm.io/gorm v1.31.2
 )
@@ -19,6 +23,9 @@ require (
 	github.com/jackc/puddle/v2 v2.2.3 // indirect
 	github.com/jinzhu/inflection v1.0.0 // indirect
 	github.com/jinzhu/now v1.1.5 // indirect
+	github.com/klauspost/compress v1.19.2 // indirect
+	github.com/pierrec/lz4/v4 v4.1.26 // indirect
+	github.com/twmb/franz-go/pkg/kmsg v1.13.1 // indirect
 	golang.org/x/sync v0.22.0 // indirect
 	golang.org/x/text v0.41.0 // indirect
 )

@@ -45,7 +45,8 @@ func TestPublicNamesAreThoseOfTheList(t *testing.T) {
 
 // publicNames reads the compiler's export data of each package that a program can import.
 func publicNames(t *testing.T) (lines []string) {
-	list := exec.Command("go", "list", "-C", libraryFolder, "-export", "-f", "{{.ImportPath}} {{.Export}}", "./...")
+	list := exec.Command("go", "list", "-C", libraryFolder+"/franz", "-export", "-f", "{{.ImportPath}} {{.Export}}",
+		"example.org/concordat.git/participant-sdk/go/...")
 	list.Stderr = os.Stderr
 	packages, err := list.Output()
 	must(t, err)

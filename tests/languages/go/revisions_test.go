@@ -37,13 +37,13 @@ func TestTheHighestRevisionIsCalledWithinAMinute(t *testing.T) {
 func TestServersAServiceWithoutStartOrProbeCallsCorrections(t *testing.T) {
 	db := openMySQL(t, mysqlDSN)
 	db.SetMaxOpenConns(2)
-	for _, name := range []string{"concordat_seen_99", "concordat_fence_99"} {
+	for _, name := range []string{"concordat_receive_99", "concordat_fence_99"} {
 		must(t, errorOf(db.Exec("CREATE PROCEDURE "+name+"() SELECT 1")))
 		t.Cleanup(func() { must(t, errorOf(db.Exec("DROP PROCEDURE "+name))) })
 	}
 	fence := func(ctx context.Context, _ *sql.Tx) error { return concordat.CurrentBranch(ctx).Fence(ctx, "hall", 1) }
 	record := concordat.Record{Topic: "seats", Time: time.Now()}
-	contains(t, onMySQL(t, db, concordat.Options{}).Once(t.Context(), "hall", record, fence), "concordat_seen_99")
+	contains(t, onMySQL(t, db, concordat.Options{}).Once(t.Context(), "hall", record, fence), "concordat_receive_99")
 	contains(t, onMySQL(t, db, concordat.Options{}).WithTx(t.Context(), fence), "concordat_fence_99")
 }
 

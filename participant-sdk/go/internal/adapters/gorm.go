@@ -59,6 +59,13 @@ func connPoolOf(db any) reflect.Value {
 	return shared.Field(reflect.ValueOf(db), "Statement", "ConnPool")
 }
 
+// HasAutocommit is true for a *gorm.DB outside a transaction. The handles of other stores are always transactions.
+func HasAutocommit(handle any) bool {
+	pool := connPoolOf(handle)
+	_, canCommit := shared.As[interface{ Commit() error }](pool)
+	return pool.IsValid() && !canCommit
+}
+
 // gormTransaction implements gorm.Tx. It takes the place of GORM's cache of prepared statements.
 type gormTransaction struct {
 	tx        *sql.Tx

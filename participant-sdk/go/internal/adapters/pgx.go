@@ -4,6 +4,8 @@ import (
 	"context"
 	"reflect"
 	"sync"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // These constraints describe pgx without an import. The compiler infers all their type arguments from the pool.
@@ -61,6 +63,11 @@ func NewPgxStore[
 			tx: tx, guard: guard, markHooks: func() func() { return mark(ctx) },
 		}
 		if err := work(Transaction[Tx]{any(&handle).(Tx), TxAccess{Query: query}, guard.closeHandle}); err != nil {
+			if guard.closeHandle(); shared.IsReadOnlyServer(err) && !guard.hasEnded {
+				if conn, canClose := any(tx.Conn()).(interface{ Close(context.Context) error }); canClose {
+					_ = conn.Close(ctx)
+				}
+			}
 			return err
 		}
 		return guard.commit(func() error { return tx.Commit(ctx) })

@@ -17,12 +17,17 @@ func QueryInSQL(tx *sql.Tx) QueryFunc { return querySQL(tx) }
 func NewSQLStore[Tx any](
 	db *sql.DB, handleOf func(context.Context, *sqlTransaction) Tx, queryIn func(Tx) QueryFunc, refuse refuseFunc,
 ) *Store[Tx] {
-	transact := func(ctx context.Context, work func(Transaction[Tx]) error) error {
+	transact := func(ctx context.Context, work func(Transaction[Tx]) error) (err error) {
 		conn, err := db.Conn(ctx)
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
+		defer func() {
+			if shared.IsReadOnlyServer(err) {
+				Discard(conn)
+			}
+			_ = conn.Close()
+		}()
 		tx, err := beginSQL(ctx, conn, refuse)
 		if err != nil {
 			return err

@@ -1,20 +1,103 @@
 // Package events has the events of the outbox, and reads the records of Kafka clients for the inbox.
 package events
 
-import "example.org/concordat.git/participant-sdk/go/internal/shared"
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
 
-// Event has the fields of the public Event, which converts to it.
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	maxKeyBytes     = 4096
+	maxTypeBytes    = 255
+	maxHeadersBytes = 8192
+	relayBytes      = 1_000_000 // a default relay sends no larger record
+)
+
+var (
+	validTopic = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
+	validID    = regexp.MustCompile(`^(?i)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+)
+
+// Event is a row of the outbox.
 type Event struct {
-	Topic     string
-	Payload   any
-	Key, Type string
-	Headers   map[string]string
+	ID, Topic, Key, Type string
+	Headers              map[string]string
+	Payload              []byte // nil for a tombstone
 }
 
-// HeadersJSON returns the JSON text for the outbox, or nil.
-func (e Event) HeadersJSON() *string {
-	if len(e.Headers) == 0 {
+// Check returns an error if the relay cannot send the event. Flaws are what version 0.5.0 has let pass.
+func (e Event) Check(maxPayloadBytes int) (flaws []string, err error) {
+	switch {
+	case e.Topic == "":
+		return nil, errors.New("concordat: the event has no topic")
+	case !validTopic.MatchString(e.Topic):
+		return nil, errors.New("concordat: the topic is invalid: use up to 249 letters, digits, '.', '_' and '-'")
+	case len(e.Key) > maxKeyBytes || len(e.Type) > maxTypeBytes:
+		return nil, fmt.Errorf("concordat: the key of an event may have %d bytes, and its type %d",
+			maxKeyBytes, maxTypeBytes)
+	case e.ID != "" && !validID.MatchString(e.ID):
+		return nil, errors.New("concordat: the ID of an event must be a UUID")
+	case len(e.Payload) > maxPayloadBytes:
+		flaws = append(flaws, fmt.Sprintf("the payload of an event may have %d bytes: "+
+			"if the relay takes more, raise MaxPayloadBytes", maxPayloadBytes))
+		if len(e.Payload) > relayBytes {
+			return nil, errors.New("concordat: " + flaws[0])
+		}
+	}
+	if len(e.headersJSON())+2*len(e.Headers)-1 > maxHeadersBytes { // the database adds spaces
+		flaws = append(flaws, fmt.Sprintf("the headers of an event may have %d bytes as JSON", maxHeadersBytes))
+	}
+	for _, name := range []string{"id", "ce_id", "outbox-created-at"} {
+		if _, isSet := e.Headers[name]; isSet {
+			flaws = append(flaws, "the relay drops the header "+name+": set Event.ID to identify an event")
+		}
+	}
+	return flaws, nil
+}
+
+// Values returns the parameters of the INSERT: id, topic, key, type, headers and payload.
+func (e Event) Values() []any {
+	id := cmp.Or(strings.ToLower(e.ID), randomUUID())
+	return []any{id, e.Topic, BytesOf(e.Key), e.Type, shared.NilIfEmpty(e.headersJSON()), Nullable(e.Payload)}
+}
+
+func (e Event) headersJSON() string {
+	var text strings.Builder
+	if len(e.Headers) > 0 {
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false)
+		_ = encoder.Encode(e.Headers) // never fails
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// BytesOf returns a binary parameter, which is NULL for an empty text.
+func BytesOf(text string) any {
+	if text == "" {
 		return nil
 	}
-	return shared.NilIfEmpty(shared.MustJSON(e.Headers))
+	return []byte(text)
+}
+
+// Nullable returns a parameter that is NULL for a nil slice with every driver.
+func Nullable(value []byte) any {
+	if value == nil {
+		return nil
+	}
+	return value
+}
+
+// randomUUID returns a UUID of version 4.
+func randomUUID() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // never fails
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }

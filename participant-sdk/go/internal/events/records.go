@@ -2,12 +2,26 @@ package events
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"reflect"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+// The headers of a retry topic or a dead-letter topic that name the first place of a record.
+const retryOrigin, deadOrigin = "kafka_original-", "kafka_dlt-original-"
+
+// Verdict is the result of concordat_receive().
+type Verdict string
+
+const (
+	New      Verdict = "0"
+	Unknown  Verdict = "2"
+	Outdated Verdict = "" // the schema or the rights are too old, and the transaction is intact
 )
 
 // Record has the fields of the public Record, which converts to it.
@@ -35,6 +49,35 @@ func (r Record) CreatedMS() *int64 {
 	return nil
 }
 
+// ReceiveArguments returns the arguments of concordat_receive(). Version 0.5.0 has changed no bytes of an id.
+func (r Record) ReceiveArguments(consumer string) []any {
+	var originTopic any
+	if validTopic.MatchString(r.origin("topic")) {
+		originTopic = r.origin("topic")
+	}
+	return []any{
+		consumer, r.Topic, r.Partition, r.Offset, r.TimeMS(), BytesOf(r.ID()), BytesOf(r.Headers["ce_source"]),
+		r.CreatedMS(), nil, originTopic, r.originNumber("partition", 4), r.originNumber("offset", 8),
+		r.originNumber("timestamp", 8), nil, nil,
+	}
+}
+
+func (r Record) origin(part string) string {
+	if value, isSet := r.Headers[retryOrigin+part]; isSet {
+		return value
+	}
+	return r.Headers[deadOrigin+part]
+}
+
+// originNumber returns nil unless the header is a big-endian number of this size that is not negative.
+func (r Record) originNumber(part string, size int) any {
+	value := r.origin(part)
+	if len(value) != size || value[0] >= 0x80 {
+		return nil
+	}
+	return int64(binary.BigEndian.Uint64(append(make([]byte, 8-size), value...)))
+}
+
 // RecordOf reads the record of a Kafka client by the names of its fields.
 func RecordOf(record any) (Record, error) {
 	value := shared.Indirect(reflect.ValueOf(record))
@@ -50,7 +93,11 @@ func RecordOf(record any) (Record, error) {
 	parsed := Record{topic.String(), int32(partition.Int()), offset.Int(), stamp, map[string]string{}, false}
 	parsed.IsLogAppendTime = isLogAppendTime(value)
 	for _, header := range headers.Seq2() {
-		parsed.Headers[shared.TextOf(shared.Field(header, "Key"))] = shared.TextOf(shared.Field(header, "Value"))
+		name := shared.TextOf(shared.Field(header, "Key"))
+		keepsFirst := strings.HasPrefix(name, retryOrigin) || strings.HasPrefix(name, deadOrigin)
+		if _, isSet := parsed.Headers[name]; !isSet || !keepsFirst {
+			parsed.Headers[name] = shared.TextOf(shared.Field(header, "Value"))
+		}
 	}
 	return parsed, nil
 }

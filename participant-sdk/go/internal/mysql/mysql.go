@@ -3,13 +3,11 @@ package mysql
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -19,12 +17,9 @@ import (
 )
 
 const (
-	keepDays          = 30
-	maxEventKeyBytes  = 4096
-	maxEventTypeBytes = 255
+	keepDays      = 30
+	inboxRevision = 19 // the first of concordat_receive()
 )
-
-var validTopic = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 
 // Database is the database on MySQL and MariaDB. docs/reference/contract.md describes the procedures that it calls.
 type Database struct {
@@ -35,6 +30,7 @@ type Database struct {
 	IgnoredTables []string
 	Log           *slog.Logger
 	warnOnce      sync.Once
+	mayReceive    atomic.Bool
 }
 
 func (db *Database) call(ctx context.Context, query adapters.QueryFunc, name string, values ...any) (string, error) {
@@ -253,27 +249,35 @@ func (db *Database) Tally(
 		key.XID, key.Branch, ballot, shared.MustJSON(votes), nil))
 }
 
-// Publish checks the lengths, because a session without a strict sql_mode would shorten the values.
-func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event, payload string) error {
-	if !validTopic.MatchString(event.Topic) {
-		return errors.New("concordat: the topic is invalid: use up to 249 letters, digits, '.', '_' and '-'")
-	}
-	if len(event.Key) > maxEventKeyBytes || len(event.Type) > maxEventTypeBytes {
-		return fmt.Errorf("concordat: the key of an event may have %d bytes, and its type %d",
-			maxEventKeyBytes, maxEventTypeBytes)
-	}
+func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error {
 	const insert = "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) " +
 		"VALUES (?, ?, ?, ?, ?, ?)"
-	return tx(ctx, nil, insert,
-		randomUUID(), event.Topic, shared.NilIfEmpty(event.Key), event.Type, event.HeadersJSON(), payload)
+	return tx(ctx, nil, insert, event.Values()...)
 }
 
-// randomUUID returns a UUID of version 4.
-func randomUUID() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+// Receive sets a savepoint for its first call, because a procedure that lacks a right keeps its earlier writes.
+func (db *Database) Receive(
+	ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record,
+) (events.Verdict, error) {
+	isTrial := !db.mayReceive.Load()
+	if isTrial {
+		if err := tx(ctx, nil, "SAVEPOINT concordat_receive"); err != nil {
+			return events.Outdated, err
+		}
+	}
+	verdict, err := db.CallInbox(ctx, tx, "receive", r.ReceiveArguments(consumer)...)
+	db.mayReceive.Store(err == nil)
+	switch shared.MySQLErrorOf(err).Number {
+	case shared.MySQLNoProcedure, shared.MySQLNoRightToExecute, shared.MySQLNoRightOnTable, shared.MySQLNoRightOnColumn:
+		if isTrial {
+			return events.Outdated, tx(ctx, nil, "ROLLBACK TO SAVEPOINT concordat_receive")
+		}
+	}
+	return events.Verdict(verdict), err
+}
+
+func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {
+	return db.Decisions.procedures.callSince(ctx, inboxRevision, tx, name, values)
 }
 
 func (db *Database) Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error) {

@@ -86,7 +86,11 @@ type recoveryCalls interface {
 
 // applicationCalls serve the outbox, the inbox and fences.
 type applicationCalls interface {
-	Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event, payload string) error
+	Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error
+	Receive(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (events.Verdict, error)
+	// CallInbox calls a function that is as new as concordat_receive(). NULL becomes "".
+	CallInbox(ctx context.Context, tx adapters.QueryFunc, function string, values ...any) (string, error)
+	// Seen takes the place of Receive in an older schema.
 	Seen(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (bool, error)
 	IsFenceRaised(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) (bool, error)
 	RaiseFence(ctx context.Context, tx adapters.QueryFunc, lock string, token int64) error

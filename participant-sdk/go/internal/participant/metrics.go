@@ -30,9 +30,11 @@ var (
 	BallotsMetric   = &counter{name: "concordat_branch_ballots_total", help: "Ballots that this service has started."}
 	AlarmsMetric    = &counter{name: "concordat_branch_alarms_total", help: "Alarms that need an operator."}
 	RecordsMetric   = &counter{"concordat_inbox_records_total", "Kafka records.", []string{"consumer", "result"}, nil}
+	RewindsMetric   = &counter{"concordat_inbox_rewinds_total", "Rewinds after the database has lost commits.",
+		[]string{"consumer"}, nil}
 
 	counters = []*counter{VotesMetric, OutcomesMetric, NotDoneMetric, RecoveredMetric, InquiriesMetric, BallotsMetric,
-		AlarmsMetric, RecordsMetric}
+		AlarmsMetric, RecordsMetric, RewindsMetric}
 )
 
 // The kinds of branches in doubt.

@@ -3,6 +3,7 @@ package postgres
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -39,6 +41,7 @@ type Database struct {
 	MaxPrepares int // 0 if prepared transactions are switched off
 	Log         *slog.Logger
 	warnOnce    sync.Once
+	mayReceive  atomic.Bool
 }
 
 func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error {
@@ -367,9 +370,33 @@ func (db *Database) ReservationsInDoubt(
 	return found, err
 }
 
-func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event, payload string) error {
-	return db.call(ctx, tx, new(any), "publish",
-		event.Topic, payload, shared.NilIfEmpty(event.Key), event.Type, event.HeadersJSON())
+func (db *Database) Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error {
+	insert := "INSERT INTO " + db.qualified("outbox") + " (event_id, topic, key, type, headers, payload) " +
+		"VALUES ($1::text::uuid, $2, $3, $4, $5::text::jsonb, $6) RETURNING 1"
+	return tx(ctx, new(int), insert, event.Values()...)
+}
+
+func (db *Database) Receive(
+	ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record,
+) (events.Verdict, error) {
+	if mayReceive := db.mayReceive.Load(); !mayReceive {
+		err := tx(ctx, &mayReceive, "SELECT to_regproc($1) IS NOT NULL", db.qualified("receive"))
+		if err == nil && mayReceive {
+			err = db.call(ctx, tx, &mayReceive, "may_receive")
+		}
+		if err != nil || !mayReceive {
+			return events.Outdated, err
+		}
+	}
+	verdict, err := db.CallInbox(ctx, tx, "receive", r.ReceiveArguments(consumer)...)
+	db.mayReceive.Store(err == nil) // a restore may have brought an older schema
+	return events.Verdict(verdict), err
+}
+
+func (db *Database) CallInbox(ctx context.Context, tx adapters.QueryFunc, name string, values ...any) (string, error) {
+	var result sql.NullString
+	err := db.call(ctx, tx, &result, name, values...)
+	return result.String, err
 }
 
 func (db *Database) Seen(

@@ -6,9 +6,12 @@ import "reflect"
 const (
 	MySQLNoDatabase       = 1046
 	MySQLDuplicateKey     = 1062
+	MySQLNoRightOnTable   = 1142
+	MySQLNoRightOnColumn  = 1143
 	MySQLDeadlock         = 1213
 	mysqlReadOnly         = 1290
 	MySQLNoProcedure      = 1305
+	MySQLNoSavepoint      = 1305
 	MySQLNoRightToExecute = 1370
 	MySQLDuplicateXID     = 1440
 	mysqlReadOnlyMode     = 1836
@@ -44,7 +47,7 @@ func MySQLErrorOf(err error) mysqlError {
 // IsReadOnlyServer is true after a fail-over. Only a new connection can reach the primary.
 func IsReadOnlyServer(err error) bool {
 	number := MySQLErrorOf(err).Number
-	return number == mysqlReadOnly || number == mysqlReadOnlyMode
+	return number == mysqlReadOnly || number == mysqlReadOnlyMode || SQLState(err) == "25006"
 }
 
 // LostConnection marks an error for IsConnectionLost. The driver's own errors have no type that would tell.

@@ -1,0 +1,48 @@
+// Shipping is a consumer that ships each order once.
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	concordat "example.org/concordat.git/participant-sdk/go"
+	"example.org/concordat.git/participant-sdk/go/franz"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func ship(ctx context.Context, tx pgx.Tx, record *kgo.Record) error {
+	var event struct{ Order *string }
+	if err := json.Unmarshal(record.Value, &event); err != nil || event.Order == nil {
+		return cmp.Or(err, concordat.Refuse("the event names no order"))
+	}
+	_, err := tx.Exec(ctx, "INSERT INTO shipment (order_id) VALUES ($1)", event.Order)
+	return err
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	pool, err := pgxpool.New(ctx, os.Getenv("DATABASE_URL"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	service := concordat.New(concordat.Pgx(pool), concordat.Options{Strict: true})
+	brokers := kgo.SeedBrokers(strings.Split(os.Getenv("KAFKA_BROKERS"), ",")...)
+	options := franz.Options{
+		Group:  cmp.Or(os.Getenv("CONSUMER"), "shipping"),
+		Topics: []string{"outbox.event.order"},
+		Kafka:  []kgo.Opt{brokers, kgo.SessionTimeout(10 * time.Second)},
+	}
+	if err := franz.Consume(ctx, service, options, ship); err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,69 @@
+// Package franz consumes Kafka topics with franz-go, and applies each record once. It waits while the database is away,
+// reads again what the database has lost, and parks a record whose handler keeps failing.
+package franz
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	concordat "example.org/concordat.git/participant-sdk/go"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Options configures [Consume].
+type Options struct {
+	// Group is Kafka's consumer group. It is required.
+	Group string
+	// Topics is required.
+	Topics []string
+	// Kafka has the brokers, TLS, SASL and time-outs. It names no group, topics or partitions.
+	Kafka []kgo.Opt
+	// Name is the consumer's name in the inbox. The default is Group.
+	Name string
+	// StartAtEnd skips the existing records of a partition that neither the group nor the inbox knows.
+	StartAtEnd bool
+	// MaxAttempts is how many failures of the handler park a record. The default is 10. A negative value never parks.
+	MaxAttempts int
+	// Log receives the failures that the consumer retries. The default is slog.Default().
+	Log *slog.Logger
+}
+
+// Consume handles one record at a time, each in a transaction of its own. When the context ends, it finishes the
+// current record, commits the offsets, leaves the group and returns nil. It fails only if the options are invalid.
+func Consume[Tx any](
+	ctx context.Context, service *concordat.Participants[Tx], options Options,
+	handle func(context.Context, Tx, *kgo.Record) error,
+) (err error) {
+	if options.Group == "" || len(options.Topics) == 0 {
+		return errors.New("concordat: a consumer needs Group and Topics")
+	}
+	options.Name = cmp.Or(options.Name, options.Group)
+	options.Log = cmp.Or(options.Log, slog.Default()).With("consumer", options.Name)
+	c := &consumer[Tx]{Options: options, service: service, handle: handle, partitions: map[place]*partition[Tx]{}}
+	briefFetches := []kgo.Opt{kgo.FetchMaxWait(500 * time.Millisecond)} // an added partition waits for the next fetch
+	c.reader, err = kgo.NewClient(append(slices.Concat(briefFetches, options.Kafka),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
+	if err != nil {
+		return err
+	}
+	defer c.reader.Close()
+	if c.reader.OptValue(kgo.ConsumerGroup) != "" || len(c.reader.GetConsumeTopics()) > 0 {
+		return errors.New("concordat: name the group and the topics in Group and Topics, and not in Kafka")
+	}
+	member, err := kgo.NewClient(append(slices.Clip(options.Kafka),
+		kgo.ConsumerGroup(options.Group), kgo.ConsumeTopics(options.Topics...), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsAssigned(c.assign), kgo.OnPartitionsRevoked(c.revoke), kgo.OnPartitionsLost(c.lose))...)
+	if err != nil {
+		return err
+	}
+	defer member.Close() // revokes the partitions, which commits them
+	member.PauseFetchTopics(options.Topics...)
+	for ctx.Err() == nil {
+		c.turn(ctx, member)
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package concordat
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/events"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const inboxRecheck = 30 * time.Second
+
+// ErrUnknownRecord matches the error for a record that may have been processed or not. See [Options].Strict.
+var ErrUnknownRecord = errors.New("concordat: the inbox cannot know whether the record was processed")
+
+var errInboxOutdated = errors.New("concordat: the inbox has the schema or the rights of version 0.5.0, so it can " +
+	"repeat or skip records: run concordat schema apply, and grant rights on the new tables")
+
+// Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
+// The record is a [Record], or a record of franz-go, kafka-go, Sarama or confluent-kafka-go.
+//
+// Once returns nil if the effect is committed, by this call or an earlier one. Commit the offset only then.
+// Otherwise it returns the error of the function or of the database.
+func (p *Participants[Tx]) Once(
+	ctx context.Context, consumer string, record any, handle func(context.Context, Tx) error,
+) error {
+	parsed, err := parseRecord(record)
+	if err != nil {
+		return err
+	}
+	attempt := delivery[Tx]{protocol: p.protocol, consumer: consumer, record: parsed, isStrict: p.options.Strict}
+	err = attempt.run(ctx, handle)
+	shared.ResumePanic(ctx, p.options.Log, err)
+	return err
+}
+
+// Record identifies a Kafka record for [Participants.Once].
+type Record struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Time      time.Time
+	// Headers may have the event's id as "id" or "ce_id". Without an id the position identifies the record.
+	Headers map[string]string
+	// IsLogAppendTime is true if the broker has set Time.
+	IsLogAppendTime bool
+}
+
+func parseRecord(record any) (events.Record, error) {
+	if own, isOwn := shared.As[Record](shared.Indirect(reflect.ValueOf(record))); isOwn {
+		return events.Record(own), nil
+	}
+	return events.RecordOf(record)
+}
+
+// delivery is one attempt at a record.
+type delivery[Tx any] struct {
+	*protocol[Tx]
+	consumer string
+	record   events.Record
+	isStrict bool
+	before   func(tx adapters.QueryFunc) error // may be nil
+
+	isUnknown bool
+	isBlamed  bool // the error is the handler's, and not the database's
+}
+
+// run returns a panic of the handler as an error.
+func (d *delivery[Tx]) run(ctx context.Context, handle func(context.Context, Tx) error) error {
+	result := "duplicate"
+	around := func(tx adapters.Transaction[Tx], work func() error) error {
+		if isNew, err := d.receive(ctx, tx.Query); !isNew || err != nil {
+			return err
+		}
+		err := d.runIntact(ctx, tx, work)
+		if err == nil {
+			result = "handled"
+		}
+		return err
+	}
+	err := d.db.Refresh(ctx, d.pool)
+	if err == nil {
+		err = d.transactLocally(ctx, around, handle)
+	}
+	if err != nil {
+		if result == "handled" { // the commit has failed
+			d.isBlamed = !events.IsOutage(err) && !shared.IsConnectionLost(err)
+		}
+		result = "failed"
+	}
+	if d.isUnknown {
+		result = "unknown"
+	}
+	d.metrics.Count(participant.RecordsMetric, d.consumer, result)
+	return err
+}
+
+func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNew bool, err error) {
+	if d.before != nil {
+		if err := d.before(tx); err != nil {
+			return false, err
+		}
+	}
+	if since := d.inboxOutdatedAt.Load(); d.isStrict || since == nil || time.Since(*since) >= inboxRecheck {
+		switch verdict, err := d.db.Receive(ctx, tx, d.consumer, d.record); {
+		case err != nil:
+			return false, err
+		case verdict == events.Unknown:
+			return false, d.reportUnknown()
+		case verdict != events.Outdated:
+			return verdict == events.New, nil
+		case d.isStrict:
+			return false, errInboxOutdated
+		}
+		now := time.Now()
+		d.inboxOutdatedAt.Store(&now)
+		d.warnOnce(errInboxOutdated, errInboxOutdated.Error())
+	}
+	isSeen, err := d.db.Seen(ctx, tx, d.consumer, d.record)
+	return !isSeen, err
+}
+
+func (d *delivery[Tx]) reportUnknown() error {
+	d.isUnknown = true
+	partition := fmt.Sprintf("%s[%d] for %s", d.record.Topic, d.record.Partition, d.consumer)
+	err := fmt.Errorf("%w (offset %d of %s): run concordat inbox settle", ErrUnknownRecord, d.record.Offset, partition)
+	if d.isStrict {
+		return err
+	}
+	d.warnOnce(partition, err.Error()+". Such records are skipped")
+	return nil
+}
+
+// runIntact runs the handler. The errors of a *sql.Tx pass no guard, and MySQL goes on after an ignored deadlock.
+// A savepoint shows that the transaction has survived.
+func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx], work func() error) error {
+	_, isUnguarded := any(tx.Handle).(*sql.Tx)
+	needsSavepoint := isUnguarded && tx.MySQL != nil
+	if needsSavepoint {
+		if err := cmp.Or(tx.MySQL.SuspendAutocommit(ctx), tx.Query(ctx, nil, "SAVEPOINT concordat_once")); err != nil {
+			return err
+		}
+	}
+	err := work()
+	if err == nil && needsSavepoint {
+		err = tx.Query(ctx, nil, "RELEASE SAVEPOINT concordat_once")
+		if shared.MySQLErrorOf(err).Number == shared.MySQLNoSavepoint {
+			err = errors.New("concordat: the handler has ended its transaction, or has ignored a deadlock")
+		}
+	}
+	// HTTP clients and decoders return the same errors as a broken connection, so the connection itself is asked.
+	d.isBlamed = err != nil && !events.IsOutage(err) && !errors.Is(err, ErrTryLater) &&
+		!shared.IsConnectionLost(adapters.Ping(ctx, tx.Query))
+	return err
+}

@@ -1,0 +1,28 @@
+package events
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+var (
+	outageStates = regexp.MustCompile(`^((08|53|57|58)...|4000[13]|40P01|55P03|25006|25P0[34]|IN410)$`)
+
+	// MySQL lacks disk, memory or connections, is read-only, shuts down, or has interrupted a statement.
+	outageNumbers = []uint16{
+		1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1226, 1290, 1317, 1792, 1836, 1927, 1969, 3024,
+	}
+)
+
+// IsOutage is true if the code of the error blames the database, and not the statement.
+func IsOutage(err error) bool {
+	var server shared.ServerError
+	if errors.As(err, &server) {
+		return outageStates.MatchString(server.SQLState()) || shared.IsStalePlan(server)
+	}
+	found := shared.MySQLErrorOf(err)
+	return outageStates.MatchString(found.State) || slices.Contains(outageNumbers, found.Number)
+}
