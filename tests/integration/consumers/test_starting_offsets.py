@@ -1,4 +1,4 @@
-"""Where the consumers of Python and TypeScript begin, if they cannot begin at the group's offset."""
+"""Where the libraries' consumers begin, if they cannot begin at the group's offset."""
 
 import sys
 
@@ -41,7 +41,7 @@ def assert_only_a_new_order_ships(shop):
     assert shop.shipped() == 1
 
 
-@pytest.mark.parametrize("shipping", ["python", "typescript"], indirect=True)
+@pytest.mark.parametrize("shipping", ["go", "java", "python", "typescript"], indirect=True)
 def test_deleted_offsets_are_logged(shipping):  # noqa: F811
     shipping.order()
     shipping.wait(shipping.rewind, "Kafka takes the offset 0")

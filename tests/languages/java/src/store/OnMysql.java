@@ -16,6 +16,7 @@ import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Rehearsal;
 import concordat.flyway.ConcordatMigration;
+import concordat.internal.events.InboxRecord;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
@@ -50,7 +51,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import javax.sql.DataSource;
 
 /** What the scenes do not show of MySQL. test_java_mysql.py starts the servers. */
-class OnMysql {
+class OnMysql implements EventCases {
     private static final DataSource SHOP = new DriverManagerDataSource(url("shop", "owner"));
     private static final DataSource MODEST = new DriverManagerDataSource(url("shop", "modest"));
 
@@ -89,6 +90,16 @@ class OnMysql {
 
     private static String problem(DataSource database) {
         return Participants.builder(database).build().problem().orElse("");
+    }
+
+    @Override
+    public DataSource database() {
+        return SHOP;
+    }
+
+    @Override
+    public DataSource withOldRights() {
+        return new DriverManagerDataSource(url("upgraded", "released"));
     }
 
     @BeforeAll
@@ -279,13 +290,12 @@ class OnMysql {
         }
     }
 
-    private static void addSeen(int revision, int answer) {
+    private static void addReceive(int revision, int answer) {
+        String parameters = String.join(" text, ", "abcdefghijklmno".split("")) + " text";
         new JdbcTemplate(SHOP)
                 .execute(
-                        "CREATE PROCEDURE concordat_seen_"
-                                + revision
-                                + "(a text, b text, c text, d text, e text, f text, g text, h text, i text) SELECT "
-                                + answer);
+                        "CREATE PROCEDURE concordat_receive_%d(%s) SELECT %d"
+                                .formatted(revision, parameters, answer));
     }
 
     @Test
@@ -300,24 +310,24 @@ class OnMysql {
                         List.of(),
                         now::get);
         try (Connection connection = SHOP.getConnection()) {
-            addSeen(9, 0);
+            addReceive(99, 0);
             assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
-            addSeen(10, 1);
+            addReceive(100, 1);
             assertThat(Participants.builder(SHOP).build().events().once("shop", record, none -> {}))
                     .isFalse();
             assertThat(mysql.readRevisionsIfDue(connection)).isFalse();
-            assertThat(mysql.seen(connection, "shop", record)).isFalse();
+            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("0");
             now.addAndGet(Duration.ofMinutes(1).toNanos());
             assertThat(mysql.readRevisionsIfDue(connection)).isTrue();
-            assertThat(mysql.seen(connection, "shop", record)).isTrue();
-            addSeen(11, 0);
+            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("1");
+            addReceive(101, 0);
             now.addAndGet(Duration.ofSeconds(30).toNanos());
             mysql.pollRevisions();
-            assertThat(mysql.seen(connection, "shop", record)).isFalse();
+            assertThat(mysql.receive(connection, "shop", InboxRecord.of(record))).hasValue("0");
         } finally {
-            for (int revision : List.of(9, 10, 11)) {
+            for (int revision : List.of(99, 100, 101)) {
                 new JdbcTemplate(SHOP)
-                        .execute("DROP PROCEDURE IF EXISTS concordat_seen_" + revision);
+                        .execute("DROP PROCEDURE IF EXISTS concordat_receive_" + revision);
             }
         }
     }

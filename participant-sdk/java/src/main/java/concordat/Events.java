@@ -1,11 +1,12 @@
 package concordat;
 
-import concordat.internal.events.KafkaRecords;
-import concordat.internal.participant.Attempt;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.OutboxRow;
+import concordat.internal.events.OutboxRules;
+import concordat.internal.inbox.Inbox;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
 import concordat.internal.shared.Failure;
-import concordat.internal.shared.Json;
 import concordat.internal.shared.Tracing;
 
 import java.sql.Connection;
@@ -14,7 +15,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.Callable;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 
 /**
@@ -33,13 +33,23 @@ public final class Events {
     private final Dialects dialects;
     private final Transactions store;
     private final PayloadCodec codec;
-    private final Metrics metrics;
+    private final Inbox inbox;
+    private final OutboxRules rules;
+    private final boolean isStrict;
 
-    Events(Dialects dialects, Transactions store, PayloadCodec codec, Metrics metrics) {
+    Events(
+            Dialects dialects,
+            Transactions store,
+            PayloadCodec codec,
+            Metrics metrics,
+            boolean isStrict,
+            int maxPayloadBytes) {
         this.dialects = dialects;
         this.store = store;
         this.codec = codec;
-        this.metrics = metrics;
+        this.inbox = new Inbox(dialects, store, metrics);
+        this.rules = new OutboxRules(isStrict, maxPayloadBytes);
+        this.isStrict = isStrict;
     }
 
     /**
@@ -62,27 +72,21 @@ public final class Events {
      * Writes the event in the transaction of the connection, and returns its id. The event gets the
      * trace context of this thread.
      *
-     * @throws IllegalStateException the database has rejected the event
+     * @throws IllegalStateException the event is invalid, or the database has rejected it
      */
     public UUID publish(Connection connection, Event event) {
         Map<String, String> headers = new HashMap<>(event.headers());
         if (!headers.containsKey(Tracing.PARENT)) {
             headers.putAll(Tracing.headers());
         }
-        String payload =
-                event.payload() == null || event.payload() instanceof String
-                        ? (String) event.payload()
-                        : Json.write(codec, event.payload());
+        byte[] payload = Payload.encode(codec, event.payload());
         return unchecked(
-                () ->
-                        dialects.of(connection)
-                                .publish(
-                                        connection,
-                                        event,
-                                        payload,
-                                        headers.isEmpty()
-                                                ? null
-                                                : Json.MAPPER.writeValueAsString(headers)));
+                () -> {
+                    OutboxRow row =
+                            rules.rowOf(event, payload, headers, connection.getAutoCommit());
+                    dialects.of(connection).publish(connection, row);
+                    return row.id();
+                });
     }
 
     /**
@@ -92,51 +96,23 @@ public final class Events {
      *
      * @param record a ConsumerRecord of kafka-clients, or a {@link KafkaRecord}
      * @return false if the record was skipped
+     * @throws UnknownRecord with the option `strict`. Without it, such a record is skipped
      * @throws RuntimeException the effect or the database has failed. The record can be processed
      *     again
      */
     public boolean once(String consumer, Object record, Effect effect) {
-        KafkaRecord identity = KafkaRecords.of(record);
-        AtomicBoolean isNew = new AtomicBoolean();
-        AtomicBoolean hasReadRevisions = new AtomicBoolean();
-        Transactions.Body body =
-                (connection, flush) -> {
-                    if (connection.getAutoCommit()) {
-                        throw new IllegalStateException(Attempt.AUTOCOMMIT);
-                    }
-                    isNew.set(!dialects.of(connection).seen(connection, consumer, identity));
-                    if (isNew.get()) {
-                        runIntact(connection, flush, effect);
+        Inbox.Scope scope =
+                body -> {
+                    if (!join(inbox.nested(body))) {
+                        inbox.transact(body);
                     }
                 };
-        String result = "failed";
-        try {
-            // The query for the revisions would fix the effect's snapshot too early. So it comes
-            // last in the caller's transaction, and otherwise gets a transaction of its own.
-            Transactions.Body joined =
-                    (connection, flush) -> {
-                        body.run(connection, flush);
-                        dialects.of(connection).readRevisionsIfDue(connection);
-                    };
-            Transactions.Body first =
-                    (connection, flush) -> {
-                        hasReadRevisions.set(
-                                dialects.of(connection).readRevisionsIfDue(connection));
-                        if (!hasReadRevisions.get()) {
-                            body.run(connection, flush);
-                        }
-                    };
-            if (!unchecked(() -> join(joined))) {
-                unchecked(() -> joinOrBegin(first));
-            }
-            if (hasReadRevisions.get()) {
-                unchecked(() -> joinOrBegin(body));
-            }
-            result = isNew.get() ? "handled" : "duplicate";
-        } finally {
-            metrics.countRecord(consumer, result);
-        }
-        return isNew.get();
+        return unchecked(
+                () -> inbox.once(scope, consumer, InboxRecord.of(record), isStrict, effect));
+    }
+
+    Inbox inbox() {
+        return inbox;
     }
 
     /**

@@ -6,6 +6,7 @@ import concordat.internal.client.Coordination;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.GroupList;
 import concordat.internal.client.RemoteCoordination;
+import concordat.internal.events.OutboxRules;
 import concordat.internal.joining.JoinedStore;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Batches;
@@ -134,7 +135,9 @@ public final class Participants implements AutoCloseable {
                                 options.mayPrepare,
                                 options.ignoredTables,
                                 System::nanoTime));
-        events = new Events(database, store, codec, metrics);
+        events =
+                new Events(
+                        database, store, codec, metrics, options.isStrict, options.maxPayloadBytes);
         Worker worker = new Worker(database, store, hooks, events, codec, Branch::new);
         protocol = new Protocol(worker, functions, metrics);
         joinedStore = new JoinedStore(worker, places, () -> isStopped, metrics);
@@ -454,6 +457,8 @@ public final class Participants implements AutoCloseable {
         private int maxPrepares = 8;
         private int maxQueued = 64;
         private boolean takesBatches;
+        private boolean isStrict;
+        private int maxPayloadBytes = OutboxRules.DEFAULT_PAYLOAD_BYTES;
         private boolean mayPrepare = true;
         private List<String> ignoredTables = List.of();
         private Duration grace = Duration.ofSeconds(5);
@@ -545,6 +550,21 @@ public final class Participants implements AutoCloseable {
          */
         public Builder batches(boolean areOn) {
             takesBatches = areOn;
+            return this;
+        }
+
+        /** Turns the warnings of {@link Events} into exceptions. The default is off. */
+        public Builder strict(boolean isOn) {
+            isStrict = isOn;
+            return this;
+        }
+
+        /** Limits the payload of an event. The default is 900,000, which suits a default relay. */
+        public Builder maxPayloadBytes(int bytes) {
+            if (bytes < 1) {
+                throw new IllegalArgumentException("maxPayloadBytes must be positive");
+            }
+            maxPayloadBytes = bytes;
             return this;
         }
 

@@ -30,6 +30,14 @@ public interface Transactions {
     }
 
     /**
+     * Returns true if the open transaction cannot commit after a body of {@link #join} has thrown.
+     * Otherwise {@link Events#once} sets a savepoint.
+     */
+    default boolean rollsBackAfterFailedJoin() {
+        return false;
+    }
+
+    /**
      * Returns true if {@link #run} returns only after a commit has succeeded. Otherwise the library
      * asks the database, which costs a round trip.
      */

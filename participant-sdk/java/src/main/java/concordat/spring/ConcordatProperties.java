@@ -31,6 +31,8 @@ record ConcordatProperties(
         @DefaultValue("8") int maxPrepares,
         @DefaultValue("64") int maxQueued,
         boolean batches,
+        boolean strict,
+        @DefaultValue("900000") int maxPayloadBytes,
         boolean reserveRetryXids,
         boolean requireOutside,
         @DefaultValue("true") boolean preparedTransactions,
@@ -49,6 +51,8 @@ record ConcordatProperties(
                 .maxPrepares(maxPrepares)
                 .maxQueued(maxQueued)
                 .batches(batches)
+                .strict(strict)
+                .maxPayloadBytes(maxPayloadBytes)
                 .preparedTransactions(preparedTransactions)
                 .ignoredTables(ignoredTables.toArray(String[]::new))
                 .grace(grace)

@@ -8,6 +8,7 @@ import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -93,6 +94,12 @@ public final class SpringTransactions implements Transactions {
         }
         manager.commit(status);
         return hasRun;
+    }
+
+    @Override
+    public boolean rollsBackAfterFailedJoin() {
+        return manager instanceof AbstractPlatformTransactionManager known
+                && known.isGlobalRollbackOnParticipationFailure();
     }
 
     private boolean runInOpenTransaction(Body body) throws Exception {

@@ -3,11 +3,10 @@ package concordat.internal.mysql;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Event;
 import concordat.Events;
-import concordat.KafkaRecord;
 import concordat.TryLater;
-import concordat.internal.events.KafkaRecords;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.OutboxRow;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
@@ -22,16 +21,15 @@ import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.sql.Savepoint;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.LongSupplier;
-import java.util.regex.Pattern;
 
 /**
  * The SQL for MySQL and MariaDB. Stored procedures decide what a call means;
@@ -41,7 +39,8 @@ public final class Mysql implements Dialect {
     private static final int KEEP_DAYS = 30;
     private static final int DOES_NOT_EXIST = 1305;
     private static final Duration KEEP_REVISIONS = Duration.ofMinutes(1);
-    private static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
+    private static final int INBOX_REVISION = 19;
+    private static final Set<Integer> MISSING_OR_DENIED = Set.of(DOES_NOT_EXIST, 1142, 1143, 1370);
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
                     + "VALUES (?, ?, ?, ?, ?, ?)";
@@ -69,6 +68,7 @@ public final class Mysql implements Dialect {
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile Installation installation;
     private volatile boolean hasIdentity;
+    private volatile boolean mayReceive;
 
     public Mysql(
             Database application,
@@ -317,38 +317,45 @@ public final class Mysql implements Dialect {
     }
 
     @Override
-    public UUID publish(Connection connection, Event event, String payload, String headers)
-            throws SQLException {
-        if (!TOPIC.matcher(event.topic()).matches()) {
-            throw new IllegalStateException("the topic of an event must match " + TOPIC);
-        }
-        UUID id = UUID.randomUUID();
-        String type = Objects.toString(event.type(), "");
+    public void publish(Connection connection, OutboxRow row) throws SQLException {
         try (PreparedStatement insert = connection.prepareStatement(PUBLISH)) {
-            Database.bind(
-                    insert, id.toString(), event.topic(), event.key(), type, headers, payload);
+            Database.bind(insert, row.values());
             insert.executeUpdate();
         }
-        return id;
+    }
+
+    /**
+     * A procedure that lacks a right keeps its earlier writes, so the first call has a savepoint.
+     */
+    @Override
+    public Optional<String> receive(Connection connection, String consumer, InboxRecord record)
+            throws SQLException {
+        Savepoint trial = mayReceive ? null : connection.setSavepoint();
+        try {
+            String verdict =
+                    callInbox(connection, "receive", record.receiveArguments(consumer, true));
+            mayReceive = true;
+            return Optional.of(verdict);
+        } catch (SQLException e) {
+            mayReceive = false;
+            if (trial == null || !MISSING_OR_DENIED.contains(e.getErrorCode())) {
+                throw e;
+            }
+            connection.rollback(trial);
+            return Optional.empty();
+        }
     }
 
     @Override
-    public boolean seen(Connection connection, String consumer, KafkaRecord record)
+    public boolean seen(Connection connection, String consumer, InboxRecord record)
             throws SQLException {
-        return "1"
-                .equals(
-                        procedures.call(
-                                connection,
-                                "seen",
-                                consumer,
-                                record.topic(),
-                                record.partition(),
-                                record.offset(),
-                                record.timestamp(),
-                                KafkaRecords.id(record),
-                                record.headers().get("ce_source"),
-                                KafkaRecords.createdAt(record),
-                                null));
+        return "1".equals(procedures.call(connection, "seen", record.seenArguments(consumer)));
+    }
+
+    @Override
+    public String callInbox(Connection connection, String function, Object... values)
+            throws SQLException {
+        return procedures.callSince(INBOX_REVISION, connection, function, values);
     }
 
     /**

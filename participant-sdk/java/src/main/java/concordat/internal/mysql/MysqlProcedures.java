@@ -63,8 +63,14 @@ final class MysqlProcedures {
 
     /** Returns the procedure's text, or null. Until the revisions are read, it calls the first. */
     String call(Connection connection, String name, Object... values) throws SQLException {
+        return callSince(1, connection, name, values);
+    }
+
+    /** Calls a procedure that has no revision before `first`. */
+    String callSince(int first, Connection connection, String name, Object... values)
+            throws SQLException {
         String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
-        int revision = revisions == null ? 1 : revisions.byName.getOrDefault(name, 1);
+        int revision = revisions == null ? first : revisions.byName.getOrDefault(name, first);
         String sql = "CALL concordat_" + name + "_" + revision + "(" + parameters + ")";
         return text(Database.query(connection, sql, values));
     }

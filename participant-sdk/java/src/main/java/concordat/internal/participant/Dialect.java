@@ -3,9 +3,9 @@ package concordat.internal.participant;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Event;
 import concordat.Events;
-import concordat.KafkaRecord;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.OutboxRow;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 
@@ -15,7 +15,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.UUID;
 
 /** The SQL for one kind of database. Answers are the JSON bodies of responses. Thread-safe. */
 public interface Dialect {
@@ -118,11 +117,20 @@ public interface Dialect {
      */
     void fence(Connection connection, String lock, long token) throws Exception;
 
-    UUID publish(Connection connection, Event event, String payload, String headers)
+    void publish(Connection connection, OutboxRow row) throws SQLException;
+
+    /**
+     * Returns the verdict of concordat_receive(). If the schema or the rights are too old, the
+     * result is empty and the transaction is intact.
+     */
+    Optional<String> receive(Connection connection, String consumer, InboxRecord record)
             throws SQLException;
 
-    /** Records a Kafka record for the consumer. Returns true if it was recorded before. */
-    boolean seen(Connection connection, String consumer, KafkaRecord record) throws SQLException;
+    /** Takes the place of `receive` in an older schema. Returns true for a repeat. */
+    boolean seen(Connection connection, String consumer, InboxRecord record) throws SQLException;
+
+    /** Calls a function that is as new as concordat_receive(). Returns its text, or null. */
+    String callInbox(Connection connection, String function, Object... values) throws SQLException;
 
     /** Runs the effect, and throws if it has caught an error that cost it its transaction. */
     void runIntact(Connection connection, Events.Effect effect) throws Exception;

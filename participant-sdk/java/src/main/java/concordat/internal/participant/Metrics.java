@@ -21,6 +21,7 @@ public final class Metrics {
     private final List<Metric> all = new ArrayList<>();
     private final List<Consumer<Metric>> listeners = new ArrayList<>();
     private final Map<List<String>, LongAdder> records = new ConcurrentHashMap<>();
+    private final Map<String, LongAdder> rewinds = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> votes =
             counters(
                     "concordat_branch_votes_total",
@@ -99,7 +100,8 @@ public final class Metrics {
     }
 
     private synchronized void add(Metric metric) {
-        all.add(metric);
+        int last = all.stream().map(Metric::name).toList().lastIndexOf(metric.name());
+        all.add(last < 0 ? all.size() : last + 1, metric);
         listeners.forEach(listener -> listener.accept(metric));
     }
 
@@ -153,6 +155,17 @@ public final class Metrics {
                                         "concordat_inbox_records_total",
                                         "Kafka records.",
                                         Map.of("consumer", consumer, "result", result)))
+                .increment();
+    }
+
+    public void countRewind(String consumer) {
+        rewinds.computeIfAbsent(
+                        consumer,
+                        key ->
+                                counter(
+                                        "concordat_inbox_rewinds_total",
+                                        "Rewinds after the database has lost commits.",
+                                        Map.of("consumer", consumer)))
                 .increment();
     }
 

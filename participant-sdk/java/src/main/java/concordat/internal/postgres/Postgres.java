@@ -3,12 +3,11 @@ package concordat.internal.postgres;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 
-import concordat.Event;
 import concordat.Events;
-import concordat.KafkaRecord;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
-import concordat.internal.events.KafkaRecords;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.OutboxRow;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
@@ -26,9 +25,9 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -66,6 +65,7 @@ public final class Postgres implements Dialect {
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile SchemaInfo info;
     private volatile boolean canJoin;
+    private volatile boolean mayReceive;
 
     public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
         this.application = application;
@@ -163,9 +163,12 @@ public final class Postgres implements Dialect {
     }
 
     String select(String function, int arguments) {
-        String schema = info == null ? "" : info.schema + ".";
         String parameters = String.join(", ", Collections.nCopies(arguments, "?"));
-        return "SELECT " + schema + "concordat_" + function + "(" + parameters + ")";
+        return "SELECT " + qualified(function) + "(" + parameters + ")";
+    }
+
+    private String qualified(String name) {
+        return (info == null ? "" : info.schema + ".") + "concordat_" + name;
     }
 
     private String decide(String function, Object... values) throws Exception {
@@ -403,33 +406,44 @@ public final class Postgres implements Dialect {
     }
 
     @Override
-    public UUID publish(Connection connection, Event event, String payload, String headers)
-            throws SQLException {
-        return (UUID)
-                call(
-                        connection,
-                        "publish",
-                        event.topic(),
-                        payload,
-                        event.key(),
-                        event.type(),
-                        headers);
+    public void publish(Connection connection, OutboxRow row) throws SQLException {
+        String insert =
+                "INSERT INTO "
+                        + qualified("outbox")
+                        + " (event_id, topic, key, type, headers, payload)"
+                        + " VALUES (?::uuid, ?, ?, ?, ?::jsonb, ?) RETURNING 1";
+        Database.query(connection, insert, row.values());
     }
 
     @Override
-    public boolean seen(Connection connection, String consumer, KafkaRecord record)
+    public Optional<String> receive(Connection connection, String consumer, InboxRecord record)
             throws SQLException {
-        return (Boolean)
-                call(
-                        connection,
-                        "seen",
-                        consumer,
-                        record.topic(),
-                        record.partition(),
-                        record.offset(),
-                        record.timestamp(),
-                        KafkaRecords.id(record),
-                        record.headers().get("ce_source"),
-                        KafkaRecords.createdAt(record));
+        if (!mayReceive) {
+            if (Database.query(connection, "SELECT to_regproc(?)::text", qualified("receive"))
+                            == null
+                    || !(Boolean) call(connection, "may_receive")) {
+                return Optional.empty();
+            }
+            mayReceive = true;
+        }
+        try {
+            return Optional.of(
+                    callInbox(connection, "receive", record.receiveArguments(consumer, false)));
+        } catch (SQLException e) {
+            mayReceive = false; // a restore may have brought an older schema
+            throw e;
+        }
+    }
+
+    @Override
+    public boolean seen(Connection connection, String consumer, InboxRecord record)
+            throws SQLException {
+        return (Boolean) call(connection, "seen", record.seenArguments(consumer));
+    }
+
+    @Override
+    public String callInbox(Connection connection, String function, Object... values)
+            throws SQLException {
+        return Objects.toString(call(connection, function, values), null);
     }
 }

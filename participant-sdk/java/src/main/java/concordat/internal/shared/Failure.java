@@ -7,6 +7,7 @@ import concordat.TryLater;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -165,11 +166,19 @@ public final class Failure {
         return find(MissingHook.class).map(Throwable::getMessage);
     }
 
+    public boolean hasSuppressed(Class<?> type) {
+        return causes.stream()
+                .flatMap(cause -> Arrays.stream(cause.getSuppressed()))
+                .anyMatch(type::isInstance);
+    }
+
     public boolean isConflict() {
-        return find(Conflict.class).isPresent()
-                || CONFLICT_STATES.contains(state())
-                || hasType(CONFLICT_TYPES)
-                || isStalePlan();
+        return find(Conflict.class).isPresent() || hasType(CONFLICT_TYPES) || isDatabaseConflict();
+    }
+
+    /** Leaves out failed version checks, which may fail each time. */
+    public boolean isDatabaseConflict() {
+        return CONFLICT_STATES.contains(state()) || isStalePlan();
     }
 
     /**

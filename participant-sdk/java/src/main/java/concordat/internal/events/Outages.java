@@ -1,0 +1,47 @@
+package concordat.internal.events;
+
+import concordat.internal.shared.Failure;
+
+import java.util.Set;
+import java.util.regex.Pattern;
+
+/** Tells failures of the database, for which a record waits, from failures of the record. */
+public final class Outages {
+    private static final Pattern STATES = Pattern.compile("(53|58)...|40003|25P0[34]|IN410");
+
+    /** MySQL lacks disk, memory or connections, shuts down, or has interrupted a statement. */
+    private static final Set<Integer> NUMBERS =
+            Set.of(
+                    1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1226, 1317, 1792,
+                    1969, 3024);
+
+    /** A suppressed exception, because callers catch the original one by its type. */
+    private static final class Mark extends Exception {
+        private static final long serialVersionUID = 1;
+
+        Mark() {
+            super(
+                    "the inbox has failed, not the effect: process the record again",
+                    null,
+                    false,
+                    false);
+        }
+    }
+
+    private Outages() {}
+
+    public static void mark(Throwable thrown) {
+        if (!isOutage(thrown)) {
+            thrown.addSuppressed(new Mark());
+        }
+    }
+
+    public static boolean isOutage(Throwable thrown) {
+        Failure failure = Failure.of(thrown);
+        return failure.hasSuppressed(Mark.class)
+                || failure.later().isPresent()
+                || failure.isDatabaseConflict()
+                || STATES.matcher(failure.state()).matches()
+                || NUMBERS.contains(failure.number());
+    }
+}

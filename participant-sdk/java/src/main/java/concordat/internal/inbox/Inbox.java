@@ -1,0 +1,216 @@
+package concordat.internal.inbox;
+
+import concordat.Events;
+import concordat.Transactions;
+import concordat.UnknownRecord;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Outages;
+import concordat.internal.participant.Attempt;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.Dialect;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Metrics;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+
+import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Savepoint;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/** Runs the effect of a record in one transaction with its entry in the inbox. Thread-safe. */
+public final class Inbox {
+    private static final long RECHECK_NANOS = Duration.ofSeconds(30).toNanos();
+    private static final String OUTDATED =
+            "the inbox has the schema or the rights of version 0.5.0, so it can repeat or skip "
+                    + "records: run concordat schema apply, and grant rights on the new tables";
+
+    /** Runs a body in some transaction. */
+    public interface Scope {
+        void run(Transactions.Body body) throws Exception;
+    }
+
+    private final Dialects dialects;
+    private final Transactions store;
+    final Metrics metrics;
+    private final Set<Object> warnings = ConcurrentHashMap.newKeySet();
+    private volatile long recheckAt = System.nanoTime();
+
+    public Inbox(Dialects dialects, Transactions store, Metrics metrics) {
+        this.dialects = dialects;
+        this.store = store;
+        this.metrics = metrics;
+    }
+
+    /** Returns true if the effect has run. {@link Outages} can judge what it throws. */
+    public boolean once(
+            Scope scope,
+            String consumer,
+            InboxRecord record,
+            boolean isStrict,
+            Events.Effect effect)
+            throws Exception {
+        Delivery delivery = new Delivery(consumer, record, isStrict, effect);
+        String result = "failed";
+        try {
+            scope.run(delivery);
+            result = delivery.hasBegun ? "handled" : "duplicate";
+            return delivery.hasBegun;
+        } catch (Exception e) {
+            if (!delivery.hasBegun || delivery.hasEnded && Failure.of(e).hasUnknownEffect()) {
+                Outages.mark(e);
+            }
+            throw e;
+        } finally {
+            metrics.countRecord(consumer, delivery.isUnknown ? "unknown" : result);
+        }
+    }
+
+    /**
+     * Runs the body in a new transaction. The query for the revisions would fix its snapshot too
+     * early, and so gets a transaction of its own.
+     */
+    public void transact(Transactions.Body body) throws Exception {
+        AtomicBoolean hasReadRevisions = new AtomicBoolean();
+        store.run(
+                false,
+                (connection, flush) -> {
+                    hasReadRevisions.set(dialects.of(connection).readRevisionsIfDue(connection));
+                    if (!hasReadRevisions.get()) {
+                        runOnPrimary(connection, flush, body);
+                    }
+                });
+        if (hasReadRevisions.get()) {
+            store.run(false, (connection, flush) -> runOnPrimary(connection, flush, body));
+        }
+    }
+
+    /** After a fail-over, only a new connection reaches the primary. */
+    private static void runOnPrimary(Connection connection, Runnable flush, Transactions.Body body)
+            throws Exception {
+        requireTransaction(connection);
+        try {
+            body.run(connection, flush);
+        } catch (Exception e) {
+            if (Failure.of(e).isServerReadOnly()) {
+                Database.destroy(connection);
+            }
+            throw e;
+        }
+    }
+
+    /** Returns the body for a transaction of the caller, who may catch its exception. */
+    public Transactions.Body nested(Transactions.Body body) {
+        return (connection, flush) -> {
+            requireTransaction(connection);
+            if (store.rollsBackAfterFailedJoin()) {
+                body.run(connection, flush);
+            } else {
+                runUnderSavepoint(connection, flush, body);
+            }
+            dialects.of(connection).readRevisionsIfDue(connection);
+        };
+    }
+
+    private static void runUnderSavepoint(
+            Connection connection, Runnable flush, Transactions.Body body) throws Exception {
+        Savepoint savepoint = connection.setSavepoint();
+        try {
+            body.run(connection, flush);
+        } catch (Throwable thrown) {
+            try {
+                connection.rollback(savepoint);
+            } catch (SQLException lost) {
+                thrown.addSuppressed(lost);
+            }
+            throw thrown;
+        }
+        connection.releaseSavepoint(savepoint);
+    }
+
+    private static void requireTransaction(Connection connection) throws SQLException {
+        if (connection.getAutoCommit()) {
+            throw new IllegalStateException(Attempt.AUTOCOMMIT);
+        }
+    }
+
+    String call(Connection connection, String function, Object... values) throws SQLException {
+        return dialects.of(connection).callInbox(connection, function, values);
+    }
+
+    private void warnOnce(Object subject, String text) {
+        if (warnings.add(subject)) {
+            Log.LOG.log(Level.WARNING, text);
+        }
+    }
+
+    /** One attempt at a record, and how far its effect has come. */
+    private final class Delivery implements Transactions.Body {
+        private final String consumer;
+        private final InboxRecord record;
+        private final boolean isStrict;
+        private final Events.Effect effect;
+        private boolean isUnknown;
+        private boolean hasBegun;
+        private boolean hasEnded;
+
+        Delivery(String consumer, InboxRecord record, boolean isStrict, Events.Effect effect) {
+            this.consumer = consumer;
+            this.record = record;
+            this.isStrict = isStrict;
+            this.effect = effect;
+        }
+
+        @Override
+        public void run(Connection connection, Runnable flush) throws Exception {
+            hasBegun = hasEnded = false; // a store may repeat its transaction
+            Dialect dialect = dialects.of(connection);
+            if (isNew(dialect, connection)) {
+                dialect.runIntact(
+                        connection,
+                        same -> {
+                            hasBegun = true;
+                            effect.run(same);
+                            flush.run();
+                        });
+                hasEnded = true;
+            }
+        }
+
+        private boolean isNew(Dialect dialect, Connection connection) throws SQLException {
+            if (isStrict || System.nanoTime() - recheckAt >= 0) {
+                Optional<String> verdict = dialect.receive(connection, consumer, record);
+                if (verdict.isPresent()) {
+                    if (verdict.get().equals("2")) {
+                        reportUnknown();
+                    }
+                    return verdict.get().equals("0");
+                } else if (isStrict) {
+                    throw new IllegalStateException(OUTDATED);
+                }
+                recheckAt = System.nanoTime() + RECHECK_NANOS;
+                warnOnce(OUTDATED, OUTDATED);
+            }
+            return !dialect.seen(connection, consumer, record);
+        }
+
+        private void reportUnknown() {
+            isUnknown = true;
+            String text =
+                    "the inbox cannot know whether %s has processed %s: run concordat inbox settle"
+                            .formatted(consumer, record);
+            if (isStrict) {
+                throw new UnknownRecord(text);
+            }
+            warnOnce(
+                    List.of(consumer, record.topic(), record.partition()),
+                    text + ". Such records are skipped");
+        }
+    }
+}

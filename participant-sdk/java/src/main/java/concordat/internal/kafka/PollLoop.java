@@ -1,0 +1,250 @@
+package concordat.internal.kafka;
+
+import concordat.InboxConsumer;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.inbox.Cursor;
+import concordat.internal.inbox.Cursor.Position;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.consumer.OffsetOutOfRangeException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+
+/** Reads each assigned partition from its cursor, and commits the cursors to Kafka. */
+public final class PollLoop implements Runnable, ConsumerRebalanceListener {
+    private static final Duration POLL = Duration.ofMillis(100);
+    private static final Duration REQUEST = Duration.ofSeconds(10);
+    private static final long COMMIT_MS = 1000;
+    private static final long RESUME_MS = 5000;
+    private static final long TURN_MS = 5000; // then the loop polls, to stay in its group
+
+    /** A partition that is not being read is paused, and seeks before it goes on. */
+    private static final class Partition {
+        final TopicPartition name;
+        final Cursor cursor;
+        Position committed;
+        boolean isReading;
+        long resumeAt = now();
+        long backOffMs;
+
+        Partition(TopicPartition name, Cursor cursor) {
+            this.name = name;
+            this.cursor = cursor;
+        }
+    }
+
+    private final Consumer<byte[], byte[]> kafka;
+    private final boolean startsAtEnd;
+    private final Function<TopicPartition, Cursor> cursors;
+    private final InboxConsumer.Handler handler;
+    private final Map<TopicPartition, Partition> partitions = new HashMap<>();
+    private final CountDownLatch running = new CountDownLatch(1);
+    private long commitAt = now();
+
+    public PollLoop(
+            Map<String, Object> settings,
+            List<String> topics,
+            Function<TopicPartition, Cursor> cursors,
+            InboxConsumer.Handler handler) {
+        Map<String, Object> all = new HashMap<>(settings);
+        String policy = Objects.toString(all.put("auto.offset.reset", "none"), "earliest");
+        if (!Set.of("earliest", "latest").contains(policy)) {
+            throw new IllegalArgumentException("auto.offset.reset must be earliest or latest");
+        }
+        all.put("enable.auto.commit", false);
+        all.put("isolation.level", "read_committed");
+        this.startsAtEnd = policy.equals("latest");
+        this.cursors = cursors;
+        this.handler = handler;
+        kafka = new KafkaConsumer<>(all, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+        kafka.subscribe(topics, this);
+    }
+
+    /** Ends the loop after the current record. Any thread may call it. */
+    public void stop() {
+        running.countDown();
+    }
+
+    @Override
+    public void run() {
+        try (kafka) { // closing revokes the partitions, which commits them
+            while (running.getCount() > 0) {
+                try {
+                    turn();
+                } catch (RuntimeException e) {
+                    Log.LOG.log(Level.WARNING, "Kafka has failed, and the consumer tries again", e);
+                    partitions.values().forEach(partition -> partition.isReading = false);
+                    kafka.pause(kafka.assignment());
+                    running.await(1, TimeUnit.SECONDS);
+                }
+            }
+        } catch (InterruptedException e) {
+            Log.LOG.log(Level.ERROR, "the consumer was interrupted, and has stopped", e);
+        }
+    }
+
+    private void turn() {
+        long begun = now();
+        List<Partition> waiting = new ArrayList<>(partitions.values());
+        waiting.sort(Comparator.comparingLong(partition -> partition.resumeAt));
+        for (Partition partition : waiting) {
+            if (partition.resumeAt <= begun && hasTime(begun)) {
+                resume(partition);
+            }
+        }
+        try {
+            process(kafka.poll(POLL));
+        } catch (OffsetOutOfRangeException e) {
+            e.offsetOutOfRangePartitions().forEach(this::seekToEarliest);
+        }
+        if (commitAt <= now()) {
+            commit();
+        }
+    }
+
+    private boolean hasTime(long begun) {
+        return running.getCount() > 0 && now() - begun < TURN_MS;
+    }
+
+    private void resume(Partition partition) {
+        Cursor cursor = partition.cursor;
+        Position before = cursor.position();
+        try {
+            cursor.resume(before != null ? before : startOf(partition.name));
+            if (cursor.position() == null) {
+                long end = kafka.endOffsets(Set.of(partition.name), REQUEST).get(partition.name);
+                cursor.resume(new Position(end, ""));
+            }
+        } catch (Exception e) {
+            backOff(partition, e);
+            return;
+        }
+        if (!partition.isReading || before.offset() != cursor.position().offset()) {
+            kafka.seek(partition.name, cursor.position().offset());
+            kafka.resume(Set.of(partition.name));
+        }
+        partition.isReading = true;
+        partition.resumeAt = now() + RESUME_MS;
+    }
+
+    private Position startOf(TopicPartition name) {
+        OffsetAndMetadata committed = kafka.committed(Set.of(name), REQUEST).get(name);
+        if (committed != null) {
+            return new Position(committed.offset(), committed.metadata());
+        }
+        return startsAtEnd ? null : new Position(earliestOf(name), "");
+    }
+
+    private long earliestOf(TopicPartition name) {
+        return kafka.beginningOffsets(Set.of(name), REQUEST).get(name);
+    }
+
+    private void seekToEarliest(TopicPartition name, long missing) {
+        long earliest = earliestOf(name);
+        String problem =
+                missing < earliest
+                        ? "%s cannot read offsets %d to %d: Kafka has deleted them"
+                        : "%s reads from the start, because the partition ends before offset %d";
+        Log.LOG.log(
+                Level.ERROR, problem.formatted(partitions.get(name).cursor, missing, earliest - 1));
+        kafka.seek(name, earliest);
+    }
+
+    private void process(ConsumerRecords<byte[], byte[]> records) {
+        long begun = now();
+        for (TopicPartition name : records.partitions()) {
+            Partition partition = partitions.get(name);
+            for (ConsumerRecord<byte[], byte[]> record : records.records(name)) {
+                if (!partition.isReading || !hasTime(begun)) {
+                    kafka.seek(name, record.offset());
+                    break;
+                }
+                try {
+                    partition.cursor.process(
+                            InboxRecord.of(record),
+                            record.key(),
+                            record.value(),
+                            connection -> handler.handle(connection, record));
+                    partition.backOffMs = 0;
+                } catch (Throwable thrown) {
+                    backOff(partition, thrown);
+                }
+                Thread.interrupted(); // a handler's interrupt must not end the loop
+            }
+        }
+    }
+
+    private void backOff(Partition partition, Throwable thrown) {
+        partition.isReading = false;
+        partition.backOffMs = Math.min(RESUME_MS, Math.max(100, 2 * partition.backOffMs));
+        partition.resumeAt = now() + partition.backOffMs;
+        kafka.pause(Set.of(partition.name));
+        Log.LOG.log(
+                Level.WARNING, partition.cursor + " tries again: " + Failure.of(thrown).reason());
+    }
+
+    private void commit() {
+        Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
+        for (Partition partition : partitions.values()) {
+            Position position = partition.cursor.position();
+            if (!Objects.equals(position, partition.committed)) {
+                offsets.put(
+                        partition.name,
+                        new OffsetAndMetadata(position.offset(), position.checkpoint()));
+            }
+        }
+        try {
+            kafka.commitSync(offsets, REQUEST);
+            partitions.values().forEach(one -> one.committed = one.cursor.position());
+        } catch (RuntimeException e) {
+            Log.LOG.log(
+                    Level.WARNING, "Kafka has not stored the offsets: " + Failure.of(e).reason());
+        }
+        commitAt = now() + COMMIT_MS;
+    }
+
+    @Override
+    public void onPartitionsAssigned(Collection<TopicPartition> names) {
+        kafka.pause(names);
+        for (TopicPartition name : names) {
+            kafka.seek(name, 0); // poll() fails while a partition has no position
+            partitions.put(name, new Partition(name, cursors.apply(name)));
+        }
+    }
+
+    @Override
+    public void onPartitionsRevoked(Collection<TopicPartition> names) {
+        commit();
+        onPartitionsLost(names);
+    }
+
+    @Override
+    public void onPartitionsLost(Collection<TopicPartition> names) {
+        names.forEach(partitions::remove);
+    }
+
+    private static long now() {
+        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+    }
+}

@@ -1,0 +1,89 @@
+"""A @KafkaListener without an error handler loses no record in an outage, and repeats none after a retry topic."""
+
+import pytest
+from confluent_kafka import Producer
+from kafka import KafkaBroker
+from language import Language
+from postgres import UNSYNCED, PostgresCluster
+from stack import SOURCE, Program, wait_until
+
+LISTENERS = ("batch", "joined", "kafka", "plain")
+SPRINGS_ATTEMPTS = 10
+PATIENCE = 300
+
+
+class Shop:
+    """Runs tests/languages/java/src/listeners."""
+
+    def __init__(self, java, cluster, broker, log):
+        self.cluster, self.log = cluster, log
+        self.producer = Producer({"bootstrap.servers": broker.bootstrap})
+        cluster.create_database("shop")
+        self.sql((SOURCE / "migrations/participant.sql").read_text())
+        self.sql("CREATE TABLE effect (consumer text, topic text, value text CHECK (value <> 'poison'))")
+        self.sql("ALTER TABLE effect ADD CONSTRAINT late CHECK (topic NOT IN ('payment', 'payment-retry-0'))")
+        command = [
+            *java.command("consumer")[:-1],
+            "listeners.Listeners",
+            f"--KAFKA_BROKERS={broker.bootstrap}",
+            f"--spring.datasource.url=jdbc:postgresql://127.0.0.1:{cluster.port}/shop?user={cluster.user}",
+        ]
+        self.program = Program("listeners", command, log)
+
+    def sql(self, text):
+        return self.cluster.execute("shop", text)
+
+    def send(self, topic, value, **headers):
+        self.producer.produce(topic, value, headers=headers)
+        self.producer.flush(PATIENCE)
+
+    def wait(self, condition, what):
+        wait_until(condition, what, PATIENCE, self.program.log_tail)
+
+    def printed(self, line):
+        return self.log.read_text().count(line)
+
+    def applied(self, value):
+        return len(self.sql(f"SELECT 1 FROM effect WHERE value = '{value}'"))
+
+
+@pytest.fixture(scope="module", params=["current", "oldest"])
+def shop(request, tmp_path_factory):
+    java = Language("java", request.param)
+    java.install()
+    properties = {"num.partitions": "1", "auto.create.topics.enable": "true"}
+    properties |= {f"transaction.state.log.{name}": "1" for name in ("replication.factor", "min.isr", "num.partitions")}
+    with PostgresCluster(settings=UNSYNCED) as cluster, KafkaBroker(properties) as broker:
+        made = Shop(java, cluster, broker, tmp_path_factory.mktemp("listeners") / "log")
+        try:
+            made.program.start()
+            yield made
+        finally:
+            made.program.kill()
+            made.producer = None
+
+
+def test_a_listener_waits_for_the_database_and_still_drops_poison(shop):
+    def have_tried(count):
+        return all(shop.printed(f"attempt of {name}") >= count for name in LISTENERS)
+
+    shop.cluster.reload(default_transaction_read_only="on")
+    shop.send("order", "first")
+    shop.wait(lambda: have_tried(SPRINGS_ATTEMPTS + 1), "all listeners go on trying")
+    shop.cluster.reload(default_transaction_read_only="off")
+    shop.wait(lambda: shop.applied("first") == len(LISTENERS), "all listeners apply the order")
+
+    shop.send("order", "poison")
+    shop.wait(lambda: shop.printed("Spring drops offset 1") == len(LISTENERS) - 1, "the error handlers drop it")
+    shop.send("order", "second")
+    shop.wait(lambda: shop.applied("second") == len(LISTENERS), "all listeners go on")
+
+
+def test_a_record_from_the_second_retry_topic_is_not_applied_again(shop):
+    shop.send("payment", "paid", id="7")
+    shop.send("payment", "paid")
+    shop.wait(lambda: shop.applied("paid") == 2, "the second retries succeed")
+    shop.sql("ALTER TABLE effect DROP CONSTRAINT late")
+    shop.send("rewind", "now")
+    shop.wait(lambda: shop.printed("read again") >= 2, "the payments are read again")
+    assert shop.applied("paid") == len(shop.sql("SELECT 1 FROM effect WHERE topic = 'payment-retry-1'")) == 2

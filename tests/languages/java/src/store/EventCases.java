@@ -1,0 +1,299 @@
+package store;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.fasterxml.jackson.databind.JsonNode;
+
+import concordat.Event;
+import concordat.Events;
+import concordat.KafkaRecord;
+import concordat.Participants;
+import concordat.Payload;
+import concordat.Rehearsal;
+import concordat.UnknownRecord;
+import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Outages;
+import concordat.internal.inbox.Cursor;
+import concordat.internal.inbox.Inbox;
+import concordat.internal.mysql.Mysql;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.Dialects;
+import concordat.internal.participant.Metrics;
+import concordat.internal.postgres.Postgres;
+import concordat.internal.shared.Json;
+
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.common.header.internals.RecordHeaders;
+import org.apache.kafka.common.record.TimestampType;
+import org.junit.jupiter.api.Test;
+import org.springframework.jdbc.core.JdbcTemplate;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
+
+import javax.sql.DataSource;
+
+/** Tests of the outbox and the inbox that run on each database. */
+interface EventCases {
+    HexFormat HEX = HexFormat.of();
+
+    /** Returns a database with Concordat's schema and the table `note`. */
+    DataSource database();
+
+    /** Returns a database whose user has only the inbox tables of version 0.5.0. */
+    DataSource withOldRights();
+
+    default JdbcTemplate sql() {
+        return new JdbcTemplate(database());
+    }
+
+    private Events events(boolean isStrict) {
+        return Participants.builder(database()).strict(isStrict).build().events();
+    }
+
+    private static JsonNode vectors(String kind) throws IOException {
+        JsonNode all =
+                Json.parse(
+                        Files.readString(Path.of("participant-sdk/contract/event-vectors.json")));
+        assertThat(all.path(kind)).isNotEmpty();
+        return all.path(kind);
+    }
+
+    private static Event eventOf(JsonNode vector) {
+        int repeat = vector.path("repeat").asInt(1);
+        Payload payload =
+                switch (vector.path("form").asText()) {
+                    case "bytes" ->
+                            Payload.bytes(HEX.parseHex(vector.path("hex").asText().repeat(repeat)));
+                    case "text" -> Payload.text(vector.path("value").asText().repeat(repeat));
+                    case "json" ->
+                            Payload.json(
+                                    Json.MAPPER.convertValue(vector.get("value"), Object.class));
+                    default -> Payload.tombstone();
+                };
+        Event event = Event.of(vector.path("topic").asText("order"), payload);
+        for (var header : vector.path("headers").properties()) {
+            event = event.withHeader(header.getKey(), header.getValue().asText());
+        }
+        if (vector.has("key")) {
+            event = event.withKeyBytes(HEX.parseHex(vector.get("key").asText()));
+        }
+        return vector.has("id") ? event.withId(UUID.fromString(vector.get("id").asText())) : event;
+    }
+
+    private static String stored(Connection connection, UUID id, String column)
+            throws SQLException {
+        String query = "SELECT " + column + " FROM concordat_outbox WHERE event_id = '" + id + "'";
+        return Database.query(connection, query) instanceof byte[] bytes
+                ? HEX.formatHex(bytes)
+                : null;
+    }
+
+    @Test
+    default void publishFollowsTheVectors() throws Exception {
+        Events events = events(false);
+        try (Connection connection = database().getConnection()) {
+            connection.setAutoCommit(false);
+            String key = Database.isMysql(connection) ? "event_key" : "key";
+            for (JsonNode vector : vectors("publish")) {
+                if (vector.has("refused")) {
+                    assertThatThrownBy(
+                                    () -> events.publish(connection, eventOf(vector)), "%s", vector)
+                            .hasNoCause();
+                    continue;
+                }
+                UUID id = events.publish(connection, eventOf(vector));
+                String sent = vector.get("sent").textValue();
+                assertThat(stored(connection, id, "payload"))
+                        .isEqualTo(
+                                sent == null ? null : sent.repeat(vector.path("repeat").asInt(1)));
+                assertThat(stored(connection, id, key)).isEqualTo(vector.path("key").textValue());
+                assertThat(id).hasToString(vector.path("returned").asText(id.toString()));
+            }
+        }
+    }
+
+    @Test
+    default void onlyStrictRefusesWhatReleasedProgramsPublish() throws Exception {
+        Event bytes = Event.of("order", new byte[] {0});
+        Event huge = Event.of("order", "a".repeat(1_000_001));
+        try (Connection connection = database().getConnection()) {
+            Event plain = Event.of("order", 1);
+            events(false).publish(connection, plain);
+            assertThatThrownBy(() -> events(true).publish(connection, plain))
+                    .hasMessageContaining("autocommit");
+            connection.setAutoCommit(false);
+            for (Event event :
+                    List.of(
+                            bytes,
+                            plain.withHeader("id", "7"),
+                            Event.of("order", "a".repeat(900_001)))) {
+                events(false).publish(connection, event);
+                assertThatThrownBy(() -> events(true).publish(connection, event)).hasNoCause();
+            }
+            assertThat(stored(connection, events(false).publish(connection, bytes), "payload"))
+                    .isEqualTo("2241413d3d22");
+            assertThatThrownBy(() -> events(false).publish(connection, huge))
+                    .hasMessageContaining("maxPayloadBytes");
+            Participants.builder(database())
+                    .maxPayloadBytes(2_000_000)
+                    .build()
+                    .events()
+                    .publish(connection, huge);
+        }
+    }
+
+    private static ConsumerRecord<String, String> recordOf(JsonNode vector) {
+        RecordHeaders headers = new RecordHeaders();
+        for (JsonNode header : vector.path("headers")) {
+            headers.add(header.get(0).asText(), HEX.parseHex(header.get(1).asText()));
+        }
+        return new ConsumerRecord<>(
+                vector.path("topic").asText("order"),
+                vector.path("partition").asInt(),
+                vector.path("offset").asLong(),
+                vector.path("time_ms").asLong(1766476800000L),
+                TimestampType.CREATE_TIME,
+                0,
+                0,
+                "",
+                "",
+                headers,
+                Optional.empty());
+    }
+
+    @Test
+    default void onceFollowsTheVectors() throws Exception {
+        Events events = events(true);
+        for (JsonNode vector : vectors("once")) {
+            String name = vector.get("name").asText();
+            var applied = Json.array();
+            for (JsonNode record : vector.get("records")) {
+                applied.add(events.once(name, recordOf(record), none -> {}));
+            }
+            assertThat(applied).as(name).isEqualTo(vector.get("applied"));
+        }
+    }
+
+    @Test
+    default void aBinaryIdThatAReleasedConsumerHasStoredIsSkipped() throws Exception {
+        var record = recordOf(Json.parse("{\"time_ms\": " + System.currentTimeMillis() + "}"));
+        record.headers().add("id", new byte[] {-1});
+        try (Connection connection = database().getConnection()) {
+            String seen =
+                    Database.isMysql(connection)
+                            ? "CALL concordat_seen_1"
+                            : "SELECT concordat_seen";
+            Database.query(
+                    connection,
+                    seen + "('upgraded', 'order', 0, 0, ?, ?, NULL, NULL, 8)",
+                    record.timestamp(),
+                    "\uFFFD");
+        }
+        assertThat(events(false).once("upgraded", record, none -> {})).isFalse();
+    }
+
+    @Test
+    default void oldRightsWorkUnlessStrict() {
+        var options = Participants.builder(withOldRights());
+        Events events = options.build().events();
+        var record = new KafkaRecord("order", 0, 0, System.currentTimeMillis(), Map.of());
+        assertThatThrownBy(
+                        () -> options.strict(true).build().events().once("old", record, none -> {}))
+                .hasMessageContaining("schema apply")
+                .matches(Outages::isOutage);
+        assertThat(events.once("old", record, none -> {})).isTrue();
+        assertThat(events.once("old", record, none -> {})).isFalse();
+    }
+
+    @Test
+    default void anUnknownRecordIsSkippedUnlessStrict() throws Exception {
+        String partition = new Database(database()).use(Database::isMysql) ? "part" : "partition";
+        sql().execute(
+                        "INSERT INTO concordat_inbox_position (consumer, topic, "
+                                + partition
+                                + ", next_offset, newest_ms, updated_at)"
+                                + " VALUES ('late', 'order', 0, 9, 0, now())");
+        var record = new KafkaRecord("order", 0, 3, 1_000_000_000_000L, Map.of());
+        assertThatThrownBy(() -> events(true).once("late", record, none -> {}))
+                .isInstanceOf(UnknownRecord.class)
+                .hasMessageContaining("offset 3 of order[0]")
+                .matches(Outages::isOutage);
+        Participants service = Participants.builder(database()).build();
+        assertThat(service.events().once("late", record, none -> {})).isFalse();
+        assertThat(service.metrics()).contains("result=\"unknown\"} 1");
+    }
+
+    private static void writeAndFail(Connection connection) throws SQLException {
+        Databases.execute(connection, "INSERT INTO note VALUES ('half')");
+        throw new IllegalArgumentException("no credit");
+    }
+
+    @Test
+    default void aCaughtFailureInABranchLeavesNeitherIdNorEffect() {
+        var record = new KafkaRecord("order", 0, 0, 1, Map.of());
+        try (Participants service = Participants.builder(database()).build()) {
+            service.on(
+                    "batch",
+                    Object.class,
+                    (connection, payload) -> {
+                        assertThatThrownBy(
+                                        () ->
+                                                service.events()
+                                                        .once(
+                                                                "caught",
+                                                                record,
+                                                                EventCases::writeAndFail))
+                                .hasMessage("no credit");
+                        return null;
+                    });
+            new Rehearsal(service).step("batch", 1);
+            assertThat(sql().queryForList("SELECT id FROM note WHERE id = 'half'")).isEmpty();
+            assertThat(service.events().once("caught", record, none -> {})).isTrue();
+        }
+    }
+
+    @Test
+    default void aCursorCountsOnlyFailuresOfTheRecord() throws Exception {
+        Database store = new Database(database());
+        Dialects dialects =
+                new Dialects(
+                        null,
+                        new Postgres(store, null, 0),
+                        new Mysql(store, null, false, List.of(), System::nanoTime));
+        Cursor cursor =
+                new Cursor(new Inbox(dialects, store, new Metrics()), "parking", "order", 0, 2);
+        InboxRecord record = new InboxRecord("order", 0, 4, 1, Map.of());
+        byte[] payload = {-1};
+        cursor.resume(null);
+        assertThat(cursor.position()).isNull();
+        cursor.resume(new Cursor.Position(4, "\0"));
+        String end =
+                store.use(Database::isMysql)
+                        ? "KILL CONNECTION_ID()"
+                        : "SELECT pg_terminate_backend(pg_backend_pid())";
+        assertThatThrownBy(
+                        () ->
+                                cursor.process(
+                                        record,
+                                        null,
+                                        payload,
+                                        connection -> Databases.execute(connection, end)))
+                .isInstanceOf(SQLException.class);
+        assertThatThrownBy(() -> cursor.process(record, null, payload, EventCases::writeAndFail))
+                .hasMessage("no credit");
+        cursor.process(record, null, payload, EventCases::writeAndFail);
+        assertThat(cursor.position().offset()).isEqualTo(5);
+        assertThat(sql().queryForObject("SELECT payload FROM concordat_inbox_parked", byte[].class))
+                .isEqualTo(payload);
+    }
+}
