@@ -143,7 +143,9 @@ class Inbox {
       this.#canReceive = true;
     }
     try {
-      return Number(await this.call(tx, "receive", delivery.forReceive(this.#revisions ? "\0" : traitsOf(store).nul)));
+      const values = delivery.forReceive(this.#revisions ? "\0" : traitsOf(store).nul);
+      while (!this.#revisions && values.at(-1) === null) values.pop(); // defaults cost less than parameters
+      return Number(await this.call(tx, "receive", values));
     } catch (cause) {
       this.#canReceive = false; // a restore may have brought an older schema back
       throw MYSQL_MISSING.includes(explain(store, cause)?.errno ?? 0) ? new OldSchema(OLD_SCHEMA, { cause }) : cause;

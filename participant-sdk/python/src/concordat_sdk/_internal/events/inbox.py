@@ -159,8 +159,11 @@ class Inbox:
             if not (await self.store.query(HAS_RECEIVE, (), tx) and await self.store.query(MAY_RECEIVE, (), tx)):
                 raise OldSchema(OLD_SCHEMA)
             self._known.can_receive = True
+        values, has_defaults = record.for_receive(consumer, self._keep_days), not self.store.is_mysql()
+        while has_defaults and values[-1] is None:  # defaults cost less than parameters
+            values.pop()
         try:
-            return RESULTS[int(await self.call(tx, "receive", *record.for_receive(consumer, self._keep_days)))]
+            return RESULTS[int(await self.call(tx, "receive", *values))]
         except Exception as error:
             self._known.can_receive = False  # a restore may have brought an older schema back
             if error_number(error) in MISSING_NUMBERS:
