@@ -106,7 +106,8 @@ func (c *Cursor[Tx]) Process(
 			return err
 		}
 		c.protocol.metrics.Count(participant.RecordsMetric, c.consumer, "parked")
-		c.log.Error("concordat: a record is parked: see concordat inbox parked", "offset", parsed.Offset, "error", cause)
+		c.log.Error("concordat: a record is parked: see concordat inbox parked",
+			"offset", parsed.Offset, "error", cause)
 	}
 	c.Offset, c.Checkpoint, c.attempts = parsed.Offset+1, next, 0
 	return nil

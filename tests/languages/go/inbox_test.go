@@ -115,7 +115,9 @@ func (c eventCases[Tx]) publish(t *testing.T, v publishVector) {
 		Headers: v.Headers,
 	}
 	must(t, errorOf(c.db.Exec("DELETE FROM concordat_outbox")))
-	err := service.WithTx(t.Context(), func(ctx context.Context, tx Tx) error { return service.Publish(ctx, tx, event) })
+	err := service.WithTx(t.Context(), func(ctx context.Context, tx Tx) error {
+		return service.Publish(ctx, tx, event)
+	})
 	if v.Refused {
 		contains(t, err, "concordat: ")
 		return
