@@ -151,4 +151,22 @@ std::expected<Address, std::string> parse_address(std::string_view url) {
     return with_parameters(std::move(address), query);
 }
 
+std::expected<std::vector<Address>, std::string> parse_addresses(std::string_view url) {
+    const std::size_t end = std::min(url.find_first_of("/?", url.find("//") + 2), url.size());
+    const std::size_t at = url.rfind('@', end);
+    const std::size_t begin = at == std::string_view::npos ? end : at + 1;
+    std::vector<Address> addresses;
+    for (std::size_t from = begin; from <= end;) {
+        const std::size_t to = std::min(url.find(',', from), end);
+        auto address = parse_address(
+            std::string(url).replace(begin, end - begin, url.substr(from, to - from)));
+        if (!address) {
+            return std::unexpected(std::move(address.error()));
+        }
+        addresses.push_back(std::move(*address));
+        from = to + 1;
+    }
+    return addresses;
+}
+
 } // namespace concordat::mysql

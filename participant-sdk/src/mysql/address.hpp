@@ -10,6 +10,7 @@
 #include <expected>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace concordat::mysql {
 
@@ -33,5 +34,8 @@ struct Address {
 };
 
 [[nodiscard]] std::expected<Address, std::string> parse_address(std::string_view url);
+/// For a URL that may list several hosts, separated by commas. Returns at least one.
+[[nodiscard]] std::expected<std::vector<Address>, std::string>
+parse_addresses(std::string_view url);
 
 } // namespace concordat::mysql

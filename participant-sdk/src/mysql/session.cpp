@@ -150,39 +150,50 @@ std::uint64_t number_in(const std::optional<std::string>& cell) {
 }
 
 std::expected<std::unique_ptr<Session>, SqlError> Session::open(const MysqlOptions& options) {
-    std::unique_ptr<Session> session(new Session());
-    auto done = session->connect(options);
-    if (done) {
-        done = session->set_up();
+    const auto addresses = parse_addresses(options.url);
+    if (!addresses) {
+        return std::unexpected(SqlError{0, addresses.error()});
     }
-    if (!done) {
-        return std::unexpected(std::move(done.error()));
+    SqlError failure;
+    for (const Address& address : *addresses) {
+        std::unique_ptr<Session> session(new Session());
+        auto done = session->connect(options, address);
+        if (done) {
+            done = session->set_up();
+        }
+        if (done) {
+            return session;
+        }
+        if (addresses->size() == 1) {
+            return std::unexpected(std::move(done.error()));
+        }
+        if (!public_error(failure).may_pass) { // one host that may come back is worth a retry
+            failure.code = done.error().code;
+        }
+        failure.message += fmt::format("{}{}:{}: {}", failure.message.empty() ? "" : "; ",
+                                       address.host, address.port, done.error().message);
     }
-    return session;
+    return std::unexpected(std::move(failure));
 }
 
 Session::~Session() {
     mysql_close(handle_);
 }
 
-std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
-    auto address = parse_address(options.url);
-    if (!address) {
-        return std::unexpected(SqlError{0, address.error()});
-    }
+std::expected<void, SqlError> Session::connect(const MysqlOptions& options, Address address) {
     if (!options.password_file.empty()) {
         auto password = wire::read_first_line(options.password_file);
         if (!password) {
             return std::unexpected(SqlError{0, "the password: " + password.error()});
         }
-        address->password = std::move(*password);
+        address.password = std::move(*password);
     }
-    settings_ = settings_of(options, *address);
+    settings_ = settings_of(options, address);
     handle_ = mysql_init(nullptr);
     if (handle_ == nullptr) {
         return std::unexpected(SqlError{0, "the client library of MySQL cannot start"});
     }
-    const bool has_socket = !address->socket.empty();
+    const bool has_socket = !address.socket.empty();
     // By default the library takes "localhost" for a socket, and lets a server read local files.
     const unsigned protocol = has_socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
     const unsigned off = 0;
@@ -192,21 +203,21 @@ std::expected<void, SqlError> Session::connect(const MysqlOptions& options) {
     set_seconds(handle_, MYSQL_OPT_CONNECT_TIMEOUT, options.connect_timeout);
     set_seconds(handle_, MYSQL_OPT_READ_TIMEOUT, options.answer_timeout);
     set_seconds(handle_, MYSQL_OPT_WRITE_TIMEOUT, options.answer_timeout);
-    set_tls(handle_, *address);
+    set_tls(handle_, address);
     if (static const std::string plugins = plugins_beside_library(); !plugins.empty()) {
         mysql_options(handle_, MYSQL_PLUGIN_DIR, plugins.c_str());
     }
     // Without CLIENT_FOUND_ROWS an UPDATE that changes nothing would count as matching no row.
-    if (mysql_real_connect(
-            handle_, has_socket ? "localhost" : address->host.c_str(), address->user.c_str(),
-            address->password.c_str(), address->database.c_str(), address->port,
-            has_socket ? address->socket.c_str() : nullptr,
-            CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS | CLIENT_FOUND_ROWS) == nullptr) {
+    if (mysql_real_connect(handle_, has_socket ? "localhost" : address.host.c_str(),
+                           address.user.c_str(), address.password.c_str(), address.database.c_str(),
+                           address.port, has_socket ? address.socket.c_str() : nullptr,
+                           CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS | CLIENT_FOUND_ROWS) ==
+        nullptr) {
         SqlError error = last_error();
-        error.message += tls_advice(error.code, *address);
+        error.message += tls_advice(error.code, address);
         return std::unexpected(std::move(error));
     }
-    if (address->uses_tls && mysql_get_ssl_cipher(handle_) == nullptr) {
+    if (address.uses_tls && mysql_get_ssl_cipher(handle_) == nullptr) {
         return std::unexpected(SqlError{CR_SSL_CONNECTION_ERROR, "the server offers no TLS"});
     }
     return {};

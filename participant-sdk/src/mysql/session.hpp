@@ -69,9 +69,12 @@ inline constexpr const char* takes_no_writes =
 inline constexpr const char* fails_if_read_only =
     "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
 
+struct Address;
+
 class Session {
 public:
-    /// Refuses a read-only server: a replica may not know the newest branches.
+    /// Takes the URL's first host that is not read-only: a replica may not know the newest
+    /// branches.
     [[nodiscard]] static std::expected<std::unique_ptr<Session>, SqlError>
     open(const MysqlOptions& options);
     ~Session();
@@ -99,7 +102,8 @@ public:
 
 private:
     Session() = default;
-    [[nodiscard]] std::expected<void, SqlError> connect(const MysqlOptions& options);
+    [[nodiscard]] std::expected<void, SqlError> connect(const MysqlOptions& options,
+                                                        Address address);
     [[nodiscard]] std::expected<void, SqlError> set_up();
     [[nodiscard]] std::expected<MysqlResult, SqlError> read_answer(const Query& query);
     [[nodiscard]] std::expected<MysqlResult, SqlError> read_result(bool keeps_rows);
