@@ -60,6 +60,7 @@ concordat_add_library(
             lock_run/lock_run.cpp
             lock_run/locked_command.cpp
             lock_run/process_tree.cpp
+            outbox/dead_replay.cpp
             outbox/outbox_commands.cpp
             outbox/outbox_documents.cpp
             "${CMAKE_CURRENT_BINARY_DIR}/contract_vectors.cpp"

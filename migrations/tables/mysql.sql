@@ -86,7 +86,7 @@ CREATE TABLE concordat_outbox_lease (
     owner      varbinary(200) NULL,
     epoch      bigint         NOT NULL DEFAULT 0,
     expires_at datetime(6)    NOT NULL DEFAULT '2000-01-01',
-    flushes    bigint         NOT NULL DEFAULT 0 -- a relay changes it to force earlier commits to disk
+    flushes    bigint         NOT NULL DEFAULT 0 -- -epoch: the lease also ends with its owner's heartbeat. Relays of 0.5.0 count in it
 ) ENGINE = InnoDB, CHARACTER SET utf8mb4, COLLATE utf8mb4_bin;
 
 -- The relays that are alive, to share the buckets fairly.

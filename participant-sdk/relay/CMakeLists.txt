@@ -52,6 +52,7 @@ concordat_add_library(
         mysql/admin.cpp
         mysql/connection.cpp
         mysql/database.cpp
+        mysql/durability.cpp
         mysql/fragments.cpp
         mysql/leases.cpp
         mysql/poll.cpp

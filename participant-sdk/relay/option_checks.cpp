@@ -50,6 +50,11 @@ void check_together(const Options& o, std::vector<std::string>& complaints) {
                                                  : "sasl_mechanism " + o.kafka.sasl_mechanism));
         }
     }
+    require(!o.database.require_replica || names_mysql(o.database.conninfo),
+            "database.require_replica is only for MySQL and MariaDB");
+    require(is_topic_name(Envelope(o.envelope).topic("a")),
+            "envelope.topic_rule names no valid topic: use at most 249 letters, digits, '.', '_' "
+            "and '-', and ${topic} once, which replaces Debezium's ${routedByValue}");
     require(!outbox::identifies_message(o.envelope.type_header),
             "envelope.type_header must be another header than those that identify a message");
 }

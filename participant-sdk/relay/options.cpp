@@ -48,6 +48,9 @@ constexpr daemon::Setting<Options> option_table[] = {
      text<&Options::database, &Options::Database::schema>},
     {"database.timeout", "5s", "limit for connecting and for each statement",
      duration<&Options::database, &Options::Database::timeout>},
+    {"database.require_replica", "false",
+     "MySQL and MariaDB: events wait while the server commits without a semi-synchronous replica",
+     parsed<daemon::parse_bool, &Options::database, &Options::Database::require_replica>},
     {"kafka.bootstrap_servers", "", "host:port of some brokers, by commas",
      text<&Options::kafka, &Options::Kafka::bootstrap_servers>},
     {"kafka.security_protocol", "plaintext", "plaintext, ssl, sasl_plaintext or sasl_ssl",
@@ -200,11 +203,15 @@ bool names_mysql(const std::string& conninfo) {
 }
 
 std::string why_unreadable(const std::string& conninfo) {
+    if (conninfo.starts_with("jdbc:mysql:") || conninfo.starts_with("jdbc:mariadb:")) {
+        return "is a JDBC URL: write mysql://user@host:3306/database, without the driver's "
+               "parameters";
+    }
     if (!names_mysql(conninfo)) {
         return postgres::why_unreadable(conninfo);
     }
-    const auto address = mysql::parse_address(conninfo);
-    return address ? std::string() : address.error();
+    const auto addresses = mysql::parse_addresses(conninfo);
+    return addresses ? std::string() : addresses.error();
 }
 
 const daemon::Catalogue& option_catalogue() {

@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
 #include <string_view>
@@ -56,7 +57,22 @@ bool is_about_dead_row(AdminRequest::Kind kind) {
     return kind == AdminRequest::Kind::replay_dead || kind == AdminRequest::Kind::drop_dead;
 }
 
-// {"topic", "key_hex"} or {"id"}; and who asks why, if they say so.
+// Empty unless it is a short list of distinct integers.
+std::vector<std::int64_t> ids_in(const nlohmann::json& list) {
+    if (!list.is_array() || list.size() > std::size_t{list_limit}) {
+        return {};
+    }
+    std::vector<std::int64_t> ids;
+    for (const auto& id : list) {
+        if (!id.is_number_integer() || std::ranges::count(ids, id.get<std::int64_t>()) > 0) {
+            return {};
+        }
+        ids.push_back(id.get<std::int64_t>());
+    }
+    return ids;
+}
+
+// {"topic", "key_hex"}, {"id"} or {"ids"}; and who asks why, if they say so.
 std::optional<AdminRequest> parse_change(AdminRequest::Kind kind, const std::string& body) {
     const auto document = nlohmann::json::parse(body, nullptr, false);
     if (!document.is_object()) {
@@ -64,11 +80,17 @@ std::optional<AdminRequest> parse_change(AdminRequest::Kind kind, const std::str
     }
     AdminRequest request{.kind = kind};
     const bool dead = is_about_dead_row(kind);
-    std::size_t needed = dead ? 1 : 2;
+    int needed = dead ? 1 : 2;
     for (const auto& [name, value] : document.items()) {
         const std::string text = value.is_string() ? value.get<std::string>() : std::string();
         if (dead && name == "id" && value.is_number_integer()) {
             request.id = value.get<std::int64_t>();
+            --needed;
+        } else if (kind == AdminRequest::Kind::replay_dead && name == "ids") {
+            request.ids = ids_in(value);
+            if (request.ids.empty()) {
+                return std::nullopt;
+            }
             --needed;
         } else if (!dead && name == "topic" && value.is_string()) {
             request.topic = text;
@@ -254,7 +276,8 @@ void StatusServer::handle_post(const transport::Request& request, transport::Res
     if (!change) {
         respond(problem(400, "Bad Request",
                         R"(expected {"topic":"...","key_hex":"..."} or {"id":N}, and "by" and )"
-                        R"("reason" of at most 1000 bytes)"));
+                        R"("reason" of at most 1000 bytes; dead/replay also takes "ids", )"
+                        "a list of 1 to 1000 distinct ids"));
         return;
     }
     pass_on(*change, std::move(respond));

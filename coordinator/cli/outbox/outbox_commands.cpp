@@ -2,6 +2,7 @@
 // speaks to concordat-relay's HTTP endpoint; every instance on a database answers for all of them.
 
 #include "coordinator/cli/commands.hpp"
+#include "coordinator/cli/outbox/dead_replay.hpp"
 #include "coordinator/cli/outbox/outbox_documents.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 
@@ -129,6 +130,7 @@ void add_replay(CommandLine& line, CLI::App& group) {
     struct Arguments {
         KeyArguments key;
         std::optional<std::int64_t> dead;
+        bool all_dead = false;
         std::string reason;
     };
     auto arguments = std::make_shared<Arguments>();
@@ -136,8 +138,17 @@ void add_replay(CommandLine& line, CLI::App& group) {
         "replay", "Let a parked key go on, refused row first; or publish a dead row after all");
     CLI::Option* topic = add_key(command, arguments->key);
     command.add_option("--dead", arguments->dead, "Id of the dead row")->excludes(topic);
+    command
+        .add_flag("--all-dead", arguments->all_dead,
+                  "All dead rows, or those of --topic, in their original order")
+        ->excludes("--dead", "--key", "--key-hex");
     command.add_option("--reason", arguments->reason, "Why, for the relay's log")->required();
     on_relay(line, command, [arguments, &command](Session& session) {
+        if (arguments->all_dead) {
+            const auto only =
+                command.count("--topic") > 0 ? std::optional(arguments->key.topic) : std::nullopt;
+            return replay_all_dead(session, only, who_am_i(), arguments->reason);
+        }
         if (arguments->dead) {
             return change(session, "/v1/outbox/dead/replay",
                           {.topic = {}, .key = {}, .id = arguments->dead}, arguments->reason,

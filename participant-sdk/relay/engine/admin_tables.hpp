@@ -31,6 +31,7 @@ struct AdminRequest {
     int limit = 100;     // list_*
     std::string by{};    // who asks for a change and why, as they say: for the log
     std::string reason{};
+    std::vector<std::int64_t> ids{}; // replay_dead: distinct rows, instead of `id`
 };
 
 class AdminTables {
@@ -58,6 +59,9 @@ public:
     // Carries out any other request in one transaction. No value: there is no such entry.
     [[nodiscard]] virtual OrError<std::optional<ChangedRow>>
     change(const AdminRequest& request) = 0;
+    // Moves dead rows to the outbox in this order, in one transaction. Returns how many existed.
+    [[nodiscard]] virtual OrError<std::int64_t>
+    replay_dead_rows(const std::vector<std::int64_t>& ids) = 0;
 };
 
 } // namespace concordat::relay

@@ -145,7 +145,7 @@ std::expected<void, std::string> LeaseKeeper::renew() {
             ++grant_.version;
         }
     }
-    next_renewal_ = sent_at + options_.lease.duration / 4;
+    next_renewal_ = sent_at + tables_->renewal_interval(options_.lease);
     if (lost) {
         daemon::log_event(daemon::Severity::warning, "leases_lost",
                           {{"buckets", (held.owned & ~kept).count()}, {"held", kept.count()}});
@@ -186,7 +186,6 @@ std::expected<void, std::string> LeaseKeeper::balance() {
     if (available == 0 || held.owned.count() >= share) {
         return {};
     }
-    const auto sent_at = std::chrono::steady_clock::now();
     const auto taken = tables_->take(share - held.owned.count(), granted());
     if (!taken) {
         return fail(taken.error());
@@ -200,9 +199,6 @@ std::expected<void, std::string> LeaseKeeper::balance() {
         grant_.owned.set(bucket);
         grant_.leaving.reset(bucket);
         grant_.epochs[bucket] = taken->epochs[row];
-    }
-    if (held.owned.none()) {
-        grant_.valid_until = sent_at + granted() - options_.lease.margin;
     }
     ++grant_.version;
     daemon::log_event(daemon::Severity::info, "leases_taken",
@@ -237,6 +233,9 @@ std::expected<void, std::string> LeaseKeeper::release(const Buckets& which) {
 
 // Two with one name count as one: the first has everything, and the other waits for its end.
 void LeaseKeeper::note_heartbeat(std::int64_t before, std::int64_t now) {
+    if (now == last_heartbeat_) {
+        return; // not written since
+    }
     const bool is_shared = last_heartbeat_ != 0 && before != 0 && before != last_heartbeat_;
     last_heartbeat_ = now;
     const std::lock_guard lock(mutex_);

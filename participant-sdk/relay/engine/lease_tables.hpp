@@ -6,6 +6,7 @@
 
 #include "participant-sdk/relay/engine/database_error.hpp"
 #include "participant-sdk/relay/engine/grant.hpp"
+#include "participant-sdk/relay/options.hpp"
 
 #include <chrono>
 #include <cstddef>
@@ -16,7 +17,7 @@ namespace concordat::relay {
 
 class LeaseTables {
 public:
-    // When this instance's row expired before the call (0: no row), and when it expires now.
+    // When this instance's row expired before its last write (0: no row), and when it expires now.
     struct Heartbeat {
         std::int64_t before;
         std::int64_t now;
@@ -38,10 +39,15 @@ public:
 
     [[nodiscard]] virtual OrError<Heartbeat> heartbeat(std::chrono::milliseconds duration) = 0;
     [[nodiscard]] virtual OrError<Census> census() = 0;
+    [[nodiscard]] virtual std::chrono::milliseconds
+    renewal_interval(const Options::Lease& lease) const {
+        return lease.duration / 4;
+    }
     // Returns the buckets that are still this instance's.
     [[nodiscard]] virtual OrError<Buckets> renew(const Leases& held,
                                                  std::chrono::milliseconds duration) = 0;
-    // Takes up to `count` free or expired leases, and raises their epochs.
+    // Takes up to `count` free or expired leases, and raises their epochs. They last at least as
+    // long as those of the last renew().
     [[nodiscard]] virtual OrError<Leases> take(std::size_t count,
                                                std::chrono::milliseconds duration) = 0;
     [[nodiscard]] virtual OrError<> release(const Leases& held) = 0;

@@ -2,6 +2,9 @@
 
 #include "participant-sdk/base/daemon/event_log.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 namespace concordat::relay {
@@ -40,6 +43,31 @@ Change change_of(AdminRequest::Kind kind) {
     default:
         return {.name = "replay_dead", .of_key = false};
     }
+}
+
+std::unexpected<DatabaseError> change_failed(const AdminRequest& request,
+                                             const DatabaseError& error) {
+    daemon::log_event(daemon::Severity::warning, "operator_change_failed",
+                      {{"action", change_of(request.kind).name},
+                       {"by", request.by},
+                       {"reason", request.reason},
+                       {"message", error.detail}});
+    return std::unexpected(error);
+}
+
+OrError<AdminAnswer> replay_in_bulk(AdminTables& tables, const AdminRequest& request) {
+    const auto rows = tables.replay_dead_rows(request.ids);
+    if (!rows) {
+        return change_failed(request, rows.error());
+    }
+    daemon::record_event("operator_change",
+                         {{"action", change_of(request.kind).name},
+                          {"rows", *rows},
+                          {"ids", fmt::format("{}", fmt::join(request.ids, ","))},
+                          {"by", request.by},
+                          {"reason", request.reason}});
+    return AdminAnswer{.kind = AdminAnswer::Kind::done,
+                       .text = fmt::format(R"({{"done":true,"rows":{}}})", *rows)};
 }
 
 } // namespace
@@ -138,14 +166,13 @@ OrError<AdminAnswer> Monitor::change(const AdminRequest& request) {
                                "reads the log of this relay. See what its stderr leads to, and "
                                "try again"};
     }
+    if (!request.ids.empty()) {
+        next_measure_ = {};
+        return replay_in_bulk(*tables_, request);
+    }
     const auto result = tables_->change(request);
     if (!result) {
-        daemon::log_event(daemon::Severity::warning, "operator_change_failed",
-                          {{"action", change.name},
-                           {"by", request.by},
-                           {"reason", request.reason},
-                           {"message", result.error().detail}});
-        return std::unexpected(result.error());
+        return change_failed(request, result.error());
     }
     if (!result->has_value()) {
         return AdminAnswer{.kind = AdminAnswer::Kind::not_found,

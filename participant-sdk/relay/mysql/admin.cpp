@@ -4,6 +4,7 @@
 #include "participant-sdk/relay/mysql/fragments.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include <utility>
@@ -21,12 +22,15 @@ constexpr const char* sql_backlog =
     "(SELECT COUNT(*) FROM (SELECT 1 FROM concordat_outbox_dead LIMIT 100000) d)";
 
 // An instance that is alive may own nothing yet.
-constexpr const char* instances_with_leases =
-    "(SELECT instance FROM concordat_outbox_relay WHERE expires_at > UTC_TIMESTAMP(6) UNION "
-    "SELECT owner FROM concordat_outbox_lease WHERE owner IS NOT NULL "
-    "AND expires_at > UTC_TIMESTAMP(6)) n LEFT JOIN concordat_outbox_lease l "
-    "ON l.owner = n.instance AND l.expires_at > UTC_TIMESTAMP(6) "
-    "GROUP BY n.instance ORDER BY n.instance";
+std::string instances_with_leases() {
+    return fmt::format(
+        "(SELECT instance FROM concordat_outbox_relay WHERE expires_at > UTC_TIMESTAMP(6) UNION "
+        "SELECT owner FROM concordat_outbox_lease l WHERE owner IS NOT NULL "
+        "AND {0} > UTC_TIMESTAMP(6)) n LEFT JOIN (SELECT bucket, owner, {0} AS ends_at "
+        "FROM concordat_outbox_lease l) e ON e.owner = n.instance AND e.ends_at > UTC_TIMESTAMP(6) "
+        "GROUP BY n.instance ORDER BY n.instance",
+        sql::lease_end);
+}
 
 // No index leads to the rows of a key, so one pass over the oldest rows counts them for all keys.
 constexpr const char* parked_with_counts =
@@ -74,6 +78,11 @@ std::vector<Member> members_of_dead_rows() {
             {"dead_at", Form::time}};
 }
 
+std::string copy_to_outbox(std::string_view from) {
+    return fmt::format("INSERT INTO concordat_outbox ({0}) SELECT {0} FROM {1}",
+                       "event_id, topic, event_key, type, headers, payload", from);
+}
+
 // The second statement locks the entry, the third describes it. @found keeps the later ones from
 // an entry that appears in between.
 std::vector<std::string> statements_of_change(const AdminRequest& request) {
@@ -95,9 +104,7 @@ std::vector<std::string> statements_of_change(const AdminRequest& request) {
         statements.push_back(sql::copy_to_dead("p.reason, p.detail", row + " FOR UPDATE"));
         statements.push_back("DELETE o FROM " + row);
     } else if (request.kind == Kind::replay_dead) {
-        statements.push_back(fmt::format("INSERT INTO concordat_outbox ({0}) SELECT {0} FROM {1}",
-                                         "event_id, topic, event_key, type, headers, payload",
-                                         entry));
+        statements.push_back(copy_to_outbox(entry));
     }
     statements.push_back("DELETE p FROM " + entry);
     statements.emplace_back("COMMIT");
@@ -150,6 +157,28 @@ public:
         return ChangedRow{integer(rows[0][0]), rows[0][1].value_or(""), rows[0][2].value_or("")};
     }
 
+    // One INSERT for each row, because the server would sort the payloads in memory. @found keeps
+    // the statements from a row that appears in between.
+    OrError<std::int64_t> replay_dead_rows(const std::vector<std::int64_t>& ids) override {
+        const std::string rows =
+            fmt::format("concordat_outbox_dead WHERE id IN ({})", fmt::join(ids, ","));
+        std::vector<std::string> statements{
+            mysql::fails_if_read_only, connection_.limit_idle_time(),
+            "SET group_concat_max_len = 65536", "START TRANSACTION",
+            fmt::format("SELECT GROUP_CONCAT(id) INTO @found FROM {} FOR UPDATE", rows)};
+        for (const std::int64_t id : ids) {
+            statements.push_back(copy_to_outbox(fmt::format(
+                "concordat_outbox_dead WHERE id = {} AND FIND_IN_SET(id, @found)", id)));
+        }
+        const std::size_t deletion = statements.size();
+        statements.push_back(fmt::format("DELETE FROM {} AND FIND_IN_SET(id, @found)", rows));
+        statements.emplace_back("COMMIT");
+        statements.emplace_back(MysqlConnection::allow_idle_time);
+        return transform(connection_.run(std::move(statements)), [&](const Results& results) {
+            return static_cast<std::int64_t>(results[deletion].affected_rows);
+        });
+    }
+
 private:
     // An array with an object for each row.
     OrError<Json> objects(const std::vector<Member>& members, std::string_view from) {
@@ -184,10 +213,10 @@ private:
     OrError<Json> leases() {
         const std::vector<Member> members{
             {"instance"},
-            {"buckets", Form::json, "COUNT(l.bucket)"},
+            {"buckets", Form::json, "COUNT(e.bucket)"},
             {"expires_in_ms", Form::json,
-             "MIN(TIMESTAMPDIFF(MICROSECOND, UTC_TIMESTAMP(6), l.expires_at)) DIV 1000"}};
-        return transform(objects(members, instances_with_leases), [](const Json& instances) {
+             "MIN(TIMESTAMPDIFF(MICROSECOND, UTC_TIMESTAMP(6), e.ends_at)) DIV 1000"}};
+        return transform(objects(members, instances_with_leases()), [](const Json& instances) {
             std::int64_t free = bucket_count;
             for (const Json& instance : instances) {
                 free -= instance["buckets"].get<std::int64_t>();

@@ -2,17 +2,22 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
 namespace concordat::relay {
 namespace {
 
+constexpr int most_patience = 256;
+constexpr int quick_timeouts = 12; // so long without a slow statement ends the patience
+
 // Connections may rest for as long as no row comes, and no default may cut a result short. MariaDB
 // would turn a long list of ids into a join, which scans rows of open transactions and waits.
 std::string relay_settings(bool is_mariadb, std::chrono::seconds timeout) {
-    return "SET wait_timeout = 2147483, sql_select_limit = 18446744073709551615, sql_big_selects = "
-           "1, sql_safe_updates = 0, " +
+    return fmt::format("{}, net_write_timeout = {}, sql_select_limit = 18446744073709551615, "
+                       "sql_big_selects = 1, sql_safe_updates = 0, ",
+                       MysqlConnection::allow_idle_time, timeout.count()) +
            (is_mariadb
                 ? fmt::format("max_statement_time = {}, in_predicate_conversion_threshold = 0",
                               timeout.count())
@@ -36,24 +41,30 @@ std::int64_t integer(const std::optional<std::string>& cell) {
     return number;
 }
 
-OrError<MysqlConnection> MysqlConnection::open(const Options::Database& options) {
+OrError<MysqlConnection> MysqlConnection::open(const Options::Database& options, int patience) {
     const auto timeout = std::chrono::ceil<std::chrono::seconds>(options.timeout);
     // The server's own time-outs come first, because their errors name the cause.
-    auto session = mysql::Session::open({.url = options.conninfo,
-                                         .password_file = options.password_file,
-                                         .connect_timeout = timeout,
-                                         .lock_timeout = timeout,
-                                         .answer_timeout = timeout + std::chrono::seconds(1)});
+    auto session =
+        mysql::Session::open({.url = options.conninfo,
+                              .password_file = options.password_file,
+                              .connect_timeout = timeout,
+                              .lock_timeout = timeout,
+                              .answer_timeout = timeout * patience + std::chrono::seconds(1)});
     if (!session) {
         return failure_of(session.error());
     }
     MysqlConnection connection;
     connection.session_ = std::move(*session);
-    const auto server = connection.select("SELECT VERSION() LIKE '%MariaDB%', @@log_bin LIMIT 1");
+    connection.timeout_ = timeout;
+    connection.patience_ = patience;
+    const auto server =
+        connection.select("SELECT VERSION() LIKE '%MariaDB%', @@log_bin, CONCAT_WS(' ', "
+                          "@@server_id, @@hostname, @@port) LIMIT 1");
     if (!server) {
         return std::unexpected(server.error());
     }
-    connection.settings_ = relay_settings(server->at(0)[0] == "1", timeout);
+    connection.settings_ = relay_settings(server->at(0)[0] == "1", timeout * patience);
+    connection.server_ = server->at(0)[2].value_or("");
     connection.has_binary_log_ = server->at(0)[1] == "1";
     if (const auto set = connection.run({connection.settings_}); !set) {
         return std::unexpected(set.error());
@@ -61,12 +72,39 @@ OrError<MysqlConnection> MysqlConnection::open(const Options::Database& options)
     return connection;
 }
 
+int MysqlConnection::next_patience() const noexcept {
+    return has_timed_out_ ? std::min(patience_ * 4, most_patience) : 1;
+}
+
+// The client library cannot change the time limit of an open connection.
+void MysqlConnection::end_patience(const Options::Database& options) {
+    const auto now = std::chrono::steady_clock::now();
+    if (patience_ == 1 || now < last_slow_ + quick_timeouts * timeout_) {
+        return;
+    }
+    last_slow_ = now;
+    // If the old connection still answers, the server has not restarted.
+    if (auto next = open(options); next && next->server_ == server_ && run({"DO 0"})) {
+        *this = std::move(*next);
+    }
+}
+
+std::string MysqlConnection::limit_idle_time() const {
+    return fmt::format("SET wait_timeout = {}", timeout_.count());
+}
+
 OrError<Results> MysqlConnection::run(std::vector<std::string> statements) {
     mysql::Queries queries;
     for (std::string& statement : statements) {
         queries.push_back({std::move(statement)});
     }
+    const auto began = std::chrono::steady_clock::now();
     auto answers = session_->ask(queries);
+    const auto took = std::chrono::steady_clock::now() - began;
+    has_timed_out_ = took + took / 10 >= timeout_ * patience_; // the server's clock may be faster
+    if (2 * took >= timeout_) {
+        last_slow_ = began + took;
+    }
     if (!answers) {
         return failure_of(answers.error());
     }

@@ -10,6 +10,7 @@
 #include "participant-sdk/relay/options.hpp"
 #include "participant-sdk/src/mysql/session.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -26,8 +27,22 @@ using Results = std::vector<MysqlResult>; // one for each statement
 
 class MysqlConnection {
 public:
-    // Refuses a read-only server.
-    [[nodiscard]] static OrError<MysqlConnection> open(const Options::Database& options);
+    // Refuses a read-only server. A statement may take `patience` times database.timeout.
+    [[nodiscard]] static OrError<MysqlConnection> open(const Options::Database& options,
+                                                       int patience = 1);
+
+    // The last round trip has used up its time.
+    [[nodiscard]] bool has_timed_out() const noexcept { return has_timed_out_; }
+    // For the connection that replaces this one. An old snapshot keeps deleted rows, and a scan
+    // passes over all of them whatever its range of ids, so only more time lets it end.
+    [[nodiscard]] int next_patience() const noexcept;
+    // Returns to database.timeout once statements are quick again. No transaction may be open.
+    void end_patience(const Options::Database& options);
+
+    // Statements around a transaction of several round trips. Between them, the server ends the
+    // session of a frozen relay, whose snapshot would block purging and ALTER TABLE.
+    [[nodiscard]] std::string limit_idle_time() const;
+    static constexpr const char* allow_idle_time = "SET wait_timeout = 2147483";
 
     // One round trip. The server stops at the first statement that fails.
     [[nodiscard]] OrError<Results> run(std::vector<std::string> statements);
@@ -46,6 +61,11 @@ private:
 
     std::unique_ptr<mysql::Session> session_;
     std::string settings_;
+    std::string server_; // tells it from other servers
+    std::chrono::seconds timeout_{};
+    int patience_ = 1;
+    std::chrono::steady_clock::time_point last_slow_ = std::chrono::steady_clock::now();
+    bool has_timed_out_ = false;
     bool has_binary_log_ = false;
 };
 

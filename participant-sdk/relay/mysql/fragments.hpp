@@ -17,6 +17,12 @@ inline constexpr std::string_view event_bytes = "UNHEX(REPLACE(o.event_id, '-', 
 // Without the hint, a DELETE may scan a small table and wait for the row of an open transaction.
 inline constexpr std::string_view outbox = "concordat_outbox o FORCE INDEX (PRIMARY)";
 
+// When the lease `l` ends: see leases.hpp.
+inline constexpr std::string_view lease_end =
+    "IF(l.flushes = -l.epoch, LEAST(l.expires_at, COALESCE((SELECT r.expires_at FROM "
+    "concordat_outbox_relay r WHERE r.instance = l.owner), TIMESTAMP '2000-01-01 00:00:00')), "
+    "l.expires_at)";
+
 // A literal for any bytes.
 [[nodiscard]] std::string bytes(std::string_view value);
 // A datetime in UTC as microseconds since 1970.

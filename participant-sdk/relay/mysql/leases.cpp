@@ -5,12 +5,17 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace concordat::relay {
 namespace {
 
-constexpr std::string_view is_free = "(owner IS NULL OR expires_at < UTC_TIMESTAMP(6))";
+constexpr int tied_durations = 60; // how far expires_at of a tied lease lies ahead
+
+std::string is_free() {
+    return fmt::format("(l.owner IS NULL OR {} < UTC_TIMESTAMP(6))", sql::lease_end);
+}
 
 std::string from_now(std::chrono::microseconds duration) {
     return fmt::format("UTC_TIMESTAMP(6) + INTERVAL {} MICROSECOND", duration.count());
@@ -40,26 +45,22 @@ public:
         });
     }
 
-    OrError<Heartbeat> heartbeat(std::chrono::milliseconds duration) override {
-        const std::string expiry =
-            fmt::format("SELECT MAX({}) FROM concordat_outbox_relay WHERE instance = {}",
-                        sql::microseconds("expires_at"), sql::bytes(instance_));
-        const std::string write =
-            fmt::format("INSERT INTO concordat_outbox_relay SET instance = {0}, expires_at = {1} "
-                        "ON DUPLICATE KEY UPDATE expires_at = {1}",
-                        sql::bytes(instance_), from_now(duration));
-        // A user with an administrator's rights could write in spite of read_only.
-        auto written = connection_.run({mysql::fails_if_read_only, expiry, write, expiry});
-        return transform(std::move(written), [](const Results& results) {
-            return Heartbeat{integer(results[1].rows.at(0)[0]), integer(results[3].rows.at(0)[0])};
-        });
+    // renew() writes it. A user with an administrator's rights could write in spite of read_only.
+    OrError<Heartbeat> heartbeat(std::chrono::milliseconds /*duration*/) override {
+        return transform(connection_.run({mysql::fails_if_read_only}),
+                         [this](const Results&) { return heartbeat_; });
+    }
+
+    std::chrono::milliseconds renewal_interval(const Options::Lease& lease) const override {
+        return std::clamp((lease.duration - lease.margin) / 2 - lease.heartbeat, lease.duration / 4,
+                          lease.duration / 3);
     }
 
     OrError<Census> census() override {
-        const std::string count =
-            fmt::format("SELECT (SELECT COUNT(*) FROM concordat_outbox_relay WHERE expires_at > "
-                        "UTC_TIMESTAMP(6)), (SELECT COUNT(*) FROM concordat_outbox_lease WHERE {})",
-                        is_free);
+        const std::string count = fmt::format(
+            "SELECT (SELECT COUNT(*) FROM concordat_outbox_relay WHERE expires_at > "
+            "UTC_TIMESTAMP(6)), (SELECT COUNT(*) FROM concordat_outbox_lease l WHERE {})",
+            is_free());
         return transform(connection_.select(count), [](const auto& rows) {
             return Census{integer(rows.at(0)[0]), integer(rows.at(0)[1])};
         });
@@ -68,11 +69,29 @@ public:
     OrError<Buckets> renew(const Leases& held, std::chrono::milliseconds duration) override {
         const std::string own = sql::still_held(instance_, held);
         auto renewed = connection_.run(
-            {fmt::format("UPDATE concordat_outbox_lease SET expires_at = {} WHERE {}",
-                         from_now(duration), own),
-             "SELECT BIT_OR(1 << bucket) FROM concordat_outbox_lease WHERE " + own});
-        return transform(std::move(renewed), [](const Results& results) {
-            return Buckets(mysql::number_in(results.back().rows.at(0)[0]));
+            {fmt::format("SET @me = {}, @until = {}, @far = {}", sql::bytes(instance_),
+                         from_now(duration), from_now(tied_durations * duration)),
+             "SELECT MAX(expires_at) INTO @was FROM concordat_outbox_relay WHERE instance = @me",
+             // The heartbeat must not prolong the leases of an earlier process with the same name.
+             fmt::format("UPDATE concordat_outbox_lease l SET expires_at = {}, flushes = 0 WHERE "
+                         "owner = @me AND flushes = -epoch AND NOT ({})",
+                         sql::lease_end, own),
+             // MariaDB logs the text of this statement, so it is short.
+             "INSERT concordat_outbox_relay SET instance=@me,expires_at=@until ON DUPLICATE KEY "
+             "UPDATE expires_at=@until",
+             "SELECT IF(COUNT(*), @until, @far) INTO @far FROM concordat_outbox_lease WHERE "
+             "flushes <> -epoch AND expires_at > UTC_TIMESTAMP(6)",
+             "UPDATE concordat_outbox_lease SET expires_at = @far, flushes = -epoch WHERE (flushes "
+             "<> -epoch OR expires_at < @until OR expires_at > @far) AND " +
+                 own,
+             // The lock waits for a take() that has not seen the heartbeat.
+             fmt::format("SELECT BIT_OR(1 << bucket), {}, {} FROM concordat_outbox_lease WHERE {} "
+                         "FOR UPDATE",
+                         sql::microseconds("@was"), sql::microseconds("@until"), own)});
+        return transform(std::move(renewed), [this](const Results& results) {
+            const Cells& row = results.back().rows.at(0);
+            heartbeat_ = {integer(row[1]), integer(row[2])};
+            return Buckets(mysql::number_in(row[0]));
         });
     }
 
@@ -80,16 +99,18 @@ public:
     OrError<Leases> take(std::size_t count, std::chrono::milliseconds duration) override {
         const std::string owner = sql::bytes(instance_);
         auto updated = connection_.run(
-            {"SET @until = " + from_now(duration),
-             fmt::format("UPDATE concordat_outbox_lease SET owner = {}, epoch = epoch + 1, "
-                         "expires_at = @until WHERE {} ORDER BY bucket LIMIT {}",
-                         owner, is_free, count),
+            {"START TRANSACTION", "SELECT bucket FROM concordat_outbox_lease FOR UPDATE",
+             "SET @until = " + from_now(duration),
+             fmt::format("UPDATE concordat_outbox_lease l SET owner = {}, flushes = -(epoch + 1), "
+                         "epoch = epoch + 1, expires_at = @until WHERE {} ORDER BY bucket LIMIT {}",
+                         owner, is_free(), count),
              "SELECT bucket, epoch FROM concordat_outbox_lease WHERE bucket BETWEEN 0 AND 63 AND "
              "expires_at = @until AND owner = " +
-                 owner});
+                 owner,
+             "COMMIT"});
         return transform(std::move(updated), [](const Results& results) {
             Leases taken;
-            for (const Cells& row : results.back().rows) {
+            for (const Cells& row : results[results.size() - 2].rows) {
                 taken.buckets.push_back(static_cast<std::int16_t>(integer(row[0])));
                 taken.epochs.push_back(integer(row[1]));
             }
@@ -112,6 +133,7 @@ private:
     MysqlConnection connection_;
     const std::string instance_;
     const Duty duty_;
+    Heartbeat heartbeat_{};
 };
 
 } // namespace

@@ -1,4 +1,12 @@
 // LeaseTables on MySQL and MariaDB.
+//
+// Every write goes into the binary log, so a renewal usually writes only the relay's heartbeat. Its
+// leases have a distant expires_at, and are tied to the heartbeat: they end when either expires.
+// `flushes = -epoch` marks a tied lease. A new column would need an ALTER, and a new table a grant.
+//
+// Relays of 0.5.0 read only expires_at, so they never take a lease too early. Their own leases are
+// not tied, because taking one raises its epoch. While they hold any, all relays keep expires_at
+// near, so that a relay of 0.5.0 can take over in time.
 #pragma once
 
 #include "participant-sdk/relay/engine/lease_tables.hpp"

@@ -18,6 +18,7 @@ namespace {
 constexpr std::int64_t ids_per_scan = 100'000;
 // The server reads a whole payload to tell its length, and a result may have 64 MiB.
 constexpr std::size_t rows_per_fetch = 250;
+constexpr std::size_t most_uncommitted = 1000;
 
 namespace column {
 enum : std::uint8_t { id, bucket, event_id, created_at, topic, key, type, headers, payload, size };
@@ -31,15 +32,17 @@ struct Scan {
     std::size_t limit;
 };
 
-std::vector<std::string> begin_reading(std::string_view isolation) {
+std::vector<std::string> begin_reading(const MysqlConnection& connection,
+                                       std::string_view isolation) {
     return {mysql::fails_if_read_only, // after a switch-over the new rows are on another server
+            connection.limit_idle_time(),
             fmt::format("SET TRANSACTION ISOLATION LEVEL {}", isolation),
             "START TRANSACTION READ ONLY"};
 }
 
 // Begins a transaction, which it leaves open, and returns the lowest ids that meet the condition.
 OrError<std::vector<std::int64_t>> scan_ids(MysqlConnection& connection, const Scan& scan) {
-    std::vector<std::string> statements = begin_reading(scan.isolation);
+    std::vector<std::string> statements = begin_reading(connection, scan.isolation);
     std::vector<std::int64_t> ids;
     for (std::int64_t after = scan.after;;) {
         const std::int64_t upto = after + std::min(ids_per_scan, scan.upto - after);
@@ -74,6 +77,15 @@ OrError<> raise_floor(MysqlConnection& connection, const Poll::Rise& rise, Polle
         return std::unexpected(lowest.error());
     }
     polled.floor = lowest->empty() ? rise.settled : lowest->front() - 1;
+    // If no row is above the floor, MAX would go back over all deleted rows below it.
+    const auto above = connection.select(
+        fmt::format("SELECT MIN(id) FROM concordat_outbox WHERE id > {}", polled.floor));
+    if (!above) {
+        return without_value(above);
+    }
+    if (!above->at(0)[0]) {
+        return without_value(connection.run({"COMMIT"}));
+    }
     const auto highest = connection.run(
         {fmt::format("SELECT MAX(id) FROM concordat_outbox WHERE id > {}", polled.floor),
          "COMMIT"});
@@ -81,6 +93,20 @@ OrError<> raise_floor(MysqlConnection& connection, const Poll::Rise& rise, Polle
         polled.highest_id = integer(highest->front().rows.at(0)[0]);
     }
     return without_value(highest);
+}
+
+// The lowest ids, committed or not.
+OrError<std::vector<std::int64_t>> written_ids(MysqlConnection& connection, const Poll& poll,
+                                               std::int64_t floor) {
+    auto ids = scan_ids(connection, {.isolation = "READ UNCOMMITTED",
+                                     .condition = poll.condition,
+                                     .after = floor,
+                                     .upto = std::numeric_limits<std::int64_t>::max(),
+                                     .limit = std::min(most_uncommitted, poll.wanted)});
+    if (!ids) {
+        return ids;
+    }
+    return transform(connection.run({"COMMIT"}), [&](const Results&) { return std::move(*ids); });
 }
 
 // Reads the first of these rows, as many as a batch may hold.
@@ -122,7 +148,7 @@ OrError<> fetch_rows(MysqlConnection& connection, const Options::Pipeline& limit
 OrError<std::vector<std::int64_t>> ids_to_read(MysqlConnection& connection, Poll& poll,
                                                std::int64_t floor) {
     if (!poll.listed.empty()) {
-        return transform(connection.run(begin_reading("REPEATABLE READ")),
+        return transform(connection.run(begin_reading(connection, "REPEATABLE READ")),
                          [&](const Results&) { return std::move(poll.listed); });
     }
     const auto ids = scan_ids(connection, {.isolation = "REPEATABLE READ",
@@ -150,21 +176,29 @@ OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& l
         }
     }
     const bool continues = !poll.listed.empty();
+    const bool counts = poll.rise && !continues;
+    const auto written =
+        counts ? written_ids(connection, poll, polled.floor) : std::vector<std::int64_t>();
+    if (!written) {
+        return std::unexpected(written.error());
+    }
     const auto ids = ids_to_read(connection, poll, polled.floor);
     if (!ids) {
         return std::unexpected(ids.error());
+    }
+    if (counts) {
+        polled.uncommitted =
+            static_cast<std::size_t>(std::ranges::count_if(*written, [&](std::int64_t id) {
+                return !std::ranges::binary_search(*ids, id) &&
+                       !std::ranges::binary_search(poll.known, id);
+            }));
     }
     if (const auto fetched = fetch_rows(connection, limits, *ids, polled); !fetched) {
         return std::unexpected(fetched.error());
     }
     polled.has_more = polled.has_more || continues; // only a new list shows the end
-    std::vector<std::string> last{"SELECT " + sql::microseconds("UTC_TIMESTAMP(6)"), "COMMIT"};
-    // Without a binary log a commit is visible before it is on disk. A later commit flushes it.
-    if (!polled.rows.empty() && !connection.has_binary_log()) {
-        last.push_back(
-            fmt::format("UPDATE concordat_outbox_lease SET flushes = flushes + 1 WHERE bucket = {}",
-                        poll.own_bucket));
-    }
+    std::vector<std::string> last{"SELECT " + sql::microseconds("UTC_TIMESTAMP(6)"), "COMMIT",
+                                  MysqlConnection::allow_idle_time};
     return transform(connection.run(std::move(last)), [&](const Results& results) {
         polled.database_us = integer(results.front().rows.at(0)[0]);
         return std::move(polled);

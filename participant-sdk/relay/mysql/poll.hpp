@@ -26,19 +26,19 @@ struct Poll {
     std::vector<std::int64_t> known;  // in memory already
     std::vector<std::int64_t> listed; // to read instead of a new list, unless it is empty
     std::size_t wanted;               // unknown ids in a new list
-    std::int16_t own_bucket;
 };
 
 struct Polled {
     std::int64_t floor = 0;
     std::int64_t highest_id = 0; // in the table, if the floor was to rise
     std::int64_t database_us = 0;
-    std::vector<Cells> rows;          // by id
-    std::vector<std::int64_t> listed; // the ids that follow them
+    std::vector<Cells> rows;                // by id
+    std::vector<std::int64_t> listed;       // the ids that follow them
+    std::optional<std::size_t> uncommitted; // rows, if this poll has counted them
     bool has_more = false;
 };
 
-// The rows that it returns are on the server's disk.
+// The rows that it returns may not be durable yet: see durability.hpp.
 [[nodiscard]] OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& limits,
                                        Poll poll);
 

@@ -22,8 +22,7 @@ OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Hold
               .condition = sql::of_buckets(buckets, holds.held_topics()),
               .known = {rows_.known().begin(), rows_.known().end()},
               .listed = std::exchange(listed_, {}),
-              .wanted = options_.pipeline.batch_rows * batches_per_list,
-              .own_bucket = buckets.front()};
+              .wanted = options_.pipeline.batch_rows * batches_per_list};
     if (const auto now = Clock::now(); now >= next_rise_) {
         next_rise_ = now + rise_interval;
         poll.rise = {.settled = settled_.advance(highest_drawn_, now), .condition = poll.condition};
@@ -42,12 +41,19 @@ OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Hold
         poll.listed.clear();
     }
     begin(Job::rows);
-    worker_.start([this, poll = std::move(poll)]() mutable {
-        auto polled = run_poll(*worker_.connection(), options_.pipeline, std::move(poll));
-        if (polled) {
+    worker_.start([this, poll = std::move(poll), own_bucket = buckets.front()]() mutable {
+        MysqlConnection& connection = *worker_.connection();
+        connection.end_patience(options_.database);
+        auto polled = run_poll(connection, options_.pipeline, std::move(poll));
+        if (!polled) {
+            return without_value(polled);
+        }
+        auto durable =
+            polled->rows.empty() ? OrError<>() : durability_.await(connection, own_bucket);
+        if (durable) {
             result_ = std::move(*polled);
         }
-        return without_value(polled);
+        return durable;
     });
     return {};
 }
@@ -94,6 +100,7 @@ void MysqlReader::take_rows(const std::shared_ptr<Polled>& polled) {
         highest_read_ = std::max(highest_read_, id);
     }
     floor_ = polled->floor;
+    uncommitted_ = polled->uncommitted.value_or(uncommitted_);
     listed_ = std::exchange(polled->listed, {});
     highest_drawn_ = std::max({highest_drawn_, highest_read_, polled->highest_id});
     compare_clocks(polled->database_us);
@@ -110,13 +117,18 @@ void MysqlReader::go_back(std::int64_t /*id*/) {
 }
 
 void MysqlReader::restart() {
+    durability_ = Durability(options_.database);
+    forget_ids();
+}
+
+void MysqlReader::forget_ids() {
     settled_ = SettledIds(options_.pipeline.longest_insert);
     highest_drawn_ = 0;
 }
 
 // The ids may have begun anew, as after a TRUNCATE.
 void MysqlReader::read_missed(std::int64_t id) {
-    restart();
+    forget_ids();
     rewind(id);
 }
 

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "participant-sdk/relay/engine/reader.hpp"
+#include "participant-sdk/relay/mysql/durability.hpp"
 #include "participant-sdk/relay/mysql/poll.hpp"
 #include "participant-sdk/relay/mysql/settled_ids.hpp"
 #include "participant-sdk/relay/mysql/worker.hpp"
@@ -28,12 +29,13 @@ public:
     MysqlReader(const Options& options, RowTable& rows, Telemetry& telemetry, Worker& worker)
         : Reader(options, rows, telemetry),
           worker_(worker),
+          durability_(options.database),
           settled_(options.pipeline.longest_insert) {}
 
     // Takes the result of the worker's job.
     void finish();
     void read_missed(std::int64_t id) override;
-    [[nodiscard]] Progress progress() const override { return {floor_, floor_, 0}; }
+    [[nodiscard]] Progress progress() const override { return {floor_, floor_, uncommitted_}; }
 
 private:
     OrError<> poll(const std::vector<std::int16_t>& buckets, const Holds& holds) override;
@@ -42,13 +44,16 @@ private:
     void go_back(std::int64_t id) override;
     void restart() override;
 
+    void forget_ids();
     void take_rows(const std::shared_ptr<Polled>& polled);
 
     Worker& worker_;
+    Durability durability_;            // the worker's while it is busy
     Polled result_;                    // the worker's while it is busy
     std::vector<std::int64_t> listed_; // ids that are not fetched yet
     std::string listed_condition_;
     SettledIds settled_;
+    std::size_t uncommitted_ = 0; // rows: only the right PROCESS would show their transactions
     std::int64_t floor_ = 0;
     std::int64_t highest_drawn_ = 0;
     std::int64_t highest_read_ = 0; // since reading last went back

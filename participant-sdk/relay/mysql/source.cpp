@@ -78,7 +78,7 @@ public:
         }
         for (const Lane lane : all_lanes) {
             if (!is_connected(lane)) {
-                at(lane).start([this, lane] { return open(at(lane).connection()); });
+                at(lane).start([this, lane] { return open(lane); });
             }
         }
     }
@@ -102,7 +102,10 @@ public:
 
     void close(Lane lane) override {
         connected_.reset(std::to_underlying(lane));
-        at(lane).connection().reset();
+        if (const auto closed = std::move(at(lane).connection());
+            closed && lane != Lane::deleting) {
+            patience_[std::to_underlying(lane)] = closed->next_patience();
+        }
     }
 
     void stop() override { std::ranges::for_each(workers_, &Worker::stop); }
@@ -202,10 +205,10 @@ private:
             all_lanes, [this](Lane lane) { return !is_connected(lane) && at(lane).is_busy(); });
     }
 
-    OrError<> open(std::unique_ptr<MysqlConnection>& connection) const {
-        auto opened = MysqlConnection::open(options_.database);
+    OrError<> open(Lane lane) {
+        auto opened = MysqlConnection::open(options_.database, patience_[std::to_underlying(lane)]);
         if (opened) {
-            connection = std::make_unique<MysqlConnection>(std::move(*opened));
+            at(lane).connection() = std::make_unique<MysqlConnection>(std::move(*opened));
         }
         return without_value(opened);
     }
@@ -218,6 +221,7 @@ private:
     const Options& options_;
     const std::string instance_;
     std::bitset<all_lanes.size()> connected_;
+    std::array<int, all_lanes.size()> patience_{1, 1, 1};
     std::string trouble_; // of the present attempt to connect
     std::optional<std::int64_t> swept_;
     std::uint64_t deleted_ = 0;

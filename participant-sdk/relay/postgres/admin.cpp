@@ -1,5 +1,8 @@
 #include "participant-sdk/relay/postgres/admin.hpp"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <utility>
 
 namespace concordat::relay {
@@ -61,6 +64,10 @@ constexpr const char* sql_replay_dead =
 constexpr const char* sql_drop_dead =
     "DELETE FROM concordat_outbox_dead WHERE id = $1 RETURNING true, row_id, event_id, topic";
 
+// unnest() keeps the order of the array.
+constexpr const char* sql_replay_dead_rows = "SELECT count(*) FROM unnest($1::text::bigint[]) AS d "
+                                             "(id) WHERE concordat_outbox_replay_dead(id)";
+
 class PostgresAdmin final : public AdminTables {
 public:
     explicit PostgresAdmin(Connection connection) : connection_(std::move(connection)) {}
@@ -112,6 +119,12 @@ public:
                               .event_id = format_uuid(result.bytes(0, 2)),
                               .topic = result.text(0, 3)};
         });
+    }
+
+    OrError<std::int64_t> replay_dead_rows(const std::vector<std::int64_t>& ids) override {
+        const std::string array = fmt::format("{{{}}}", fmt::join(ids, ","));
+        return transform(connection_.execute(sql_replay_dead_rows, Parameters().text(array)),
+                         [](const Result& row) { return row.int64(0, 0); });
     }
 
 private:

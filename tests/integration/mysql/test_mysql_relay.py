@@ -10,7 +10,8 @@ from deliveries import assert_in_order, values_by_key
 from mysql_outbox import INSERT, Outbox, Session
 from mysql_server import PASSWORD, USER, MysqlServer
 from relay_process import header
-from stack import SOURCE, program, wait_until
+from stack import SOURCE, free_ports, program, wait_until
+from wiretap import Wiretap
 
 PAGE = (SOURCE / "docs/operating/relay.md").read_text(encoding="utf-8")
 GRANTS, DISCARD = re.findall(r"```sql\n(.*?)```", PAGE.split("\n## MySQL and MariaDB\n")[1], re.DOTALL)
@@ -203,6 +204,65 @@ def test_tls_and_a_server_without_a_binary_log(kafka, tmp_path):
             wait_for_reason(relay, "ca=FILE")
             assert PASSWORD not in relay.log()
         url = f"{server.url(outbox.name, login=USER)}?ca={right.authority}"
-        with outbox.relay(url, database__password_file=tmp_path / "password") as relay:
+        with outbox.relay(url, database__password_file=tmp_path / "password", lease__duration="1h") as relay:
             relay.wait_deleted(1)
-        assert outbox.count("concordat_outbox_lease WHERE flushes > 0") == 1
+        # The write that forces the flush has moved the end of one lease.
+        assert outbox.execute("SELECT COUNT(DISTINCT expires_at) FROM concordat_outbox_lease") == [(2,)]
+
+
+def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
+    topic, url = outbox.topic(), new_user(outbox)
+    outbox.run_script(GRANTS.replace("TO relay", f"TO {outbox.name}"))
+    outbox.publish(*((topic, f"key-{number % 3}", str(number)) for number in range(1100)))
+    outbox.run_script(DISCARD.replace("typing-mistake", topic).replace("ORDER BY id", "ORDER BY id DESC"))
+    with outbox.relay(url) as relay:
+        wait_until(lambda: relay.get("/v1/outbox/dead")[0] == 200, relay.log)
+        command(relay, "outbox", "replay", "--all-dead", "--reason", "test")
+        relay.wait_deleted(1100)
+        assert relay.post("/v1/outbox/dead/replay", {"ids": [1, 2]}) == (200, {"done": True, "rows": 0})
+    assert outbox.count("concordat_outbox_dead") == 0
+    assert_in_order(outbox.records(topic), 1100)
+
+
+def test_a_url_may_list_several_hosts(outbox):
+    outbox.publish((outbox.topic(), "a", "0"))
+    with outbox.relay(outbox.url.replace("@", f"@127.0.0.1:{free_ports(1)[0]},")) as relay:
+        relay.wait_deleted(1)
+
+
+def test_open_transactions_are_counted(outbox):
+    topic = outbox.topic()
+    outbox.publish(("missing", "a", "held"))
+    with outbox.relay() as relay, Session(outbox) as one, Session(outbox) as two:
+        for session in (one, two):
+            session("BEGIN")
+            session(INSERT, topic, "a", "x")
+        wait_until(lambda: relay.metric("open_transactions") == 2, relay.log)
+        one("COMMIT")
+        two("ROLLBACK")
+        wait_until(lambda: relay.metric("open_transactions") == 0, relay.log)
+
+
+def test_a_relay_that_freezes_in_a_poll_does_not_block_the_table(outbox):
+    polls = "information_schema.processlist WHERE state LIKE 'Waiting for table%' AND info LIKE 'SELECT MIN(id)%'"
+    with outbox.relay(database__timeout="2s") as relay, Session(outbox) as session:
+        relay.wait_ready()
+        session("LOCK TABLES concordat_outbox WRITE")
+        wait_until(lambda: outbox.count(polls), relay.log)
+        relay.pause()
+        session("UNLOCK TABLES")
+        session("SET lock_wait_timeout = 30")
+        session("ALTER TABLE concordat_outbox COMMENT 'altered'")
+        relay.resume()
+        outbox.publish((outbox.topic(), "a", "0"))
+        outbox.wait_until_left(0, relay)
+
+
+def test_a_poll_that_times_out_gets_more_time(outbox):
+    """Reading the row is as slow as passing a million deleted ones that an old snapshot keeps."""
+    outbox.publish((outbox.topic(), "a", "0"))
+    with Wiretap(outbox.server.port) as tap:
+        tap.rewrite = lambda sql: sql.replace(b"WHERE id IN (1)", b"WHERE id IN (1, 2) AND SLEEP(2.1) = 0")
+        with outbox.relay(outbox.server.url(outbox.name, tap.port), database__timeout="1s") as relay:
+            outbox.wait_until_left(0, relay)
+            assert relay.events("database_error")

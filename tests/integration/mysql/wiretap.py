@@ -19,6 +19,7 @@ class Wiretap:
         self.commands: list[bytes] = []
         self.connections: list[list[bytes]] = []  # the commands of each
         self.loss: tuple[int, str] | None = None  # index in `commands`, and "request", "answer" or "rest"
+        self.rewrite = lambda command: command
         self._target = target
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port: int = self._listener.getsockname()[1]
@@ -52,6 +53,8 @@ class Wiretap:
                 if head[3] == 0 and packet != QUIT:
                     self.commands.append(packet[5:])
                     own.append(packet[5:])
+                    body = packet[4:5] + self.rewrite(packet[5:])
+                    packet = len(body).to_bytes(4, "little") + body
                     if self.loss and self.loss[0] == len(self.commands) - 1:
                         lost.append(self.loss[1])
                         server.sendall(b"" if lost == ["request"] else packet)

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from deliveries import assert_in_order
 from relay_process import probe
 from stack import call, free_ports, program, wait_until
 
@@ -316,3 +317,26 @@ def test_inbox_status_says_why_it_cannot(outbox):
     outbox.execute("DROP TABLE concordat_inbox")
     done = concordat("inbox", "status", "--database", outbox.url)
     assert done.returncode == NOT_FOUND and "concordat_inbox" in done.stderr
+
+
+def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
+    """They have died in the opposite order. One dies again, which must not keep the command running."""
+    topic = outbox.topic()
+    outbox.publish_many(topic, 1100)
+    outbox.publish("no name", "a", "x")
+    columns = "event_id, created_at, topic, key, type, payload"
+    outbox.execute(f"WITH gone AS (DELETE FROM concordat_outbox RETURNING *) INSERT INTO concordat_outbox_dead "
+                   f"(row_id, {columns}, reason) SELECT id, {columns}, 'test' FROM gone ORDER BY id DESC")
+    replay = ("outbox", "replay", "--all-dead", "--reason", "fixed")
+    with outbox.relay(database__timeout="60s", lease__duration="120s") as relay:
+        wait_until(lambda: relay.get("/v1/outbox/dead")[0] == 200, relay.log)
+        for wrong in ([], [1, 1], ["1"], 1, list(range(1001))):
+            assert relay.post("/v1/outbox/dead/replay", {"ids": wrong})[0] == 400
+        assert relay.post("/v1/outbox/dead/replay", {"ids": [1], "id": 2})[0] == 400
+        assert relay.post("/v1/outbox/dead/drop", {"ids": [1]})[0] == 400
+        assert concordat(*replay, "--dead", 1, relay=relay).returncode == USAGE
+        assert concordat(*replay, "--topic", topic, relay=relay).stderr.endswith(": 1100\n")
+        assert concordat(*replay, relay=relay).stderr.endswith(": 1\n")
+        outbox.wait_empty()
+        assert relay.told("operator_change")["rows"] == 500
+    assert_in_order(outbox.records(topic), 1100)

@@ -70,6 +70,23 @@ TEST(RelayOptions, bad_values_name_what_is_expected) {
     EXPECT_THAT(complaint("envelope.preset", "avro"), HasSubstr("debezium, cloudevents"));
 }
 
+TEST(RelayOptions, a_topic_rule_must_be_able_to_name_a_topic) {
+    for (const char* rule : {"outbox.event.${routedByValue}", "${topic}.${topic}", "a b", ".."}) {
+        EXPECT_THAT(complaint("envelope.topic_rule", rule), HasSubstr("no valid topic")) << rule;
+    }
+    EXPECT_NE(complaint("envelope.topic_rule", std::string(249, 'x') + "${topic}"), "");
+    EXPECT_EQ(complaint("envelope.topic_rule", std::string(248, 'x') + "${topic}"), "");
+    EXPECT_EQ(complaint("envelope.topic_rule", "everything"), "");
+}
+
+TEST(RelayOptions, settings_of_mysql_are_checked) {
+    EXPECT_THAT(complaint("database.conninfo", "jdbc:mysql://db/d"), HasSubstr("mysql://user@"));
+    EXPECT_EQ(complaint("database.conninfo", "mysql://u:a,@b@one:1,[::1]/d?ca=a,b"), "");
+    EXPECT_THAT(complaint("database.conninfo", "mysql://u@one,/d"), HasSubstr("no valid host"));
+    EXPECT_THAT(complaint("database.conninfo", "mysql://one,two/d"), HasSubstr("names no user"));
+    EXPECT_THAT(complaint("database.require_replica", "true"), HasSubstr("only for MySQL"));
+}
+
 TEST(RelayOptions, all_complaints_come_at_once) {
     // One run of --check-config is enough.
     const auto values = collect_options({.flags = {{"http.admin", "y"}, {"http.port", "y"}}});

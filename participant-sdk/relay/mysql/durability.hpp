@@ -1,0 +1,36 @@
+// Waits until neither a crash nor a fail-over can undo the rows that a poll has read.
+//
+// A commit is visible too early without a binary log, at the semi-synchronous wait point
+// AFTER_COMMIT, and after crash recovery. Logs are written and acknowledged in order, so a later
+// commit of the relay ends only when the earlier ones are safe.
+//
+// Threading: that of the connection. Ownership: a new connection needs a new object.
+#pragma once
+
+#include "participant-sdk/relay/mysql/connection.hpp"
+
+#include <chrono>
+#include <cstdint>
+
+namespace concordat::relay {
+
+class Durability {
+public:
+    explicit Durability(const Options::Database& options)
+        : requires_replica_(options.require_replica) {}
+
+    // Call it after the read has ended. It may write to the lease of the bucket.
+    [[nodiscard]] OrError<> await(MysqlConnection& connection, std::int16_t own_bucket);
+
+private:
+    [[nodiscard]] OrError<> check_replication(MysqlConnection& connection);
+
+    bool requires_replica_;
+    bool is_semi_synchronous_ = false;
+    bool shows_commits_early_ = false;
+    bool has_lost_replica_ = false;
+    bool has_written_ = false;
+    std::chrono::steady_clock::time_point next_check_{};
+};
+
+} // namespace concordat::relay

@@ -1,0 +1,119 @@
+"""At the wait point AFTER_COMMIT a server shows rows that its replica lacks. No event and no vote may rest on them."""
+
+import contextlib
+import functools
+
+import pytest
+from mysql_branches import Database, work
+from mysql_outbox import Outbox
+from mysql_server import UNSYNCED, MysqlServer
+from page_participant import Participant
+from stack import wait_until
+
+
+class Pair:
+    """A primary and its semi-synchronous replica."""
+
+    def __init__(self, primary, replica):
+        self.primary, self.replica = primary, replica
+        self.word, other = ("source", "replica") if primary.kind == "mysql" else ("master", "slave")
+        if primary.kind == "mysql":
+            for server, role in ((primary, self.word), (replica, other)):
+                server.execute(None, f"INSTALL PLUGIN rpl_semi_sync_{role} SONAME 'semisync_{role}.so'")
+        self.set(wait_point="AFTER_COMMIT", timeout=3_600_000, enabled=1)
+        replica.execute(None, f"SET GLOBAL rpl_semi_sync_{other}_enabled = 1", "STOP REPLICA", "START REPLICA")
+
+    def set(self, **values):
+        for name, value in values.items():
+            self.primary.execute(None, f"SET GLOBAL rpl_semi_sync_{self.word}_{name} = {value}")
+
+    @contextlib.contextmanager
+    def cut_off(self):
+        self.replica.execute(None, "STOP REPLICA IO_THREAD")
+        try:
+            yield
+        finally:
+            self.replica.execute(None, "START REPLICA IO_THREAD")
+
+    def waiting_commits(self):
+        """MySQL lets one commit wait for the replica, and queues the others behind it."""
+        states = "state LIKE '%semi-sync ACK%' OR state = 'waiting for handler commit'"
+        return len(self.primary.execute(None, f"SELECT 1 FROM information_schema.processlist WHERE {states}"))
+
+
+@pytest.fixture(params=["mysql", "mariadb"], ids=["on_mysql", "on_mariadb"])
+def pair(request, pairs):
+    return pairs(request.param)
+
+
+@pytest.fixture(scope="module")
+def pairs():
+    with contextlib.ExitStack() as servers:
+
+        @functools.cache
+        def start(kind):
+            primary = servers.enter_context(MysqlServer(kind, *UNSYNCED[kind]))
+            return Pair(primary, servers.enter_context(MysqlServer(kind, *UNSYNCED[kind], primary=primary)))
+
+        yield start
+
+
+def test_an_event_waits_for_the_replica(pair, kafka, tmp_path, pool):
+    outbox = Outbox(pair.primary, kafka, tmp_path)
+    topic = outbox.topic()
+    outbox.publish((topic, "a", "0"))
+    with outbox.relay(lease__duration="1h", database__timeout="2s") as relay:
+        outbox.wait_until_left(0, relay)
+        outbox.execute("CREATE TABLE acknowledged (a int)")
+        with pair.cut_off():
+            pool.submit(outbox.publish, (topic, "a", "1"))
+            wait_until(lambda: "replica acknowledges" in relay.log() or relay.metric("published_total") > 1, relay.log)
+            assert {record["value"] for record in outbox.records(topic)} == {"0"}
+        outbox.wait_until_left(0, relay)
+    assert {record["value"] for record in outbox.records(topic)} == {"0", "1"}
+
+
+def test_a_server_that_gives_its_replica_up(pair, kafka, tmp_path):
+    outbox = Outbox(pair.primary, kafka, tmp_path)
+    topic = outbox.topic()
+    with contextlib.ExitStack() as later:
+        later.callback(pair.set, timeout=3_600_000)
+        pair.set(timeout=1)
+        with pair.cut_off():
+            outbox.publish((topic, "a", "0"))
+            with outbox.relay() as relay:
+                relay.told("replica_lost")
+                relay.wait_deleted(1)
+                assert relay.terminate() == 0
+            outbox.publish((topic, "a", "1"))
+            strict = later.enter_context(outbox.relay(database__require_replica="true"))
+            wait_until(lambda: "without a semi-synchronous replica" in strict.reasons().get("database", ""), strict.log)
+            assert len(outbox.records(topic)) == 1
+            pair.set(timeout=3_600_000)
+        strict.wait_deleted(1)
+
+
+@pytest.mark.parametrize("library", ["procedures", "cpp"])
+@pytest.mark.parametrize("operation", ["prepare", "commit-one-phase"])
+def test_a_repeated_call_waits_for_the_replica(pair, library, operation, tmp_path, pool):
+    reserves = pair.primary.kind == "mariadb"
+    database = Database(pair.primary, "reservation" if reserves else "xa", tmp_path)
+    pair.primary.apply_schema(database.name)
+    page = Participant(pair.primary, database.name, reserves=reserves)
+    services = [database.service(), database.service()] if library == "cpp" else [None, None]
+
+    def is_answered(service):
+        if service:
+            return service.once(operation, "a", work("a")).status == 200
+        return page.answer(operation, "a", payload=work("a"))["status"] == 200
+
+    try:
+        with pair.cut_off():
+            first = pool.submit(is_answered, services[0])
+            wait_until(pair.waiting_commits, "the first call waits")
+            second = pool.submit(is_answered, services[1])
+            wait_until(lambda: second.done() or pair.waiting_commits() > 1, "the second call ends or waits")
+            assert not any(call.done() and call.result() for call in (first, second))
+        wait_until(lambda: first.done() and second.done() and is_answered(services[1]), "the call is answered")
+    finally:
+        database.stop_services()
