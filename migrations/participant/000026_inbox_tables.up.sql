@@ -26,6 +26,7 @@ CREATE TABLE concordat_inbox_id (
     repeats       bigint NOT NULL DEFAULT 0,
     consumer      text NOT NULL,
     topic         text NOT NULL,
+    id_hash       bigint, -- an id stays while a parked record may have it too
     PRIMARY KEY (identity, consumer)
 );
 CREATE INDEX concordat_inbox_id_by_day ON concordat_inbox_id (day);
@@ -85,6 +86,7 @@ CREATE TABLE concordat_inbox_parked (
     payload       bytea,
     reason        bytea NOT NULL, -- UTF-8, whatever the database's encoding
     parked_at     timestamptz NOT NULL DEFAULT now(),
+    is_discarded  boolean NOT NULL DEFAULT false, -- by an operator: it counts as processed when it is read again
     PRIMARY KEY (consumer, topic, partition, record_offset, time_ms)
 );
 

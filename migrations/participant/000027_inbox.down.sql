@@ -107,6 +107,8 @@ DROP FUNCTION concordat_receive;
 
 DROP FUNCTION concordat_may_receive;
 
+DROP FUNCTION concordat_inbox_lock_key;
+
 DROP FUNCTION concordat_inbox_identity;
 
 DROP FUNCTION concordat_inbox_enter;

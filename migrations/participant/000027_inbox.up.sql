@@ -26,28 +26,35 @@ DECLARE
     -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
     is_lossy boolean := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
     -- Of parallel handlers, one moves the position. The others do not wait for it.
-    is_mover boolean := moves AND pg_try_advisory_xact_lock(hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0));
+    is_mover boolean := moves AND pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
     legacy   concordat_inbox_legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
     verdict  text;
     is_seen  boolean;
 BEGIN
+    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
+    IF origin_topic <> $2 AND ($2 ~* '[._-]dl[tq]$' OR NOT starts_with($2, origin_topic) AND $2 !~* 'retry') THEN
+        origin_topic := NULL;
+    END IF;
     IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
-        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic);
+        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic, hashtext(encode(id, 'hex')));
     ELSE
-        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2);
+        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2, hashtext(encode(id, 'hex')));
     END IF;
     entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
                                                entry.partition, entry.record_offset, entry.time_ms, id, source);
     entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
                       ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
     -- No id expires within a day of its time stamp.
-    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR is_lossy THEN
+    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR entry.identity <> old_row.identity THEN
         verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
     END IF;
     IF verdict = 'unknown' THEN
         RETURN 2;
     END IF;
-    is_seen := verdict IS NOT NULL;
+    DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)
+    RETURNING p.is_discarded INTO is_seen;
+    is_seen := is_seen IS TRUE OR verdict IS NOT NULL;
+    is_lossy := is_lossy OR coalesce(origin_topic <> $2, false); -- several topics can share one for retries
     IF verdict IS DISTINCT FROM 'expired' THEN
         IF NOT concordat_inbox_enter(entry) THEN
             is_seen := true;
@@ -76,8 +83,13 @@ LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
 BEGIN
     RETURN has_table_privilege('concordat_inbox_id', 'INSERT') AND has_table_privilege('concordat_inbox_id', 'UPDATE')
        AND has_table_privilege('concordat_inbox_cursor', 'UPDATE') AND has_table_privilege('concordat_inbox_legacy', 'UPDATE')
-       AND has_table_privilege('concordat_inbox_offsets', 'SELECT');
+       AND has_table_privilege('concordat_inbox_offsets', 'SELECT') AND has_table_privilege('concordat_inbox_parked', 'DELETE');
 END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_lock_key(consumer text, topic text, partition integer) RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0)
+$$;
 
 CREATE OR REPLACE FUNCTION concordat_inbox_identity(topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea) RETURNS uuid
 LANGUAGE plpgsql STABLE AS $$
@@ -159,7 +171,9 @@ BEGIN
     END IF;
     WITH gone AS (
         DELETE FROM concordat_inbox_id i WHERE i.day < first_kept AND (i.identity, i.consumer) IN (
-            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept ORDER BY day LIMIT at_most)
+            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept
+               AND (id_hash IN (SELECT hashtext(encode(p.id, 'hex')) FROM concordat_inbox_parked p WHERE NOT p.is_discarded)) IS NOT TRUE
+             ORDER BY day LIMIT at_most)
         RETURNING i.*),
     kept AS (
         INSERT INTO concordat_inbox_offsets (consumer, topic, partition, block, oldest_ms, newest_ms, is_mixed, bits)
@@ -183,8 +197,8 @@ BEGIN
     END IF;
     BEGIN
         PERFORM concordat_inbox_expire(keep);
-    EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
-        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM;
+    EXCEPTION WHEN lock_not_available OR insufficient_privilege OR query_canceled THEN
+        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM USING HINT = 'Call concordat_inbox_expire() with at_most.';
     END;
     FOR name IN
         SELECT c.relname FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid
@@ -275,16 +289,14 @@ BEGIN
     IF current_setting('synchronous_commit') = 'off' THEN
         PERFORM set_config('synchronous_commit', 'on', true);
     END IF;
-    IF from_offset < stored.parked_below THEN
-        DELETE FROM concordat_inbox_parked WHERE (consumer, topic, partition) = ($1, $2, $3) AND record_offset BETWEEN from_offset AND to_offset;
-    END IF;
     RETURN concordat_inbox_move_cursor(stored, coalesce(from_offset < known.next_offset, true), from_offset, to_offset + 1);
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_inbox_park(the_consumer text, the_topic text, the_partition integer, the_offset bigint, the_ms bigint, the_id bytea, the_key bytea, the_payload bytea, the_reason bytea) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
-    INSERT INTO concordat_inbox_parked VALUES ($1, $2, $3, $4, $5, $6, $7, $8, substr(coalesce($9, ''), 1, 2000)) ON CONFLICT DO NOTHING;
+    INSERT INTO concordat_inbox_parked VALUES ($1, $2, $3, $4, $5, $6, $7, $8, substr(coalesce($9, ''), 1, 2000))
+    ON CONFLICT (consumer, topic, partition, record_offset, time_ms) DO UPDATE SET reason = excluded.reason;
     UPDATE concordat_inbox_cursor SET parked_below = greatest(parked_below, the_offset + 1) WHERE (consumer, topic, partition) = ($1, $2, $3);
     RETURN 1;
 END $$;
@@ -294,6 +306,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     stored concordat_inbox_cursor;
 BEGIN
+    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
     SELECT * INTO stored FROM concordat_inbox_cursor WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
     IF NOT FOUND THEN
         INSERT INTO concordat_inbox_cursor AS c VALUES ($1, $2, $3)
@@ -350,6 +363,7 @@ BEGIN
         RETURN concordat_inbox_seen_by_day(
             concordat_inbox_legacy_row($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms), $2, $3, $4, $5, keep_days);
     END IF;
+    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
     verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
     IF verdict = 2 THEN
         RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3
@@ -479,6 +493,21 @@ DECLARE
 BEGIN
     RETURN day > DATE '1970-01-01' AND (age > keep_days OR age > 0 AND to_regclass('concordat_inbox_' || to_char(day, 'YYYYMMDD')) IS NULL);
 END $$;
+
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT DISTINCT format('GRANT EXECUTE ON FUNCTION %s TO %s', added.oid::regprocedure,
+                               CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+          FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
+               aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
+         WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_next_context concordat_receive concordat_stored_use concordat_use_of concordat_with_use', ' '))
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END;
 
 CREATE OR REPLACE FUNCTION concordat_revision() RETURNS integer LANGUAGE sql AS 'SELECT 27';
 

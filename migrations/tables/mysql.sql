@@ -156,6 +156,7 @@ CREATE TABLE concordat_inbox_id (
     repeats       bigint NOT NULL DEFAULT 0,
     consumer      varbinary(200) NOT NULL,
     topic         varbinary(249) NOT NULL,
+    id_hash       bigint, -- an id stays while a parked record may have it too
     PRIMARY KEY (identity, consumer),
     KEY by_day (day, consumer, topic, part, record_offset)
 ) ENGINE = InnoDB;
@@ -215,6 +216,7 @@ CREATE TABLE concordat_inbox_parked (
     payload       longblob,
     reason        longblob NOT NULL, -- UTF-8
     parked_at     datetime(6) NOT NULL,
+    is_discarded  boolean NOT NULL DEFAULT false, -- by an operator: it counts as processed when it is read again
     PRIMARY KEY (consumer, topic, part, record_offset, time_ms)
 ) ENGINE = InnoDB;
 

@@ -37,6 +37,22 @@ _FORGET_VERSION = """IF to_regclass('concordat_schema_version') IS NOT NULL THEN
     DELETE FROM concordat_schema_version WHERE version = revision;
 END IF;"""
 
+# A database can withhold new functions from PUBLIC. Corrected functions call them with the rights of their callers.
+_GRANT = """DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT DISTINCT format('GRANT EXECUTE ON FUNCTION %s TO %s', added.oid::regprocedure,
+                               CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
+          FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
+               aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
+         WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
+           AND added.proname = ANY (string_to_array('{}', ' '))
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END;"""
+
 # One statement, so that callers never see half a correction, even if a tool commits each statement.
 _REPLACE = """DO $functions$
 DECLARE
@@ -154,7 +170,11 @@ def correction(folder: Path, migrations: Sequence[Migration], title: str) -> Mig
     undo += [f"DROP FUNCTION {name};" for name in changed if name not in old]
     undo.append(_FORGET_VERSION)
     last = migrations[-1].number
-    return Migration(last + 1, title, _replace(last, last + 1, _in_order(changed)), _replace(last + 1, last, undo))
+    added = new.keys() - _installed_by(migrations[:_LAST_WITHOUT_REVISION]).keys()
+    grant = [_GRANT.format(" ".join(sorted(added)))] if changed.keys() - old.keys() else []
+    return Migration(
+        last + 1, title, _replace(last, last + 1, _in_order(changed) + grant), _replace(last + 1, last, undo)
+    )
 
 
 def bundle(folder: Path, migrations: Sequence[Migration]) -> str:

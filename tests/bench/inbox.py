@@ -15,7 +15,7 @@ from contextlib import closing
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "harness"), str(TESTS / "integration/inbox")]
+sys.path += [str(TESTS / "harness"), str(TESTS.parent / "scripts"), str(TESTS / "integration/inbox")]
 
 from inbox_databases import OnMysql, OnPostgres  # noqa: E402
 from language import Language  # noqa: E402
@@ -58,7 +58,7 @@ def start(database, variant, powers):
     if variant == "current":
         database.upgrade()
         database.run(
-            "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '' FROM concordat_inbox"
+            "INSERT INTO concordat_inbox_id SELECT identity, 0, 1, 1, day, 0, consumer, '', 0 FROM concordat_inbox"
         )
     library = Language("python", variant)
     library.install()

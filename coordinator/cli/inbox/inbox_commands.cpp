@@ -35,7 +35,7 @@ struct InboxSelection {
     // The statement has {where} once, and {part} for the column of the partition.
     [[nodiscard]] std::vector<Row> run(const std::string& sql) const {
         const char* const part = choose("partition", "part");
-        std::string where = "WHERE TRUE";
+        std::string where = sql.contains("_parked") ? "WHERE NOT is_discarded" : "WHERE TRUE";
         Row values;
         for (const auto& [column, text] :
              {std::pair{"consumer", arguments.consumer}, std::pair{"topic", arguments.topic}}) {
@@ -64,7 +64,7 @@ struct InboxSelection {
                                   std::string_view result) const {
         const std::size_t rows = count(table);
         if (rows == 0) {
-            fmt::print(stderr, "concordat: no row of {} matches\n", table);
+            fmt::print(stderr, "concordat: nothing matches; see `concordat inbox status`\n");
             return ExitCode::not_found;
         }
         std::ignore = run(sql);
@@ -131,22 +131,31 @@ ExitCode retry_parked(const InboxSelection& selection) {
 }
 
 ExitCode discard_parked(const InboxSelection& selection) {
-    return selection.change("concordat_inbox_parked", "DELETE FROM concordat_inbox_parked {where}",
-                            "Discarded records");
+    return selection.change(
+        "concordat_inbox_parked",
+        "UPDATE concordat_inbox_parked SET is_discarded = TRUE, payload = NULL {where}",
+        "Discarded records");
 }
 
 ExitCode settle_unknown(const InboxSelection& selection) {
+    // A partition whose first record is unknown has only a cursor.
+    const std::string partitions =
+        "(SELECT consumer, topic, {part}, max(newest_ms) AS newest_ms FROM (SELECT consumer, "
+        "topic, {part}, newest_ms FROM concordat_inbox_position UNION SELECT consumer, topic, "
+        "{part}, 0 FROM concordat_inbox_cursor) u GROUP BY 1, 2, 3) p";
     return selection.change(
-        "concordat_inbox_position",
+        partitions,
         fmt::format(
             "INSERT INTO concordat_inbox_legacy (consumer, topic, {{part}}, processed_from, "
-            "settled_ms) SELECT consumer, topic, {{part}}, {0}, {1} FROM concordat_inbox_position "
-            "{{where}} {2} processed_from = {0}, settled_ms = {1}",
+            "settled_ms) SELECT consumer, topic, {{part}}, {0}, greatest({1}, newest_ms) FROM {2} "
+            "{{where}} {3}, processed_from = {0}",
             selection.arguments.processed_from,
             selection.choose("date_part('epoch', now()) * 1000",
                              "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) DIV 1000"),
-            selection.choose("ON CONFLICT (consumer, topic, partition) DO UPDATE SET",
-                             "ON DUPLICATE KEY UPDATE")),
+            partitions,
+            selection.choose("ON CONFLICT (consumer, topic, partition) DO UPDATE SET settled_ms = "
+                             "excluded.settled_ms",
+                             "ON DUPLICATE KEY UPDATE settled_ms = VALUES(settled_ms)")),
         "Settled partitions");
 }
 
@@ -182,7 +191,8 @@ void add_inbox_commands(CommandLine& line) {
     auto* const parked = add("parked", "List the records whose handler kept failing", list_parked);
     auto* const retry =
         add("retry", "Let a consumer read again from its parked records", retry_parked);
-    auto* const discard = add("discard", "Delete one parked record", discard_parked);
+    auto* const discard =
+        add("discard", "Let one parked record count as processed", discard_parked);
     auto* const settle = add("settle", "Say which unknown records were processed", settle_unknown);
     const auto has_text = [](const std::string& text) { return text.empty() ? "is empty" : ""; };
     for (CLI::App* command : {parked, retry, discard, settle}) {

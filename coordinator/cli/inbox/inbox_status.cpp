@@ -127,7 +127,8 @@ ExitCode show_inbox(const InboxDatabase& database, const Settings& settings) {
             may_read(database, "concordat_inbox_position") ? read(sql_topics) : Json::array();
     }
     if (may_read(database, "concordat_inbox_parked") && may_read(database, "concordat_inbox_id")) {
-        status["parked"] = read("SELECT count(*) FROM concordat_inbox_parked");
+        status["parked"] =
+            read("SELECT count(*) FROM concordat_inbox_parked WHERE NOT is_discarded");
         status["oldest_id_days"] =
             read(database.mysql != nullptr ? "SELECT GREATEST(COALESCE(DATEDIFF(UTC_DATE(), "
                                              "MIN(day)), 0), 0) FROM concordat_inbox_id"

@@ -59,9 +59,8 @@ BEGIN
     IF stored_run < known_run OR stored_next < known_next THEN
         SIGNAL SQLSTATE 'IN410' SET MESSAGE_TEXT = 'the database lacks earlier records of the partition';
     END IF;
-    IF from_offset < below THEN
-        DELETE FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
-           AND record_offset BETWEEN from_offset AND to_offset;
+    IF from_offset < below THEN -- concordat_receive() looks for a parked record only if it gets this lock
+        UPDATE concordat_inbox_position SET part = part WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
     CALL concordat_inbox_move_cursor(the_consumer, the_topic, the_part, COALESCE(from_offset < known_next, TRUE), from_offset, to_offset + 1,
                                      the_checkpoint);
@@ -72,9 +71,9 @@ END;
 CREATE PROCEDURE concordat_inbox_park(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                       the_id longblob, the_key longblob, the_payload longblob, the_reason longblob) SQL SECURITY INVOKER
 BEGIN
-    REPLACE INTO concordat_inbox_parked SET consumer = the_consumer, topic = the_topic, part = the_part, record_offset = the_offset,
+    INSERT INTO concordat_inbox_parked SET consumer = the_consumer, topic = the_topic, part = the_part, record_offset = the_offset,
         time_ms = the_ms, id = the_id, record_key = the_key, payload = the_payload, reason = LEFT(COALESCE(the_reason, ''), 2000),
-        parked_at = UTC_TIMESTAMP(6);
+        parked_at = UTC_TIMESTAMP(6) ON DUPLICATE KEY UPDATE reason = LEFT(COALESCE(the_reason, ''), 2000);
     UPDATE concordat_inbox_cursor SET parked_below = GREATEST(parked_below, the_offset + 1)
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     SELECT 1 AS answer;

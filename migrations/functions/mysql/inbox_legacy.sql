@@ -35,7 +35,8 @@ END;
 -- others get NULL for it, unless an older consumer may have processed their record.
 CREATE PROCEDURE concordat_inbox_read_legacy(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                              OUT legacy_next bigint, OUT legacy_ms bigint, OUT legacy_day date, OUT settled_from bigint,
-                                             OUT position_next bigint, OUT position_ms bigint, OUT position_kept date) SQL SECURITY INVOKER
+                                             OUT position_next bigint, OUT position_ms bigint, OUT position_kept date, OUT below bigint)
+SQL SECURITY INVOKER
 BEGIN
     DECLARE updated, moved datetime(6);
     DECLARE CONTINUE HANDLER FOR NOT FOUND, 1062 BEGIN END;
@@ -49,8 +50,8 @@ BEGIN
         INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
             ON DUPLICATE KEY UPDATE part = part;
     END IF;
-    SELECT p.next_offset, GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000), kept_since, updated_at, moved_at
-      INTO position_next, position_ms, position_kept, updated, moved
+    SELECT p.next_offset, GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000), kept_since, updated_at, moved_at, parked_below
+      INTO position_next, position_ms, position_kept, updated, moved, below
       FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
      WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part FOR UPDATE SKIP LOCKED;
     IF NOT updated <=> moved THEN

@@ -24,28 +24,35 @@ DECLARE
     -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
     is_lossy boolean := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
     -- Of parallel handlers, one moves the position. The others do not wait for it.
-    is_mover boolean := moves AND pg_try_advisory_xact_lock(hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0));
+    is_mover boolean := moves AND pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
     legacy   concordat_inbox_legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
     verdict  text;
     is_seen  boolean;
 BEGIN
+    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
+    IF origin_topic <> $2 AND ($2 ~* '[._-]dl[tq]$' OR NOT starts_with($2, origin_topic) AND $2 !~* 'retry') THEN
+        origin_topic := NULL;
+    END IF;
     IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
-        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic);
+        entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic, hashtext(encode(id, 'hex')));
     ELSE
-        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2);
+        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2, hashtext(encode(id, 'hex')));
     END IF;
     entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
                                                entry.partition, entry.record_offset, entry.time_ms, id, source);
     entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
                       ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
     -- No id expires within a day of its time stamp.
-    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR is_lossy THEN
+    IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR entry.identity <> old_row.identity THEN
         verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
     END IF;
     IF verdict = 'unknown' THEN
         RETURN 2;
     END IF;
-    is_seen := verdict IS NOT NULL;
+    DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)
+    RETURNING p.is_discarded INTO is_seen;
+    is_seen := is_seen IS TRUE OR verdict IS NOT NULL;
+    is_lossy := is_lossy OR coalesce(origin_topic <> $2, false); -- several topics can share one for retries
     IF verdict IS DISTINCT FROM 'expired' THEN
         IF NOT concordat_inbox_enter(entry) THEN
             is_seen := true;
@@ -75,8 +82,13 @@ LANGUAGE plpgsql STABLE SET search_path FROM CURRENT AS $$
 BEGIN
     RETURN has_table_privilege('concordat_inbox_id', 'INSERT') AND has_table_privilege('concordat_inbox_id', 'UPDATE')
        AND has_table_privilege('concordat_inbox_cursor', 'UPDATE') AND has_table_privilege('concordat_inbox_legacy', 'UPDATE')
-       AND has_table_privilege('concordat_inbox_offsets', 'SELECT');
+       AND has_table_privilege('concordat_inbox_offsets', 'SELECT') AND has_table_privilege('concordat_inbox_parked', 'DELETE');
 END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_lock_key(consumer text, topic text, partition integer) RETURNS bigint
+LANGUAGE sql STABLE AS $$
+    SELECT hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0)
+$$;
 
 -- Lengths keep the parts apart.
 CREATE OR REPLACE FUNCTION concordat_inbox_identity(
@@ -165,7 +177,9 @@ BEGIN
     END IF;
     WITH gone AS (
         DELETE FROM concordat_inbox_id i WHERE i.day < first_kept AND (i.identity, i.consumer) IN (
-            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept ORDER BY day LIMIT at_most)
+            SELECT identity, consumer FROM concordat_inbox_id WHERE day < first_kept
+               AND (id_hash IN (SELECT hashtext(encode(p.id, 'hex')) FROM concordat_inbox_parked p WHERE NOT p.is_discarded)) IS NOT TRUE
+             ORDER BY day LIMIT at_most)
         RETURNING i.*),
     kept AS (
         INSERT INTO concordat_inbox_offsets (consumer, topic, partition, block, oldest_ms, newest_ms, is_mixed, bits)
@@ -192,8 +206,8 @@ BEGIN
     END IF;
     BEGIN
         PERFORM concordat_inbox_expire(keep);
-    EXCEPTION WHEN lock_not_available OR insufficient_privilege THEN
-        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM;
+    EXCEPTION WHEN lock_not_available OR insufficient_privilege OR query_canceled THEN
+        RAISE WARNING 'no id of concordat_inbox_id has expired: %', SQLERRM USING HINT = 'Call concordat_inbox_expire() with at_most.';
     END;
     FOR name IN
         SELECT c.relname FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid

@@ -67,9 +67,6 @@ BEGIN
     IF current_setting('synchronous_commit') = 'off' THEN
         PERFORM set_config('synchronous_commit', 'on', true);
     END IF;
-    IF from_offset < stored.parked_below THEN
-        DELETE FROM concordat_inbox_parked WHERE (consumer, topic, partition) = ($1, $2, $3) AND record_offset BETWEEN from_offset AND to_offset;
-    END IF;
     RETURN concordat_inbox_move_cursor(stored, coalesce(from_offset < known.next_offset, true), from_offset, to_offset + 1);
 END $$;
 
@@ -79,7 +76,8 @@ CREATE OR REPLACE FUNCTION concordat_inbox_park(
     the_payload bytea, the_reason bytea) RETURNS integer
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
-    INSERT INTO concordat_inbox_parked VALUES ($1, $2, $3, $4, $5, $6, $7, $8, substr(coalesce($9, ''), 1, 2000)) ON CONFLICT DO NOTHING;
+    INSERT INTO concordat_inbox_parked VALUES ($1, $2, $3, $4, $5, $6, $7, $8, substr(coalesce($9, ''), 1, 2000))
+    ON CONFLICT (consumer, topic, partition, record_offset, time_ms) DO UPDATE SET reason = excluded.reason;
     UPDATE concordat_inbox_cursor SET parked_below = greatest(parked_below, the_offset + 1) WHERE (consumer, topic, partition) = ($1, $2, $3);
     RETURN 1;
 END $$;
@@ -89,6 +87,7 @@ LANGUAGE plpgsql AS $$
 DECLARE
     stored concordat_inbox_cursor;
 BEGIN
+    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
     SELECT * INTO stored FROM concordat_inbox_cursor WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
     IF NOT FOUND THEN
         INSERT INTO concordat_inbox_cursor AS c VALUES ($1, $2, $3)

@@ -17,6 +17,7 @@ BEGIN
         RETURN concordat_inbox_seen_by_day(
             concordat_inbox_legacy_row($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms), $2, $3, $4, $5, keep_days);
     END IF;
+    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)); -- its callers may rely on taking turns
     verdict := concordat_receive($1, $2, $3, $4, $5, convert_to(id, 'UTF8'), convert_to(source, 'UTF8'), created_ms, keep_days);
     IF verdict = 2 THEN
         RAISE WARNING 'consumer % skips offset % of %[%], but the inbox cannot know whether it was processed', $1, $4, $2, $3

@@ -91,7 +91,9 @@ def test_the_vectors(shipping):
         for step, (record, is_applied) in enumerate(zip(case["records"], case["applied"], strict=True)):
             topic, value = f"{number}{record['topic']}", f"{case['name']} {step}"
             prefix = f"{shipping.inbox.name}{number}".encode()
-            headers = [(name, prefix * name.endswith("-topic") + bytes.fromhex(data)) for name, data in record["headers"]]
+            headers = [
+                (name, prefix * name.endswith("-topic") + bytes.fromhex(data)) for name, data in record["headers"]
+            ]
             sent = {"value": value, "headers": headers, "timestamp": record.get("time_ms", 1766476800000)}
             logs[topic][record["offset"]] = sent
             steps[step][topic, 0] = record["offset"]
@@ -119,7 +121,9 @@ class RealTopics(Topics):
         headers = {"id": record.id, "ce_source": record.source}
         if record.origin:
             headers["kafka_original-topic"] = self.shipping.inbox.name + record.origin[0]
-            for name, size, number in zip(("partition", "offset", "timestamp"), (4, 8, 8), record.origin[1:], strict=True):
+            for name, size, number in zip(
+                ("partition", "offset", "timestamp"), (4, 8, 8), record.origin[1:], strict=True
+            ):
                 headers[f"kafka_original-{name}"] = number.to_bytes(size)
         value = str(len(self.records))
         self.shipping.send(value, record.topic, record.partition, timestamp=record.time_ms, headers=headers)
@@ -143,7 +147,9 @@ def test_the_consumer_agrees_with_the_model(shipping, inbox):
             wait_until(lambda: not inbox.run("SELECT 1 FROM concordat_inbox_id WHERE day < '2021-01-01'"), worker.log)
             shipping.finish(worker)
         applied = [topics.records[int(value)] for value in shipping.effects()]
-        skipped = [one for one in topics.records if one.offset >= starts[one.topic, one.partition] and one not in applied]
+        skipped = [
+            one for one in topics.records if one.offset >= starts[one.topic, one.partition] and one not in applied
+        ]
         for answer, records in ((NEW, applied), (REPEAT, skipped)):
             for record in records:
                 assert answer in model.answers(record, now), record

@@ -109,3 +109,39 @@ def test_a_role_with_the_rights_of_a_release_works_with_a_warning(inbox):
     assert ["lacks rights" in text for text in warnings] == [True]
     inbox.run("RESET ROLE")
     assert inbox.receive(Record(0, inbox.now, b"a")) == REPEAT
+
+
+@pytest.mark.parametrize("server", ["postgresql"], indirect=True)
+def test_callers_of_the_released_function_keep_their_rights_and_their_turns(released):
+    inbox = released
+    inbox.run("ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+    inbox.run("CREATE ROLE early; GRANT ALL ON concordat_inbox, concordat_inbox_position TO early")
+    inbox.upgrade()
+    inbox.run("SET ROLE early; BEGIN")
+    assert not inbox.call("seen", "shipping", "order", 0, 0, inbox.now)
+    with ThreadPoolExecutor() as pool:
+        second = pool.submit(inbox.call, "seen", "shipping", "order", 0, 1, inbox.now, on=inbox.connect())
+        wait_until(inbox.is_waiting, "the second handler waits")
+        inbox.run("COMMIT")
+        assert second.result() is False
+
+
+@pytest.mark.parametrize(("topic", "answer"), [("order-1", REPEAT), ("Retry", REPEAT), ("order.DLT", NEW), ("a", NEW)])
+def test_only_a_retry_counts_for_its_original(inbox, topic, answer):
+    for offset, name in enumerate(("order", "ord") if answer == REPEAT else ("order",)):
+        original = Record(0, inbox.now, b"a", topic=name)
+        assert inbox.receive(replace(original, offset=offset, topic=topic, origin=original.place)) == NEW
+        assert inbox.receive(original) == answer
+
+
+def test_a_parked_record_stays_until_it_is_read_again_and_keeps_its_id_alive(inbox):
+    parked = Record(4, inbox.now, b"a")
+    inbox.call("inbox_advance", "shipping", "order", 0, 0, 4, None)
+    inbox.call("inbox_park", "shipping", *parked.place, parked.id, None, b"\xff", b"no stock")
+    assert inbox.receive(replace(parked, offset=5)) == NEW
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    assert inbox.receive(Record(4, inbox.now, b"of a new topic")) == NEW
+    assert inbox.run("SELECT payload FROM concordat_inbox_parked") == [(b"\xff",)]
+    assert inbox.receive(parked) == REPEAT
+    assert inbox.run("SELECT * FROM concordat_inbox_parked") == []

@@ -29,6 +29,7 @@ def test_parked_records_are_listed_retried_and_discarded(inbox):
     assert json.loads(concordat(inbox, "retry", "--consumer", name).stdout) == {"count": 1}
     answers = [inbox.call("inbox_resume", one, "order", 0, 10, text).split()[:2] for one, text in checkpoints.items()]
     assert answers == [["retry", "7"], ["same", "10"]]
+    assert [inbox.receive(Record(offset, 1), name) for offset in (4, 7, 4)] == [REPEAT, NEW, REPEAT]
 
 
 def test_an_operator_settles_what_a_released_consumer_has_passed(released):

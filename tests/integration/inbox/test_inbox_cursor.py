@@ -63,12 +63,3 @@ def test_a_consumer_follows_an_offset_that_another_program_has_set(inbox, metada
     assert resume(inbox, 10, checkpoint) == ("same", 10, checkpoint)
     assert resume(inbox, 50, metadata)[:2] == ("skipped", 50)
     assert resume(inbox, 3, checkpoint)[:2] == ("same", 3)
-
-
-def test_a_parked_record_leaves_when_it_is_read_again(inbox):
-    checkpoint = advance(inbox, 0, 4, None)
-    inbox.call("inbox_park", *PARTITION, 4, inbox.now, b"a", None, b"\xff", b"no stock")
-    checkpoint = advance(inbox, 5, 9, checkpoint)
-    assert inbox.run("SELECT record_offset, payload FROM concordat_inbox_parked") == [(4, b"\xff")]
-    advance(inbox, 4, 4, checkpoint)
-    assert inbox.run("SELECT * FROM concordat_inbox_parked") == []

@@ -2029,6 +2029,7 @@ CREATE TABLE IF NOT EXISTS concordat_inbox_id (
     repeats       bigint NOT NULL DEFAULT 0,
     consumer      varbinary(200) NOT NULL,
     topic         varbinary(249) NOT NULL,
+    id_hash       bigint, -- an id stays while a parked record may have it too
     PRIMARY KEY (identity, consumer),
     KEY by_day (day, consumer, topic, part, record_offset)
 ) ENGINE = InnoDB;
@@ -2092,6 +2093,7 @@ CREATE TABLE IF NOT EXISTS concordat_inbox_parked (
     payload       longblob,
     reason        longblob NOT NULL, -- UTF-8
     parked_at     datetime(6) NOT NULL,
+    is_discarded  boolean NOT NULL DEFAULT false, -- by an operator: it counts as processed when it is read again
     PRIMARY KEY (consumer, topic, part, record_offset, time_ms)
 ) ENGINE = InnoDB;
 -- statement-breakpoint
@@ -2110,7 +2112,8 @@ END;
 
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_read_legacy_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                              OUT legacy_next bigint, OUT legacy_ms bigint, OUT legacy_day date, OUT settled_from bigint,
-                                             OUT position_next bigint, OUT position_ms bigint, OUT position_kept date) SQL SECURITY INVOKER
+                                             OUT position_next bigint, OUT position_ms bigint, OUT position_kept date, OUT below bigint)
+SQL SECURITY INVOKER
 BEGIN
     DECLARE updated, moved datetime(6);
     DECLARE CONTINUE HANDLER FOR NOT FOUND, 1062 BEGIN END;
@@ -2124,8 +2127,8 @@ BEGIN
         INSERT INTO concordat_inbox_position SET consumer = the_consumer, topic = the_topic, part = the_part, updated_at = UTC_TIMESTAMP(6)
             ON DUPLICATE KEY UPDATE part = part;
     END IF;
-    SELECT p.next_offset, GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000), kept_since, updated_at, moved_at
-      INTO position_next, position_ms, position_kept, updated, moved
+    SELECT p.next_offset, GREATEST(newest_ms, TIMESTAMPDIFF(MICROSECOND, '1970-01-01', updated_at) DIV 1000), kept_since, updated_at, moved_at, parked_below
+      INTO position_next, position_ms, position_kept, updated, moved, below
       FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
      WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part FOR UPDATE SKIP LOCKED;
     IF NOT updated <=> moved THEN
@@ -2223,9 +2226,9 @@ END;
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_park_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                       the_id longblob, the_key longblob, the_payload longblob, the_reason longblob) SQL SECURITY INVOKER
 BEGIN
-    REPLACE INTO concordat_inbox_parked SET consumer = the_consumer, topic = the_topic, part = the_part, record_offset = the_offset,
+    INSERT INTO concordat_inbox_parked SET consumer = the_consumer, topic = the_topic, part = the_part, record_offset = the_offset,
         time_ms = the_ms, id = the_id, record_key = the_key, payload = the_payload, reason = LEFT(COALESCE(the_reason, ''), 2000),
-        parked_at = UTC_TIMESTAMP(6);
+        parked_at = UTC_TIMESTAMP(6) ON DUPLICATE KEY UPDATE reason = LEFT(COALESCE(the_reason, ''), 2000);
     UPDATE concordat_inbox_cursor SET parked_below = GREATEST(parked_below, the_offset + 1)
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     SELECT 1 AS answer;
@@ -2233,12 +2236,12 @@ END;
 -- statement-breakpoint
 
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_enter_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
-                                       the_identity binary(16), OUT is_seen boolean) SQL SECURITY INVOKER
+                                       the_identity binary(16), the_hash bigint, OUT is_seen boolean) SQL SECURITY INVOKER
 BEGIN
     DECLARE the_day date DEFAULT IF(the_ms > 0, GREATEST(UTC_DATE(), DATE '1970-01-01' + INTERVAL LEAST(the_ms DIV 86400000, 2932000) DAY),
                                     DATE '9999-01-01'); -- without a time stamp, an offset proves nothing
     INSERT INTO concordat_inbox_id SET identity = the_identity, consumer = the_consumer, topic = the_topic, part = the_part,
-        record_offset = the_offset, time_ms = the_ms, day = the_day ON DUPLICATE KEY UPDATE repeats = repeats + 1;
+        record_offset = the_offset, time_ms = the_ms, day = the_day, id_hash = the_hash ON DUPLICATE KEY UPDATE repeats = repeats + 1;
     SET is_seen = ROW_COUNT() = 2;
     IF is_seen THEN -- if the repeat has another place, its id stays until that place has its bit
         UPDATE concordat_inbox_id SET day = GREATEST(day, the_day + INTERVAL 1 DAY), repeats = repeats + 1
@@ -2260,6 +2263,10 @@ BEGIN
     DECLARE the_consumer, the_topic varbinary(249);
     DECLARE the_part, low, expired, forgotten bigint DEFAULT 0;
     CALL concordat_inbox_forget_days_19(first_kept, forgotten);
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    UPDATE concordat_inbox_id SET day = UTC_DATE()
+     WHERE day < first_kept AND id_hash IN (SELECT CRC32(id) FROM concordat_inbox_parked WHERE NOT is_discarded);
+    COMMIT AND NO CHAIN NO RELEASE;
     blocks: LOOP
         SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
         BEGIN
@@ -2343,9 +2350,8 @@ BEGIN
     IF stored_run < known_run OR stored_next < known_next THEN
         SIGNAL SQLSTATE 'IN410' SET MESSAGE_TEXT = 'the database lacks earlier records of the partition';
     END IF;
-    IF from_offset < below THEN
-        DELETE FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
-           AND record_offset BETWEEN from_offset AND to_offset;
+    IF from_offset < below THEN -- concordat_receive() looks for a parked record only if it gets this lock
+        UPDATE concordat_inbox_position SET part = part WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
     CALL concordat_inbox_move_cursor_19(the_consumer, the_topic, the_part, COALESCE(from_offset < known_next, TRUE), from_offset, to_offset + 1,
                                      the_checkpoint);
@@ -2362,12 +2368,18 @@ receive: BEGIN
     DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY;
     DECLARE moment datetime(6) DEFAULT UTC_TIMESTAMP(6);
     DECLARE the_identity, old_identity binary(16);
-    DECLARE legacy_next, legacy_ms, position_next, position_ms, settled_from bigint;
+    DECLARE legacy_next, legacy_ms, position_next, position_ms, settled_from, below bigint;
     DECLARE legacy_day, position_kept date;
-    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row boolean DEFAULT FALSE;
+    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row, is_retry, was_discarded boolean DEFAULT FALSE;
     DECLARE the_bit int DEFAULT 0;
     CALL concordat_inbox_identity_19(the_topic, the_part, the_offset, the_ms, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source), old_identity);
     SET the_identity = old_identity;
+    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
+    IF origin_topic <> the_topic THEN
+        SET is_retry = CONVERT(the_topic USING latin1) NOT REGEXP '[._-]dl[tq]$'
+                       AND (LOCATE(origin_topic, the_topic) = 1 OR CONVERT(the_topic USING latin1) REGEXP 'retry');
+        SET origin_topic = IF(is_retry, origin_topic, NULL);
+    END IF;
     IF COALESCE(origin_topic, legacy_id, legacy_source) IS NOT NULL AND LENGTH(the_id) > 0 THEN
         CALL concordat_inbox_identity_19(COALESCE(origin_topic, the_topic), 0, 0, 0, the_id, the_source, the_identity);
         -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
@@ -2381,7 +2393,7 @@ receive: BEGIN
         CALL concordat_inbox_identity_19(origin_topic, origin_part, origin_offset, origin_ms, NULL, NULL, the_identity);
     END IF;
     CALL concordat_inbox_read_legacy_19(the_consumer, the_topic, the_part, the_offset, the_ms,
-                                     legacy_next, legacy_ms, legacy_day, settled_from, position_next, position_ms, position_kept);
+                                     legacy_next, legacy_ms, legacy_day, settled_from, position_next, position_ms, position_kept, below);
     -- No id expires within a day of its time stamp.
     SET is_old = origin_ms < UNIX_TIMESTAMP() * 1000 - 3600000, is_legacy = the_offset < legacy_next AND the_ms <= legacy_ms;
     IF is_old THEN
@@ -2389,19 +2401,25 @@ receive: BEGIN
     END IF;
     -- If another record had this offset and this one is older than the position, the topic can be a copy with other offsets.
     IF the_bit = 2 OR the_bit < 3 AND is_legacy OR the_bit = 1 AND COALESCE(the_offset < position_next AND the_ms <= position_ms, TRUE) THEN
-        SELECT COUNT(*) INTO is_seen FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer LOCK IN SHARE MODE;
         CALL concordat_inbox_had_19(the_consumer, old_identity, written, written, NULL, has_old_row);
-        IF NOT is_seen AND IF(has_old_row, is_lossy,
-                              the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept)) THEN
-            IF settled_from IS NULL THEN
+        IF IF(has_old_row, is_lossy, the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept)) THEN
+            IF settled_from IS NOT NULL THEN
+                SET the_bit = IF(the_offset >= settled_from, 3, 0);
+            ELSEIF NOT EXISTS (SELECT 1 FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer LOCK IN SHARE MODE) THEN
                 SELECT 2 AS verdict;
                 LEAVE receive;
             END IF;
-            SET the_bit = IF(the_offset >= settled_from, 3, 0);
         END IF;
     END IF;
+    IF the_offset < below THEN
+        SELECT COUNT(*) INTO was_discarded FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND record_offset = the_offset AND time_ms = the_ms AND is_discarded FOR UPDATE;
+        DELETE FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+           AND record_offset = the_offset AND time_ms = the_ms;
+    END IF;
+    SET is_lossy = is_lossy OR is_retry AND NOT is_legacy; -- several topics can share one for retries
     IF the_bit < 3 THEN
-        CALL concordat_inbox_enter_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_identity, is_seen);
+        CALL concordat_inbox_enter_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_identity, CRC32(the_id), is_seen);
         IF is_old AND NOT is_seen THEN -- maintenance may have replaced the id since the first look
             CALL concordat_inbox_read_bit_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
         END IF;
@@ -2417,7 +2435,7 @@ receive: BEGIN
             CALL concordat_inbox_had_19(the_consumer, old_identity, first_kept, legacy_day, written, is_seen);
         END IF;
     END IF;
-    SET is_seen = is_seen OR the_bit = 3;
+    SET is_seen = is_seen OR the_bit = 3 OR was_discarded;
     IF position_next IS NOT NULL THEN -- a newer record at an old offset belongs to a recreated topic
         UPDATE concordat_inbox_position SET next_offset = IF(the_ms > position_ms, the_offset + 1, GREATEST(next_offset, the_offset + 1)),
                newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen, updated_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
