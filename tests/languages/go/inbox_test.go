@@ -157,7 +157,9 @@ func (c eventCases[Tx]) unknown(t *testing.T) {
 	equal(t, errors.Is(err, concordat.ErrUnknownRecord), true)
 	options, lines := logged()
 	service := newService(c.store, options)
-	equal(t, isApplied(t, service, "late", record) || isApplied(t, service, "late", record), false)
+	for range 2 {
+		equal(t, isApplied(t, service, "late", record), false)
+	}
 	equal(t, lines.count("offset 3 of order[0]"), 1)
 	labels := map[string]string{"consumer": "late", "result": "unknown"}
 	equal(t, metric(service, "concordat_inbox_records_total", labels), 2)
