@@ -2424,9 +2424,7 @@ receive: BEGIN
             CALL concordat_inbox_read_bit_19(the_consumer, origin_topic, origin_part, origin_offset, origin_ms, the_bit);
         END IF;
         BEGIN
-            -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
-            DECLARE CONTINUE HANDLER FOR 1062 -- INSERT IGNORE would hide other errors too
-                SET is_seen = is_seen OR NOT is_lossy AND (origin_topic = the_topic OR COALESCE(legacy_next, 0) > 0);
+            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = is_seen OR NOT is_lossy; -- INSERT IGNORE would hide other errors too
             INSERT INTO concordat_inbox SET day = written, consumer = the_consumer, identity = old_identity,
                 message_id = IF(LENGTH(the_id) > 0, LEFT(the_id, 200),
                                 COALESCE(LEFT(legacy_id, 200), CONCAT(LEFT(the_topic, 160), '/', the_part, '/', the_offset)));

@@ -2645,14 +2645,27 @@ DECLARE
     keep     integer := coalesce(keep_days, 8);
     entry    concordat_inbox_id;
     old_row  concordat_inbox := concordat_inbox_legacy_row($1, $2, $3, $4, $5, coalesce(legacy_id, id), coalesce(legacy_source, source), created_ms);
-    -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
-    is_lossy boolean := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
+    is_lossy boolean := false;
     -- Of parallel handlers, one moves the position. The others do not wait for it.
     is_mover boolean := moves AND pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
-    legacy   concordat_inbox_legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
+    legacy   concordat_inbox_legacy;
+    state    record;
+    is_parked boolean := true; -- perhaps
     verdict  text;
     is_seen  boolean;
 BEGIN
+    IF is_mover THEN -- usually no older consumer has moved the position
+        SELECT l, c.parked_below INTO state FROM concordat_inbox_position p
+          JOIN concordat_inbox_cursor c ON (c.consumer, c.topic, c.partition, c.moved_at) = ($1, $2, $3, p.updated_at)
+          JOIN concordat_inbox_legacy l ON (l.consumer, l.topic, l.partition) = ($1, $2, $3)
+         WHERE (p.consumer, p.topic, p.partition) = ($1, $2, $3) FOR UPDATE OF p;
+    END IF;
+    IF FOUND THEN
+        legacy := state.l;
+        is_parked := $4 < state.parked_below;
+    ELSE
+        legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
+    END IF;
     -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
     IF origin_topic <> $2 AND ($2 ~* '[._-]dl[tq]$' OR NOT starts_with($2, origin_topic) AND $2 !~* 'retry') THEN
         origin_topic := NULL;
@@ -2660,10 +2673,14 @@ BEGIN
     IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
         entry := ROW(NULL, origin_offset, origin_ms, origin_partition, NULL, 0, $1, origin_topic, hashtext(encode(id, 'hex')));
     ELSE
-        entry := ROW(NULL, $4, $5, $3, NULL, 0, $1, $2, hashtext(encode(id, 'hex')));
+        entry := ROW(old_row.identity, $4, $5, $3, NULL, 0, $1, $2, hashtext(encode(id, 'hex')));
     END IF;
-    entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
-                                               entry.partition, entry.record_offset, entry.time_ms, id, source);
+    IF num_nonnulls(origin_topic, legacy_id, legacy_source) > 0 THEN
+        entry.identity := concordat_inbox_identity(CASE WHEN id <> '' THEN coalesce(origin_topic, $2) ELSE entry.topic END,
+                                                   entry.partition, entry.record_offset, entry.time_ms, id, source);
+        -- A library has replaced bytes by U+FFFD, so different ids have the same old row.
+        is_lossy := position(decode('efbfbd', 'hex') IN coalesce(legacy_id, '') || coalesce(legacy_source, '')) > 0;
+    END IF;
     entry.day := CASE WHEN entry.time_ms > 0 THEN greatest(today, DATE '1970-01-01' + least(entry.time_ms / 86400000, 2932000)::integer)
                       ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
     -- No id expires within a day of its time stamp.
@@ -2673,18 +2690,19 @@ BEGIN
     IF verdict = 'unknown' THEN
         RETURN 2;
     END IF;
-    DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)
-    RETURNING p.is_discarded INTO is_seen;
+    IF is_parked THEN
+        DELETE FROM concordat_inbox_parked p WHERE (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms) = ($1, $2, $3, $4, $5)
+        RETURNING p.is_discarded INTO is_seen;
+    END IF;
     is_seen := is_seen IS TRUE OR verdict IS NOT NULL;
-    is_lossy := is_lossy OR coalesce(origin_topic <> $2, false); -- several topics can share one for retries
     IF verdict IS DISTINCT FROM 'expired' THEN
         IF NOT concordat_inbox_enter(entry) THEN
             is_seen := true;
         END IF;
         IF NOT concordat_inbox_enter_legacy(old_row) THEN
             -- The old row names no origin, and topics can share a retry topic. There it counts only after an older consumer.
-            is_seen := is_seen OR NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR legacy.next_offset > 0);
-        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy THEN
+            is_seen := is_seen OR NOT is_lossy AND (coalesce(origin_topic, $2) = $2 OR $4 < legacy.next_offset);
+        ELSIF legacy.noticed >= today - keep AND NOT is_seen AND NOT is_lossy AND coalesce(origin_topic, $2) = $2 THEN
             is_seen := concordat_inbox_had_on_other_day(old_row, today - keep, legacy.noticed);
         END IF;
     END IF;

@@ -49,10 +49,11 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "participant-sdk/examples/purchase/": ("languages",),
     "participant-sdk/examples/short/": ("package",),
     "participant-sdk/examples/": ("orders", "demo"),
-    **{f"migrations/functions/{name}/inbox": ("inbox", "consumers") for name in ("postgresql", "mysql")},
-    **dict.fromkeys(("migrations/participant-mysql", "migrations/functions/mysql/"), ("mysql", "languages", "scenes")),
+    **dict.fromkeys(
+        ("migrations/participant-mysql", "migrations/functions/mysql/"), ("mysql", "languages", "scenes", "inbox")
+    ),
     **dict.fromkeys(("migrations/tables/", "scripts/sql_generator/"), ("postgres", "mysql")),
-    "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades"),
+    "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades", "inbox", "consumers"),
     **dict.fromkeys(("scripts/story/", "scripts/demo", "scripts/container", ".devcontainer/"), ("demo",)),
     "scripts/package": ("languages", "package"),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),

@@ -23,17 +23,17 @@ def restore(inbox, rows):
 
 
 def test_a_restore_loses_no_record(inbox):
-    random, losses = generator("restores"), 0
+    rng, losses = generator("restores"), 0
     for _ in range(40):
         restore(inbox, [])
         applied, backups, lowest = set(), [([], set())], 100
         here = in_kafka = resume(inbox, lowest, None)[1:]
         for _ in range(40):
-            event = random.choice(("backup", "restore", "restart", "rewind", "commit", *["read"] * 4))
+            event = rng.choice(("backup", "restore", "restart", "rewind", "commit", *["read"] * 4))
             if event == "backup":
                 backups.append((inbox.run("SELECT * FROM concordat_inbox_cursor"), applied))
             elif event == "restore":
-                del backups[random.randrange(len(backups)) + 1 :]
+                del backups[rng.randrange(len(backups)) + 1 :]
                 rows, applied = backups[-1]
                 restore(inbox, rows)
             elif event == "restart":
@@ -41,10 +41,10 @@ def test_a_restore_loses_no_record(inbox):
             elif event == "commit":
                 in_kafka = here
             elif event == "rewind":
-                here = in_kafka = resume(inbox, max(0, resume(inbox, *here)[1] - random.randrange(30)), None)[1:]
+                here = in_kafka = resume(inbox, max(0, resume(inbox, *here)[1] - rng.randrange(30)), None)[1:]
                 lowest = min(lowest, here[0])
             else:
-                offsets = range(here[0], here[0] + random.randint(1, 9))
+                offsets = range(here[0], here[0] + rng.randint(1, 9))
                 try:
                     here = (offsets.stop, advance(inbox, offsets[0], offsets[-1], here[1]))
                     applied = applied | set(offsets)

@@ -9,9 +9,9 @@ from run_seed import generator
 STEPS = 1500
 
 
-def let_time_pass(inbox, random):
-    inbox.set_clock(inbox.now + (random.randrange(3 * DAY) if random.random() < 0.03 else 1000))
-    if random.random() < 0.03:
+def let_time_pass(inbox, rng):
+    inbox.set_clock(inbox.now + (rng.randrange(3 * DAY) if rng.random() < 0.03 else 1000))
+    if rng.random() < 0.03:
         inbox.maintain()
 
 
@@ -26,13 +26,13 @@ def deliver(inbox, model, record, commits=True):
 
 
 def test_any_order_of_deliveries(inbox):
-    random = generator("any order")
-    model, topics, answers = Model(), Topics(random), Counter()
+    rng = generator("any order")
+    model, topics, answers = Model(), Topics(rng), Counter()
     for _ in range(STEPS):
-        let_time_pass(inbox, random)
+        let_time_pass(inbox, rng)
         newest = topics.produce(inbox.now)
-        record = random.choice((newest, random.choice(topics.records[-30:]), random.choice(topics.records)))
-        answers[deliver(inbox, model, record, random.random() < 0.9)] += 1
+        record = rng.choice((newest, rng.choice(topics.records[-30:]), rng.choice(topics.records)))
+        answers[deliver(inbox, model, record, rng.random() < 0.9)] += 1
     answers.update(deliver(inbox, model, record) for record in topics.records)
     assert answers.keys() == {NEW, REPEAT}
     assert inbox.run("SELECT count(*) FROM concordat_inbox_offsets")[0][0] > 0
@@ -44,36 +44,36 @@ def test_topics_with_equal_ids_share_a_retry_topic(inbox):
 
 
 def test_released_and_new_consumers_take_turns(released):
-    inbox, random = released, generator("in turns")
-    model, topics, answers = Model(), Topics(random), Counter()
+    inbox, rng = released, generator("in turns")
+    model, topics, answers = Model(), Topics(rng), Counter()
     for step in range(STEPS):
         if step == STEPS // 4:
             inbox.upgrade()
-        let_time_pass(inbox, random)
+        let_time_pass(inbox, rng)
         newest = topics.append(Record(0, inbox.now, b"%d" % step))
-        recent = random.choice([record for record in topics.records[-3:] if record.time_ms // DAY == inbox.now // DAY])
-        if step < STEPS // 4 or (step < STEPS // 2 and random.random() < 0.3):
+        recent = rng.choice([record for record in topics.records[-3:] if record.time_ms // DAY == inbox.now // DAY])
+        if step < STEPS // 4 or (step < STEPS // 2 and rng.random() < 0.3):
             answer = inbox.receive_released(recent)
             assert answer in model.answers(recent, inbox.now), recent
             model.commit(recent, answer, inbox.now)
             model.doubtful |= {record.place for record in topics.records}
         else:
-            answers[deliver(inbox, model, random.choice((newest, recent, random.choice(topics.records))))] += 1
+            answers[deliver(inbox, model, rng.choice((newest, recent, rng.choice(topics.records))))] += 1
     assert answers.keys() == {NEW, REPEAT, UNKNOWN}
 
 
 def test_topics_are_recreated(inbox):
-    random = generator("recreated")
-    model, topics, used = Model(), Topics(random), set()
+    rng = generator("recreated")
+    model, topics, used = Model(), Topics(rng), set()
     for step in range(STEPS):
-        let_time_pass(inbox, random)
-        if random.random() < 0.02:
-            topics = Topics(random)
+        let_time_pass(inbox, rng)
+        if rng.random() < 0.02:
+            topics = Topics(rng)
         newest = topics.append(Record(0, inbox.now, b"%d" % step))
         if newest.offset // 2048 in used:
             model.doubtful |= {record.place for record in topics.records}
         used.add(newest.offset // 2048)
-        if random.random() < 0.6:
+        if rng.random() < 0.6:
             assert deliver(inbox, model, newest) == NEW
         else:
-            deliver(inbox, model, random.choice(topics.records))
+            deliver(inbox, model, rng.choice(topics.records))
