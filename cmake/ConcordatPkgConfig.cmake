@@ -40,7 +40,7 @@ endmacro()
 # For an archive that is a component; others get no file.
 function(concordat_install_pkg_config target)
     string(REGEX REPLACE "^concordat_" "" component ${target})
-    if(NOT component MATCHES "^(participant|client|postgres|mysql|outbox|inbox|service|opentelemetry)$")
+    if(NOT component MATCHES "^(participant|client|postgres|mysql|mysql_inbox|outbox|inbox|service|opentelemetry)$")
         return()
     endif()
     set(archives "")

@@ -1,8 +1,8 @@
 # The libraries that the SDK is linked with. Installed next to the package's configuration file, which
 # includes it: a project that uses the SDK finds the same libraries under the same names.
 #
-# CONCORDAT_COMPONENTS names the parts of the SDK that are used, and so what is needed; empty: all of them but mysql and
-# opentelemetry. Libraries of headers are needed to build the SDK, not to use an installed one.
+# CONCORDAT_COMPONENTS names the parts of the SDK that are used, and so what is needed; empty: all of them but mysql,
+# mysql_inbox and opentelemetry. Libraries of headers are needed to build the SDK, not to use an installed one.
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
@@ -61,7 +61,7 @@ if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "participant|postgre
     find_package(fmt 9 REQUIRED)
     concordat_dependency(fmt fmt::fmt)
 endif()
-if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "postgres|outbox|inbox|service")
+if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "postgres|outbox|(^|;)inbox|service")
     concordat_pkg_config_dependency(pqxx "libpqxx>=6.4")
     concordat_pkg_config_dependency(pq "libpq")
 endif()
@@ -72,10 +72,10 @@ endif()
 if("opentelemetry" IN_LIST CONCORDAT_COMPONENTS OR "opentelemetry" IN_LIST concordat_FIND_COMPONENTS)
     concordat_opentelemetry_dependency()
 endif()
-if(NOT CONCORDAT_COMPONENTS OR "inbox" IN_LIST CONCORDAT_COMPONENTS)
+if(NOT CONCORDAT_COMPONENTS OR CONCORDAT_COMPONENTS MATCHES "inbox")
     concordat_pkg_config_dependency(rdkafka "rdkafka>=2.0")
 endif()
-if("mysql" IN_LIST CONCORDAT_COMPONENTS OR "mysql" IN_LIST concordat_FIND_COMPONENTS)
+if(CONCORDAT_COMPONENTS MATCHES "mysql" OR concordat_FIND_COMPONENTS MATCHES "mysql")
     find_package(fmt 9 REQUIRED)
     concordat_dependency(fmt fmt::fmt)
     concordat_pkg_config_dependency(mariadb "libmariadb>=3.1")

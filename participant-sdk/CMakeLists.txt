@@ -1,7 +1,7 @@
 set(parts participant client postgres outbox inbox service)
 foreach(part IN LISTS CONCORDAT_COMPONENTS)
-    if(NOT part IN_LIST parts AND NOT part MATCHES "^(mysql|opentelemetry)$")
-        message(FATAL_ERROR "CONCORDAT_COMPONENTS: the SDK has no part '${part}', but ${parts};mysql;opentelemetry")
+    if(NOT part IN_LIST parts AND NOT part MATCHES "^(mysql|mysql_inbox|opentelemetry)$")
+        message(FATAL_ERROR "CONCORDAT_COMPONENTS: the SDK has no part '${part}', but ${parts};mysql;mysql_inbox;opentelemetry")
     endif()
 endforeach()
 
@@ -14,6 +14,7 @@ foreach(part IN LISTS parts)
     if(NOT CONCORDAT_COMPONENTS
        OR part IN_LIST CONCORDAT_COMPONENTS
        OR (part STREQUAL "participant" AND CONCORDAT_COMPONENTS MATCHES "postgres|mysql")
+       OR (part STREQUAL "inbox" AND "mysql_inbox" IN_LIST CONCORDAT_COMPONENTS)
        OR (part MATCHES "^(participant|client|postgres)$" AND "service" IN_LIST CONCORDAT_COMPONENTS))
         if(part STREQUAL "inbox")
             add_subdirectory(src/kafka)
@@ -22,7 +23,7 @@ foreach(part IN LISTS parts)
     endif()
 endforeach()
 # Only for those that ask for them: they bring libraries that many services do not have.
-if(NOT CONCORDAT_SDK_ALONE OR "mysql" IN_LIST CONCORDAT_COMPONENTS)
+if(NOT CONCORDAT_SDK_ALONE OR CONCORDAT_COMPONENTS MATCHES "mysql")
     add_subdirectory(src/mysql)
 endif()
 if(NOT CONCORDAT_SDK_ALONE OR "opentelemetry" IN_LIST CONCORDAT_COMPONENTS)

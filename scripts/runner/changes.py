@@ -39,10 +39,10 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     **{f"participant-sdk/{name}/": _LIBRARIES for name in ("python", "java", "typescript", "go")},
     "tests/languages/": _LIBRARIES,
     **{
-        f"participant-sdk/{name}/": ("unit-sanitized", "relay", "mysql", "consumers")
+        f"participant-sdk/{name}/": ("unit-sanitized", "relay", "mysql", "inbox", "consumers")
         for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
     },
-    "participant-sdk/src/mysql/": ("unit-sanitized", "mysql"),
+    "participant-sdk/src/mysql/": ("unit-sanitized", "mysql", "inbox", "scenes"),
     "participant-sdk/src/store/": ("unit-sanitized", "postgres", "scenes", "mysql", "simulation", "crash-points"),
     "participant-sdk/src/": ("unit-sanitized", "unit-races", "postgres", "scenes", "simulation", "crash-points"),
     "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),

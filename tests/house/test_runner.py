@@ -167,7 +167,7 @@ def test_continuous_integration_stops_at_its_start_without_mysql(monkeypatch, ca
     [
         ("CHANGELOG.md", set()),
         ("participant-sdk/go/client.go", {"lint-libraries", "languages", "scenes", "consumers", "format"}),
-        ("participant-sdk/src/mysql/session.cpp", {"mysql", "unit-sanitized", "lint"}),
+        ("participant-sdk/src/mysql/session.cpp", {"mysql", "inbox", "scenes", "unit-sanitized", "lint"}),
         ("tests/fault/crash_points/crash_matrix.py", {"crash-points", "lint", "format"}),
         ("tests/integration/relay/README.md", {"relay"}),
         ("tests/harness/stack.py", set(NAMES)),

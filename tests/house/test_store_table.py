@@ -68,6 +68,6 @@ def test_only_scenes_and_vectors_that_exist_are_left_out():
     scenes = "".join(path.read_text(encoding="utf-8") for path in SOURCE.glob("tests/scenes/test_*.py"))
     vectors = json.loads((SOURCE / "participant-sdk/contract/client-vectors.json").read_text(encoding="utf-8"))
     names = {*re.findall(r"^def test_(\w+)", scenes, re.MULTILINE), *(case["name"] for case in vectors["cases"])}
-    assert {name for _, store in stores() for name in store.get("without", {})} <= names
     names |= {path.name for path in SOURCE.glob("tests/scenes/test_*.py")}
+    assert {name for _, store in stores() for name in store.get("without", {})} <= names
     assert {name for one in DATABASES.values() for listed in one["without"].values() for name in listed} <= names

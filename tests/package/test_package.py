@@ -115,7 +115,8 @@ def test_a_component_has_a_file_for_pkg_config(installed, tmp_path):
     """Each names modules that exist, and archives that are installed."""
     files = sorted((installed / "lib/pkgconfig").glob("concordat-*.pc"))
     assert [file.stem for file in files] == [
-        f"concordat-{name}" for name in ("client", "inbox", "mysql", "opentelemetry", "outbox", "participant", "postgres", "service")]
+        f"concordat-{name}" for name in ("client", "inbox", "mysql", "mysql_inbox", "opentelemetry",
+                                         "outbox", "participant", "postgres", "service")]
     for file in files:
         flags = run("env", f"PKG_CONFIG_PATH={file.parent}", "pkg-config", "--libs", file.stem, cwd=tmp_path).split()
         own = [flag.removeprefix("-l") for flag in flags if flag.startswith("-lconcordat")]
@@ -187,7 +188,8 @@ def test_another_project_takes_the_client_alone(tmp_path):
 
 @pytest.mark.parametrize(("component", "others"), [
     ("participant", set()), ("postgres", {"participant"}), ("service", {"client", "participant", "postgres"}),
-    ("outbox", set()), ("inbox", {"kafka", "inbox_loop"})])
+    ("outbox", set()), ("inbox", {"kafka", "inbox_loop"}),
+    ("mysql_inbox", {"kafka", "inbox_loop", "mysql", "mysql_schema", "participant"})])
 def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     """CMake finds the libraries that it needs, and compiles nothing else of the SDK."""
     (tmp_path / "CMakeLists.txt").write_text(
@@ -198,6 +200,8 @@ def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     targets = run("ninja", "-t", "targets", "all", cwd=tmp_path / "build")
     archives = re.findall(r"^lib/libconcordat_(\w+)\.a:", targets, re.MULTILINE)
     assert set(archives) == {component, *others, "tracing", "transport", "wire"}
+    unneeded = "pqxx" if "mysql" in component else "mariadb"
+    assert f"CONCORDAT_PKG_{unneeded}" not in (tmp_path / "build/CMakeCache.txt").read_text(encoding="utf-8")
     # Otherwise the component warns that it does not link itself.
     commands = run("ninja", "-t", "commands", f"concordat_{component}", cwd=tmp_path / "build").splitlines()
     own = [command for command in commands if f"/concordat_{component}.dir/" in command and " -c " in command]

@@ -2,7 +2,7 @@
 
 # Each library on each database. Python has a blocking store and one for asyncio.
 _EACH_DATABASE = {
-    "cpp": "statements",
+    "cpp": "statements statements-mysql statements-mariadb",
     "go": "sql gorm-mysql sql-mariadb",
     "java": "jpa jdbc-mysql jdbc-mariadb",
     "python": "django asyncpg sqlalchemy-mysql pymysql-mariadb",

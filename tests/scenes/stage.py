@@ -31,9 +31,9 @@ def kind_of(declared):
     return declared.get("database", "postgresql")
 
 
-def impossible_on(kind):
-    """The scenes that databases.json lists for a server, by their names or by their file."""
-    names = {name for listed in DATABASES.get(kind, {}).get("without", {}).values() for name in listed}
+def impossible_on(kind, own=()):
+    """The scenes that databases.json lists for a server, and a store's `own`, by their names or by their file."""
+    names = {name for listed in DATABASES.get(kind, {}).get("without", {}).values() for name in listed} | set(own)
     files = "".join(path.read_text(encoding="utf-8") for path in HERE.glob("test_*.py") if path.name in names)
     return names | set(re.findall(r"^def test_(\w+)", files, re.MULTILINE))
 
@@ -121,7 +121,8 @@ class Store:
         self.url = f"http://127.0.0.1:{port}"
         self.kind = kind_of(declared)
         self.prepares = self.kind != "mariadb"
-        self.without = {*declared.get("without", {}), *impossible_on(self.kind)}
+        self.without = impossible_on(self.kind, declared.get("without", {}))
+        self.joins = "test_joining_callee.py" not in self.without
         self.dialect = DIALECTS[self.kind](server, self.database)
         self.group = group
         self.service = None

@@ -16,6 +16,8 @@ ATTEMPTS = 30  # recovery, new connections and statements that a driver prepares
 ROUND_TRIPS = {
     "cpp/statements": (3, 2),
     "cpp/libpqxx": (4, 3),
+    "cpp/statements-mysql": (3, 2),
+    "cpp/statements-mariadb": (None, 2),
     "go/sql": (7, 5),
     "go/pgx": (7, 5),
     "go/gorm": (7, 5),

@@ -19,6 +19,8 @@ def kind_of(store, operation, *actions, may_be_later=False):
     )
     assert store.items(xid) == []
     outcomes = store.sql(f"SELECT outcome FROM concordat_outcome WHERE xid = '{xid}'")
+    if store.name == "cpp/statements-mariadb":  # it keeps the outcome in the row of the reservation
+        outcomes = store.sql(f"SELECT state FROM concordat_reservation WHERE xid = '{xid}' AND state <> 'new'")
     if answer.status == 503:
         assert outcomes == [] and (answer.member("retry_after_ms") or "retry-after" in answer.headers)
         store.group.outcomes[xid] = "aborted"  # ends a reservation that has begun

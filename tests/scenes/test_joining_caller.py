@@ -184,7 +184,7 @@ def test_the_work_does_not_run_without_a_transaction(play, node, peer, monkeypat
 
 def test_one_chain_mixes_all_languages(stores, node, transaction):
     """Each language takes its last store that can join."""
-    chain = list({store.name.split("/")[0]: store for store in stores if store.prepares}.values())
+    chain = list({store.name.split("/")[0]: store for store in stores if store.joins}.values())
     if not chain:
         pytest.skip("CONCORDAT_STORES names no store that can join")
     for last, outcome in ((["echo", 7], "committed"), (["fail", "text", "no"], "aborted")):

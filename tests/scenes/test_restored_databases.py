@@ -127,7 +127,7 @@ def commit_each_kind(store, prefix):
     store.end("pre-commit", prefix + "3pc", protocol="3pc")
     store.until_answered("prepare", prefix + "hold", **reservation(store, prefix + "hold"))
     voters = {"2pc": voter, "3pc": voter, "hold": seats}
-    if store.prepares:
+    if store.joins:
         store.group.in_one_phase.add(prefix + "joined")  # before its vote the part names no coordinators either
         store.dialect.prepare_joined(prefix + "joined", voter, note("joined")[1])
         store.until_answered("prepare", prefix + "joined", joined=True)

@@ -9,10 +9,10 @@ from stage import new_id
 pytestmark = pytest.mark.timeout(func_only=True)
 
 
-def play_on(kind, stores):
+def play_on(kind, stores, name=""):
     if kind == "mysql":
         needs.mysql()
-    return lambda scene: stage.play([store for store in stores if store.kind == kind], "", scene)
+    return lambda scene: stage.play([store for store in stores if store.kind == kind], name, scene)
 
 
 def test_the_stores_on_mysql_have_their_server():
@@ -21,7 +21,7 @@ def test_the_stores_on_mysql_have_their_server():
 
 
 def test_a_prepare_without_xa_names_the_remedy(stores):
-    @play_on("mariadb", stores)
+    @play_on("mariadb", stores, "a_prepare_without_xa_names_the_remedy")
     def _(store):
         xid = new_id()
         answer = store.work("prepare", xid, ["insert", xid], participant=store.participant)
@@ -29,7 +29,7 @@ def test_a_prepare_without_xa_names_the_remedy(stores):
 
 
 def test_a_joined_get_cannot_write_on_mysql(stores, node):
-    @play_on("mysql", stores)
+    @play_on("mysql", stores, "a_joined_get_cannot_write_on_mysql")
     def _(store):
         xid = node.open()
         for action in ("insert", "hooks"):
@@ -49,4 +49,5 @@ def test_a_step_is_undone_once(stores, kind):
         undo = {"compensates": "a", "branch": 0, "payload": {"do": [["sql", f"INSERT INTO note VALUES ('{xid}a')"]]}}
         for _ in range(2):
             store.end("commit-one-phase", xid, branch=32768, payload=undo | {"result": None})
-        assert (store.notes(xid), store.until_answered("seal", xid).member("kind")) == (["a"], "undone")
+        sealed = store.until_answered("seal", xid, headers={"Concordat-Results": "1"})
+        assert (store.notes(xid), sealed.member("kind")) == (["a"], "undone")

@@ -33,7 +33,7 @@ int main() {
                                  .strict = true},
                                 ship);
     if (consumer) {
-        std::signal(SIGTERM, [](int) { (*consumer)->stop(); });
+        std::signal(SIGTERM, [](int /*signal*/) { (*consumer)->stop(); });
     }
     const auto ended = consumer ? (*consumer)->run() : std::unexpected(consumer.error());
     if (!ended) {

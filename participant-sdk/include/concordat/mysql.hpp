@@ -148,6 +148,8 @@ struct MysqlOptions {
     std::function<void(const BranchKey&, const std::string& error)> on_error{};
 };
 
+class MysqlBranch;
+
 /// Runs the statements of a branch. A service's own tests may implement it.
 class MysqlBranchSession {
 public:
@@ -158,6 +160,12 @@ public:
     virtual MysqlResult run(const MysqlStatement& statement) = 0;
     virtual void add(const MysqlStatement& statement) = 0;
     virtual void require(const MysqlStatement& statement, std::string reason) = 0;
+
+private:
+    friend class MysqlBranch;
+    friend void fence(const MysqlBranch& branch, const std::string& lock, std::uint64_t token);
+    virtual void add_hook(Outcome /*outcome*/, const std::function<void()>& /*hook*/) {}
+    virtual void check_fence(const std::string& /*lock*/, std::uint64_t /*token*/) {}
 };
 
 /// A branch while the service's work runs.
@@ -196,13 +204,33 @@ public:
         session_->require(statement, std::move(reason));
     }
 
+    /// Runs `hook` once the branch has committed, in this process, on a thread of the SDK that runs
+    /// all hooks in turn. A crash loses it. What it throws is logged. The branch object is gone by
+    /// then. No hook runs after a read-only vote.
+    void after_commit(const std::function<void()>& hook) const {
+        session_->add_hook(Outcome::committed, hook);
+    }
+    /// The same once the branch has aborted, also by its own vote.
+    void after_abort(const std::function<void()>& hook) const {
+        session_->add_hook(Outcome::aborted, hook);
+    }
+
 private:
+    friend void fence(const MysqlBranch& branch, const std::string& lock, std::uint64_t token);
+
     BranchKey key_;
     std::string_view payload_;
     std::string_view result_;
     bool is_step_ = false;
     MysqlBranchSession* session_;
 };
+
+/// Checks the fencing token of a lock (docs/guides/locks.md). If a newer holder was here, it throws
+/// MysqlException, and the vote is no. A newer holder waits up to five seconds for the transactions
+/// of the older one. Its first call opens one more connection. Needs migration 000012.
+inline void fence(const MysqlBranch& branch, const std::string& lock, std::uint64_t token) {
+    branch.session_->check_fence(lock, token);
+}
 
 /// The service's work. It may be called again for a repeated call; its SQL takes effect once.
 /// Anything it throws is a no with the first line of the exception's text as its reason, and

@@ -16,3 +16,13 @@ if(NOT CONCORDAT_COMPONENTS OR "inbox" IN_LIST CONCORDAT_COMPONENTS)
         PRIVATE concordat_inbox_loop concordat_wire concordat_dep::fmt concordat_dep::pq concordat_dep::rdkafka
         INSTALL inbox)
 endif()
+
+if(NOT CONCORDAT_SDK_ALONE OR "mysql_inbox" IN_LIST CONCORDAT_COMPONENTS)
+    concordat_add_library(
+        concordat_mysql_inbox
+        ALIAS concordat::mysql_inbox
+        SOURCES mysql/mysql_store.cpp
+        PUBLIC concordat::mysql
+        PRIVATE concordat_inbox_loop concordat_dep::fmt concordat_dep::rdkafka
+        INSTALL mysql_inbox)
+endif()

@@ -34,7 +34,7 @@ std::string why_not_in_a_branch(std::string_view verb, Style style) {
                        verb);
 }
 
-class WorkSession final : public MysqlBranchSession {
+class WorkSession : public MysqlBranchSession {
 public:
     WorkSession(Session& session, Style style, Queries claim)
         : session_(session), style_(style), claim_size_(claim.size()), put_off_(std::move(claim)) {}
@@ -88,6 +88,19 @@ public:
     [[nodiscard]] const std::optional<SqlError>& failure() const { return failure_; }
     [[nodiscard]] bool has_claim_failed() const { return has_claim_failed_; }
 
+protected:
+    /// Runs a procedure of the SDK, in either style.
+    void call(const Query& procedure) {
+        if (const auto answers = send({procedure}); !answers) {
+            raise(answers.error());
+        }
+    }
+    [[noreturn]] void fail(SqlError error) { raise(failure_.emplace(std::move(error))); }
+    [[noreturn]] void fail_for_now(SqlError error) {
+        failure_ = std::move(error);
+        throw TryLater(std::chrono::seconds(1));
+    }
+
 private:
     /// Returns the statement's verb.
     std::string put_off(const MysqlStatement& statement) {
@@ -106,7 +119,7 @@ private:
         return std::move(text->verb);
     }
 
-    [[noreturn]] void refuse(const std::string& why) { raise(failure_.emplace(SqlError{0, why})); }
+    [[noreturn]] void refuse(const std::string& why) { fail({0, why}); }
 
     [[noreturn]] void raise(const SqlError& error) const {
         // The work must not take the claim's duplicate key for one of its own.
@@ -124,7 +137,50 @@ private:
     bool has_claim_failed_ = false;
 };
 
-/// Nothing: the work ended with the exception of a statement. TryLater fills `later`.
+/// Adds what only a branch has.
+class BranchWorkSession final : public WorkSession {
+public:
+    BranchWorkSession(Session& session, const SessionPool& pool, Queries claim)
+        : WorkSession(session, pool.style(), std::move(claim)), options_(pool.options()) {}
+
+    [[nodiscard]] store::Hooks take_hooks() { return std::exchange(hooks_, {}); }
+
+private:
+    void add_hook(Outcome outcome, const std::function<void()>& hook) override {
+        hooks_.push_back({outcome, hook});
+    }
+
+    // The newest token must outlive a rollback, so another connection raises it. That one is not
+    // from the pool, which waiting branches may have emptied.
+    void check_fence(const std::string& lock, std::uint64_t token) override {
+        const auto procedure = [&](std::string_view name) {
+            return Query{
+                .sql = fmt::format("CALL concordat_{}_1({}, {})", name, mysql::quoted(lock), token),
+                .is_call = true};
+        };
+        const MysqlResult raised =
+            run({"SELECT 1 FROM concordat_fence WHERE name = ? AND token >= ?", {lock, token}});
+        if (raised.rows.empty()) {
+            const auto other = Session::open(options_);
+            if (!other) {
+                fail_for_now(other.error());
+            }
+            if (const auto done = (*other)->ask({procedure("fence")}); !done) {
+                if (done.error().is_lost) {
+                    fail_for_now(done.error());
+                }
+                fail(done.error());
+            }
+        }
+        call(procedure("fenced"));
+    }
+
+    const MysqlOptions& options_;
+    store::Hooks hooks_;
+};
+
+/// Nothing: the work ended with the exception of a statement. TryLater and a read-only server fill
+/// `later`.
 std::optional<VoteCast> call_work(const MysqlWork& work, const store::ErrorSink& errors,
                                   WorkSession& session, const store::WorkOrder& order,
                                   std::optional<NotDone>& later) {
@@ -134,7 +190,11 @@ std::optional<VoteCast> call_work(const MysqlWork& work, const store::ErrorSink&
     } catch (const TryLater& wish) {
         return vote_no("later: " + later.emplace(store::answer_to(wish)).reason);
     } catch (const std::exception& error) {
-        if (session.failure() && dynamic_cast<const MysqlException*>(&error) != nullptr) {
+        const auto& failure = session.failure();
+        if (failure && dynamic_cast<const MysqlException*>(&error) != nullptr) {
+            if (failure->code == code::read_only) {
+                return vote_no("later: " + later.emplace(store::later(reason_of(*failure))).reason);
+            }
             return std::nullopt;
         }
         store::tell(errors, order.key, error.what());
@@ -168,8 +228,9 @@ std::string reason_of(const SqlError& error) {
 }
 
 std::expected<void, SqlError> run_transaction(Session& session,
-                                              const std::function<void(MysqlTransaction&)>& work) {
-    WorkSession statements(session, Style::local_transactions, {{"START TRANSACTION"}});
+                                              const std::function<void(MysqlTransaction&)>& work,
+                                              Queries begin) {
+    WorkSession statements(session, Style::local_transactions, std::move(begin));
     std::string thrown;
     try {
         work(statements);
@@ -189,23 +250,27 @@ std::expected<void, SqlError> run_transaction(Session& session,
 Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work,
                 const store::WorkOrder& order, WorkPlan plan) {
     const store::ErrorSink& errors = pool.options().on_error;
-    WorkSession statements(session, pool.style(), std::move(plan.claim));
+    BranchWorkSession statements(session, pool, std::move(plan.claim));
     std::optional<NotDone> later;
     const auto cast = call_work(work, errors, statements, order, later);
     VoteCast vote = cast ? store::checked(errors, order.key, *cast) : vote_yes();
+    store::Hooks hooks = statements.take_hooks();
     if (!statements.failure() && vote.vote == Vote::yes && statements.send(plan.end(vote))) {
+        plan.hooks = std::move(hooks);
         return {Worked::End::done, std::move(vote)};
     }
     if (!statements.failure() && vote.vote == Vote::read_only) {
         std::ignore = statements.send({}); // a require() may still refuse
     }
-    if (later) {
-        statements.send_claim(); // "later" would be wrong for a branch that has voted or is at work
+    if (later || !hooks.empty()) { // both would be wrong for a branch that has voted or is at work
+        statements.send_claim();
     }
     const auto& failure = statements.failure();
     if (!session.reset()) {
         SqlError error = failure.value_or(SqlError{0, "the connection to the database broke"});
-        error.is_lost = true;
+        // A work that had the branch and ended with a failed statement has sent no commit.
+        error.is_lost = cast.has_value() || statements.has_claim_failed();
+        plan.hooks = std::move(hooks);
         return {.end = Worked::End::lost, .error = std::move(error)};
     }
     if (failure && statements.has_claim_failed()) {
@@ -220,6 +285,10 @@ Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work
     }
     vote.reason = wire::plain_text(escaped_reason(vote.reason), wire::max_reason_characters);
     vote.result.clear();
+    std::erase_if(hooks, [&](const store::Hook& hook) {
+        return vote.vote != Vote::no || hook.after == Outcome::committed;
+    });
+    plan.hooks = std::move(hooks);
     return {Worked::End::rolled_back, std::move(vote)};
 }
 

@@ -8,6 +8,7 @@
 // Threading: one thread for each session. Throws nothing.
 
 #include "participant-sdk/src/mysql/session_pool.hpp"
+#include "participant-sdk/src/store/branch_hooks.hpp"
 #include "participant-sdk/src/store/service_work.hpp"
 
 #include <cstdint>
@@ -20,6 +21,9 @@ struct WorkPlan {
     Queries claim;
     /// Ends the transaction after a yes.
     std::function<Queries(const VoteCast&)> end;
+    /// Gets the work's hooks, unless the claim fails. So a second attempt that finds the branch
+    /// prepared leaves those of the first.
+    store::Hooks& hooks;
 };
 
 struct Worked {
@@ -28,7 +32,7 @@ struct Worked {
         rolled_back, ///< the vote is no or read-only, and nothing records it yet
         put_off,     ///< the work has thrown TryLater, and nothing was done
         not_claimed, ///< the claim failed with `error`, and nothing was done
-        lost,        ///< the connection broke with `error`, and the effect is unknown
+        lost, ///< the connection broke with `error`; with its `is_lost` the effect is unknown
     };
     End end = End::lost;
     VoteCast vote{};
@@ -43,7 +47,8 @@ struct Worked {
 
 /// See MysqlDatabase::transaction(). Afterwards the session has no transaction.
 [[nodiscard]] std::expected<void, SqlError>
-run_transaction(Session& session, const std::function<void(MysqlTransaction&)>& work);
+run_transaction(Session& session, const std::function<void(MysqlTransaction&)>& work,
+                Queries begin = {{"START TRANSACTION"}});
 
 /// An error as coordinators and clients may read it.
 [[nodiscard]] std::string reason_of(const SqlError& error);

@@ -7,6 +7,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
@@ -108,12 +109,13 @@ public:
     using Found = std::expected<Reservation, NotDone>;
 
     ReserveCall(Session& session, const SessionPool& pool, const MysqlReservationWork& work,
-                const PrepareOrder& order, Phases phases)
+                const PrepareOrder& order, Phases phases, store::Hooks& hooks)
         : session_(session),
           pool_(pool),
           work_(work),
           order_(order),
           phases_(phases),
+          hooks_(hooks),
           undo_(work.undo && phases == Phases::one && order.key.branch >= wire::first_undo_branch
                     ? wire::decode_undo(order.payload)
                     : std::nullopt) {}
@@ -203,7 +205,7 @@ private:
                                       .result = undo_ ? undo_->result : std::string_view(),
                                       .is_step = order_.is_step};
         return run_work(session_, pool_, undo_ ? work_.undo : work_.reserve, wanted,
-                        {std::move(claim), end});
+                        {std::move(claim), end, hooks_});
     }
 
     Found finish(Worked worked) {
@@ -272,6 +274,7 @@ private:
     const MysqlReservationWork& work_;
     const PrepareOrder& order_;
     const Phases phases_;
+    store::Hooks& hooks_;
     const std::optional<wire::UndoOrder> undo_; ///< if `work_.undo` is to run
 };
 
@@ -316,6 +319,7 @@ public:
             confirm.sql += " AND state = 'reserved'";
             const auto done = pool_.ask({confirm});
             if (done && done->front().affected_rows == 1) {
+                hooks_.ended(key, Outcome::committed);
                 return {};
             }
             if (!done && !done.error().is_lost) {
@@ -398,22 +402,27 @@ public:
         return identify(pool_, earlier);
     }
 
+    void wait_for_hooks() override { hooks_.wait(); }
     std::string problem() override { return check_.problem(pool_); }
 
 private:
     using Clock = store::RetryPauses::Clock;
 
     ReserveCall::Found reserve(const PrepareOrder& order, Phases phases) {
+        store::Hooks hooks;
         auto row = twice([&]() -> ReserveCall::Found {
             const auto session = pool_.acquire();
             if (!session) {
                 return std::unexpected(nothing_done(session.error()));
             }
-            return ReserveCall(**session, pool_, work_, order, phases).run();
+            return ReserveCall(**session, pool_, work_, order, phases, hooks).run();
         });
         if (row && row->facts.state == State::aborted && row->is_open) {
             // A coordinator sends no abort after a no. If this fails, recovery finds the branch.
             std::ignore = abort(order.key);
+        }
+        if (row) {
+            hooks_.take(order.key, std::move(hooks), row->facts.state);
         }
         return row;
     }
@@ -446,7 +455,7 @@ private:
         const State wanted = commits ? State::committed : State::aborted;
         if (state == State::read_only || (state == wanted && !row.is_open)) {
             pauses_.ended(key);
-            return commit_with(session, {});
+            return commit_with(session, {}); // the poll of the hooks finds the outcome
         }
         if (commits ? state != State::prepared : state == State::committed) {
             return std::unexpected(contradiction(session, key, decided, row.facts));
@@ -466,9 +475,12 @@ private:
         const auto end = [&](const VoteCast&) {
             return take_effect({update_row(key, assignments)}, key, commits ? payload : "");
         };
+        store::Hooks hooks;
         const Worked worked =
-            run_work(session, pool_, work, {.key = key, .payload = payload}, {{}, end});
+            run_work(session, pool_, work, {.key = key, .payload = payload}, {{}, end, hooks});
         if (worked.end == Worked::End::done) {
+            hooks_.ended(key, decided);
+            hooks_.keep(key, std::move(hooks), decided);
             pauses_.ended(key);
             return {};
         }
@@ -484,6 +496,7 @@ private:
     ServerCheck check_;
     const MysqlReservationWork work_;
     store::RetryPauses pauses_;
+    ResourceHooks hooks_{pool_};
 };
 
 } // namespace

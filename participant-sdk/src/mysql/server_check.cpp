@@ -193,6 +193,9 @@ std::expected<void, MysqlError> prepare_database(SessionPool& pool) {
         std::vector<Migration> wanted(events.begin(), events.end());
         std::ranges::copy_if(migrations(), std::back_inserter(wanted),
                              [](const Migration& one) { return one.name == identity_migration; });
+        // Last, because the user may lack the right to create its procedures.
+        std::ranges::copy_if(migrations(), std::back_inserter(wanted),
+                             [](const Migration& one) { return one.name == "fence"; });
         std::ignore = create_missing(pool, wanted);
     }
     return {};

@@ -18,8 +18,8 @@ namespace concordat::mysql {
 [[nodiscard]] SqlError error_of_xa_recover(SqlError error);
 
 /// For open(): refuses a server that cannot serve the pool's style, and creates or misses the
-/// tables. Safe from several replicas at once. It also creates outbox, inbox and the table of ids
-/// if the user may.
+/// tables. Safe from several replicas at once. It also creates outbox, inbox, fence and the table
+/// of ids if the user may.
 [[nodiscard]] std::expected<void, MysqlError> prepare_database(SessionPool& pool);
 
 class ServerCheck {

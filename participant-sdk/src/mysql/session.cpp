@@ -114,6 +114,11 @@ Queries settings_of(const MysqlOptions& options, const Address& address) {
     return {{std::move(variables)}, {"SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"}};
 }
 
+bool has_input(MYSQL* handle) {
+    pollfd socket{.fd = mysql_get_socket(handle), .events = POLLIN, .revents = 0};
+    return poll(&socket, 1, 0) != 0;
+}
+
 bool is_plain_name(std::string_view name) {
     constexpr std::size_t longest = 58; // half of an XA id has 64 bytes, and ":65535" follows
     return name.size() <= longest && std::ranges::all_of(name, [](char c) {
@@ -354,6 +359,18 @@ Answers Session::ask(const Queries& queries) {
     return answers;
 }
 
+void Session::post(const Query& query) {
+    is_lost_ = mysql_send_query(handle_, query.sql.data(), query.sql.size()) != 0;
+}
+
+std::optional<std::expected<MysqlResult, SqlError>> Session::collect(const Query& query) {
+    if (!is_lost_ && !has_input(handle_)) {
+        return std::nullopt;
+    }
+    const bool is_read = !is_lost_ && mysql_read_query_result(handle_) == 0;
+    return is_read ? read_answer(query) : std::unexpected(last_error());
+}
+
 bool Session::reset() {
     unsigned status = 0;
     mariadb_get_infov(handle_, MARIADB_CONNECTION_SERVER_STATUS, &status);
@@ -367,8 +384,7 @@ bool Session::reset() {
 }
 
 bool Session::was_closed() const {
-    pollfd socket{.fd = mysql_get_socket(handle_), .events = POLLIN, .revents = 0};
-    return poll(&socket, 1, 0) != 0; // a server sends nothing unasked but its last words
+    return has_input(handle_); // a server sends nothing unasked but its last words
 }
 
 } // namespace concordat::mysql

@@ -86,6 +86,10 @@ public:
     [[nodiscard]] Answers send(std::span<const Query> queries);
     /// send(), and reset() after an error.
     [[nodiscard]] Answers ask(const Queries& queries);
+    /// Sends a query that may take long, and does not wait. Only collect() may follow.
+    void post(const Query& query);
+    /// The answer to post(), or nothing while the server works.
+    [[nodiscard]] std::optional<std::expected<MysqlResult, SqlError>> collect(const Query& query);
     /// Rolls back what is open, if anything. False: the connection is lost.
     ///
     /// It never ends a transaction of another session. XA ROLLBACK would, if this session has lost

@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
@@ -38,16 +39,17 @@ public:
     }
 
     std::expected<VoteCast, NotDone> prepare(const PrepareOrder& order) override {
-        const auto facts = on_branch(order.key, [&](const XaBranch& branch) {
-            auto found = perform(branch, order, Phases::two);
+        const auto facts = on_branch(order.key, [&](const XaBranch& branch, store::Hooks& hooks) {
+            auto found = perform(branch, order, Phases::two, hooks);
             return found && order.epoch > found->epoch ? raise_epoch(branch, order, *found) : found;
         });
         return facts ? vote_of(*facts, order) : std::unexpected(facts.error());
     }
 
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
-        const auto facts = on_branch(
-            order.key, [&](const XaBranch& branch) { return perform(branch, order, Phases::one); });
+        const auto facts = on_branch(order.key, [&](const XaBranch& branch, store::Hooks& hooks) {
+            return perform(branch, order, Phases::one, hooks);
+        });
         return facts ? outcome_of(*facts) : std::unexpected(facts.error());
     }
 
@@ -97,6 +99,7 @@ public:
         return identify(pool_, earlier);
     }
 
+    void wait_for_hooks() override { hooks_.wait(); }
     std::string problem() override { return check_.problem(pool_); }
     [[nodiscard]] bool holds_locks() const override { return true; }
 
@@ -104,14 +107,19 @@ private:
     using Found = std::expected<Facts, NotDone>;
 
     template <class Act>
-    std::invoke_result_t<Act, const XaBranch&> on_branch(const BranchKey& key, const Act& act) {
-        return twice([&]() -> std::invoke_result_t<Act, const XaBranch&> {
+    Found on_branch(const BranchKey& key, const Act& act) {
+        store::Hooks hooks;
+        Found facts = twice([&]() -> Found {
             const auto session = pool_.acquire();
             if (!session) {
                 return std::unexpected(nothing_done(session.error()));
             }
-            return act(XaBranch(**session, key));
+            return act(XaBranch(**session, key), hooks);
         });
+        if (facts) {
+            hooks_.take(key, std::move(hooks), facts->state);
+        }
+        return facts;
     }
 
     /// An abort needs more rights than a prepare. Asks the server until the user has them.
@@ -130,7 +138,8 @@ private:
     }
 
     /// Runs the work if the branch is fresh. Returns what is true of the branch afterwards.
-    Found perform(const XaBranch& branch, const PrepareOrder& order, Phases phases) {
+    Found perform(const XaBranch& branch, const PrepareOrder& order, Phases phases,
+                  store::Hooks& hooks) {
         if (phases == Phases::two) {
             if (const auto allowed = check_rights(branch.session()); !allowed) {
                 return allowed.error().code == code::right_missing
@@ -140,7 +149,8 @@ private:
         }
         // An undo looks for its step before the service's function runs.
         const auto step = store::step_to_find(order, pool_.options().outcome_retention);
-        Worked worked = step ? Worked{} : work_on(branch, order, phases, {branch.xa("START")});
+        Worked worked =
+            step ? Worked{} : work_on(branch, order, phases, {branch.xa("START")}, hooks);
         const bool is_known =
             worked.error.code == code::duplicate_xid || worked.error.code == code::duplicate_key;
         if (step || (worked.end == Worked::End::not_claimed && is_known)) {
@@ -153,7 +163,7 @@ private:
                 return found ? record(branch, order, phases, vote_no(store::step_is_missing))
                              : std::unexpected(found.error());
             }
-            worked = work_on(branch, order, phases, {}); // the session has the XA id
+            worked = work_on(branch, order, phases, {}, hooks); // the session has the XA id
         }
         if (worked.end == Worked::End::rolled_back) {
             return record(branch, order, phases, worked.vote);
@@ -186,8 +196,8 @@ private:
         return branch.and_end(std::move(first), phases);
     }
 
-    Worked work_on(const XaBranch& branch, const PrepareOrder& order, Phases phases,
-                   Queries claim) const {
+    Worked work_on(const XaBranch& branch, const PrepareOrder& order, Phases phases, Queries claim,
+                   store::Hooks& hooks) const {
         claim.push_back(branch.insert("committed", "", sql_call(branch, order, phases, false)));
         const auto end = [&](const VoteCast& vote) {
             Queries result;
@@ -205,7 +215,7 @@ private:
                                       .result = undo ? undo->result : std::string_view(),
                                       .is_step = order.is_step};
         return run_work(branch.session(), pool_, undo ? undo_ : work_, wanted,
-                        {std::move(claim), end});
+                        {std::move(claim), end, hooks});
     }
 
     /// Records a no or a read-only vote before it leaves. Another call may have taken the branch
@@ -288,6 +298,7 @@ private:
                 return std::unexpected(ended.error());
             }
             if (*ended && commits) {
+                hooks_.ended(key, decided);
                 return {};
             }
             const auto is_settled = settle(key, decided, use, *ended);
@@ -295,6 +306,7 @@ private:
                 return std::unexpected(is_settled.error());
             }
             if (*is_settled) {
+                hooks_.ended(key, decided);
                 return {};
             }
         }
@@ -438,6 +450,7 @@ private:
     std::atomic<bool> can_abort_ = false;
     const MysqlWork work_;
     const MysqlWork undo_;
+    ResourceHooks hooks_{pool_};
 };
 
 } // namespace

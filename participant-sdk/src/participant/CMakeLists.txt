@@ -21,6 +21,7 @@ concordat_add_library(
         worker_pool.cpp
         # What the resources of all databases share.
         ../store/branch_context.cpp
+        ../store/branch_hooks.cpp
         ../store/service_work.cpp
     PUBLIC concordat::wire
     PRIVATE concordat_tracing concordat::transport concordat_dep::fmt

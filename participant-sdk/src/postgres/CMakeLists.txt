@@ -15,7 +15,6 @@ concordat_add_library(
     ALIAS concordat::postgres
     SOURCES
         acceptor_store.cpp
-        branch_hooks.cpp
         branch_store.cpp
         branch_work.cpp
         connection.cpp

@@ -8,9 +8,9 @@
 //
 // Threading: stateless but for the pool; any thread. Errors: SqlError.
 
-#include "participant-sdk/src/postgres/branch_hooks.hpp"
 #include "participant-sdk/src/postgres/connection_pool.hpp"
 #include "participant-sdk/src/store/answers.hpp"
+#include "participant-sdk/src/store/branch_hooks.hpp"
 
 #include <concordat/postgres.hpp>
 #include <concordat/resource.hpp>
@@ -213,7 +213,8 @@ protected:
         : store_(options, std::move(sessions), style) {}
 
     BranchStore store_;
-    BranchHooks hooks_{[this](std::span<const BranchKey> keys) { return store_.outcomes(keys); }};
+    store::BranchHooks hooks_{
+        [this](std::span<const BranchKey> keys) { return store_.outcomes(keys); }};
 };
 
 /// xid and branch, for `(xid, branch) = ($1::text, $2::integer)`: a prepared statement keeps the

@@ -42,7 +42,8 @@ struct NoConnection : pqxx::broken_connection {
 
 class LibpqBranchSession final : public BranchSession {
 public:
-    LibpqBranchSession(LibpqConnection& session, Hooks& hooks) : session_(session), hooks_(hooks) {}
+    LibpqBranchSession(LibpqConnection& session, store::Hooks& hooks)
+        : session_(session), hooks_(hooks) {}
     LibpqBranchSession(const LibpqBranchSession&) = delete;
     LibpqBranchSession& operator=(const LibpqBranchSession&) = delete;
     ~LibpqBranchSession() override {
@@ -163,7 +164,7 @@ private:
     }
 
     LibpqConnection& session_;
-    Hooks& hooks_;
+    store::Hooks& hooks_;
     bool leaves_rest_ = false;
     std::optional<PqxxLoan> loan_;
     std::optional<pqxx::nontransaction> transaction_;
@@ -234,7 +235,7 @@ std::string reason_of(std::string_view state, std::string_view text) {
 
 Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& connection,
                 const store::WorkOrder& order, PutOff rest) {
-    Hooks hooks;
+    store::Hooks hooks;
     Worked worked = result_of(errors, order.key, [&] {
         LibpqBranchSession session(libpq(connection), hooks);
         PostgresBranch branch(order.key, order.payload, session, order.result, order.is_step);

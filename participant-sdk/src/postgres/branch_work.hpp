@@ -2,8 +2,8 @@
 
 // Runs the service's callback in a transaction that the SDK has begun and will end.
 
-#include "participant-sdk/src/postgres/branch_hooks.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/store/branch_hooks.hpp"
 #include "participant-sdk/src/store/service_work.hpp"
 
 #include <concordat/postgres.hpp>
@@ -23,7 +23,7 @@ struct Worked {
 
     VoteCast vote;
     std::optional<NotDone> later; ///< takes the place of the vote: nothing is to be recorded
-    Hooks hooks;
+    store::Hooks hooks;
 };
 
 /// The service's work on a session whose transaction is open. Throws nothing.

@@ -63,7 +63,7 @@ PartResult JoinedWork::prepare(const Xid& xid, JoinAccess access, const Work& wo
     if (!lease) {
         return std::unexpected(lease.error());
     }
-    return run(**lease, xid, work, [&](Connection& connection, Hooks& hooks) -> PartResult {
+    return run(**lease, xid, work, [&](Connection& connection, store::Hooks& hooks) -> PartResult {
         const auto written = has_written(connection, xid, access);
         if (!written) {
             return std::unexpected(written.error());
@@ -82,7 +82,7 @@ PartResult JoinedWork::commit(const Work& work) {
     if (!lease) {
         return std::unexpected(lease.error());
     }
-    return run(**lease, xid, work, [&](Connection& connection, Hooks& hooks) -> PartResult {
+    return run(**lease, xid, work, [&](Connection& connection, store::Hooks& hooks) -> PartResult {
         const auto committed = connection.finish(sql_after_work() + "COMMIT");
         if (!committed && committed.error().connection_lost) {
             hooks.clear();
@@ -191,7 +191,8 @@ std::expected<bool, PartFailure> JoinedWork::has_written(Connection& connection,
     return true;
 }
 
-PartResult JoinedWork::claim(Connection& connection, const BranchKey& key, Hooks& hooks) const {
+PartResult JoinedWork::claim(Connection& connection, const BranchKey& key,
+                             store::Hooks& hooks) const {
     const BranchStore& store = resource_->store_;
     const auto prepared = connection.prepare({store.claim_new(key)}, store.gid(key));
     if (prepared || prepared.error().connection_lost) { // the hooks' poll finds out

@@ -75,7 +75,7 @@ public:
 
 private:
     /// Ends the transaction of successful work. Hooks that it leaves run as after an abort.
-    using End = std::function<PartResult(Connection&, Hooks&)>;
+    using End = std::function<PartResult(Connection&, store::Hooks&)>;
     [[nodiscard]] std::expected<ConnectionPool::Lease, PartFailure>
     begin(ConnectionPool& pool, const Xid& xid, JoinAccess access) const;
     [[nodiscard]] PartResult run(Connection& connection, const Xid& xid, const Work& work,
@@ -83,7 +83,7 @@ private:
     [[nodiscard]] std::expected<bool, PartFailure>
     has_written(Connection& connection, const Xid& xid, JoinAccess access) const;
     [[nodiscard]] PartResult claim(Connection& connection, const BranchKey& key,
-                                   Hooks& hooks) const;
+                                   store::Hooks& hooks) const;
     [[nodiscard]] Command try_lock(const Xid& xid, JoinAccess access) const;
     [[nodiscard]] std::unexpected<PartFailure> failure(const Xid& xid, const SqlError& error) const;
 

@@ -148,7 +148,7 @@ private:
         wire::Operation operation = wire::Operation::prepare;
         bool has_lost_transaction = false; ///< through the work: the no needs another one
         bool is_put_off = false;           ///< by the work, which held the branch's lock
-        postgres::Hooks hooks{};
+        store::Hooks hooks{};
     };
 
     // One local transaction would do if the service had one piece of work for it; it has two.

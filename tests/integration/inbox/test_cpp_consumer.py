@@ -47,6 +47,7 @@ class Shipping:
         return [TopicPartition(self.inbox.name + topic, part, offset) for (topic, part), offset in offsets.items()]
 
     def reset(self, offsets):
+        assert self.producer.flush(DEADLINE_SECONDS) == 0
         self.group.commit(offsets=self.places(offsets), asynchronous=False)
 
     @contextmanager
@@ -111,8 +112,8 @@ def test_the_vectors(shipping):
 class RealTopics(Topics):
     """The value of a record is its index in `records`."""
 
-    def __init__(self, random, shipping):
-        super().__init__(random)
+    def __init__(self, chance, shipping):
+        super().__init__(chance)
         self.shipping = shipping
         shipping.create("order", "refund", "retry", partitions=2)
 
@@ -132,18 +133,18 @@ class RealTopics(Topics):
 
 def test_the_consumer_agrees_with_the_model(shipping, inbox):
     """Each run starts at any offsets. Between two runs a month passes, so the consumer expires all ids."""
-    random = generator("C++ consumer")
-    model, topics, repeats = Model(), RealTopics(random, shipping), 0
+    chance = generator("C++ consumer")
+    model, topics, repeats = Model(), RealTopics(chance, shipping), 0
     for months in (4, 3, 2, 1):
         now = inbox.now - months * 30 * DAY
         for step in range(100):
             topics.produce(now + step)
-        starts = {place: random.randrange(end) if months > 1 else 0 for place, end in shipping.ends.items()}
+        starts = {place: chance.randrange(end) if months > 1 else 0 for place, end in shipping.ends.items()}
         shipping.reset(starts)
         inbox.run("DELETE FROM effect")
         inbox.run("UPDATE concordat_inbox_id SET day = %s", f"2020-01-0{months}")
-        faults = ("--fail-prefix", random.randint(1, 9), "--fail-times", 3)
-        with shipping.worker("--strict", "--batch", random.choice((7, 500)), *faults) as worker:
+        faults = ("--fail-prefix", chance.randint(1, 9), "--fail-times", 3)
+        with shipping.worker("--strict", "--batch", chance.choice((7, 500)), *faults) as worker:
             wait_until(lambda: not inbox.run("SELECT 1 FROM concordat_inbox_id WHERE day < '2021-01-01'"), worker.log)
             shipping.finish(worker)
         applied = [topics.records[int(value)] for value in shipping.effects()]
@@ -214,3 +215,20 @@ def test_an_emptied_database_gets_all_records_again(shipping, inbox):
     shipping.send("two")
     assert shipping.read_all()["rewinds"] >= 1
     assert shipping.effects() == ["one", "two"]
+
+
+@pytest.mark.parametrize("server", ["mariadb"], indirect=True, ids="on_{}".format)
+def test_faults_of_mysql_park_no_record(released, kafka, tmp_path):
+    """The consumer also installs the migrations that 0.5.0 lacks."""
+    with closing(Shipping(released, kafka, tmp_path)) as shipping:
+        shipping.create("order")
+        released.run("CREATE SEQUENCE attempt")
+        released.run(
+            "CREATE TRIGGER fail BEFORE INSERT ON effect FOR EACH ROW BEGIN "
+            "DECLARE code int DEFAULT ELT(NEXTVAL(attempt), 1205, 1213, 1290, 1114, 1317, 1792); "
+            "IF code THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = code; END IF; END"
+        )
+        shipping.send("one")
+        with shipping.worker("--park", "--catch", "--retry-ms", 1) as worker:
+            assert shipping.finish(worker)["handled"] == 1
+            assert worker.log().count("retrying") == 6

@@ -10,7 +10,7 @@ concordat_add_executable(
     concordat_scene_service
     OUTPUT scene_service
     SOURCES programs/scene_service.cpp
-    PRIVATE concordat::outbox concordat::service concordat::transport concordat_dep::json)
+    PRIVATE concordat::mysql concordat::outbox concordat::service concordat::transport concordat_dep::json)
 # The program of docs/sdk/cpp.md.
 concordat_add_executable(
     concordat_joined_bank

@@ -16,5 +16,5 @@ concordat_add_executable(
     concordat_inbox_worker
     OUTPUT inbox_worker
     SOURCES programs/inbox_worker.cpp
-    PRIVATE concordat_inbox concordat_dep::pqxx concordat_dep::fmt concordat_command_line
+    PRIVATE concordat_inbox concordat_mysql_inbox concordat_dep::pqxx concordat_dep::fmt concordat_command_line
             concordat_dep::threads)

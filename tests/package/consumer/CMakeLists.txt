@@ -6,7 +6,7 @@ set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 
-find_package(concordat 0.1 CONFIG REQUIRED COMPONENTS participant client postgres mysql outbox inbox service opentelemetry)
+find_package(concordat 0.1 CONFIG REQUIRED COMPONENTS participant client postgres mysql mysql_inbox outbox inbox service opentelemetry)
 
 add_executable(consumer main.cpp)
 add_library(documented OBJECT ${DOCUMENTED}) # the programs of the documentation
@@ -20,6 +20,7 @@ foreach(target consumer documented)
                 concordat::client
                 concordat::postgres
                 concordat::mysql
+                concordat::mysql_inbox
                 concordat::outbox
                 concordat::inbox
                 concordat::service

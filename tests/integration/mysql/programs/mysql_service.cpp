@@ -6,6 +6,8 @@
 //   swallow              SQL for run(), whose exception is dropped
 //   show                 SQL for run(), whose rows become the reason of a no
 //   later                milliseconds for TryLater
+//   hooks                a word that the hooks print, as in "hook XID WORD committed"
+//   fence                a token of the lock "invoices"
 //   throw                the text of an exception
 // A value is JSON, or {"bytes": [numbers]}, {"decimal": "1.5"} or {"size": N}.
 // Each call of a function prints a line, such as "release XID".
@@ -86,6 +88,13 @@ void run_step(const Json& step, const MysqlBranch& branch) {
         } catch (const concordat::MysqlException& error) {
             say(fmt::format("swallowed {}", error.code()));
         }
+    } else if (step.contains("hooks")) {
+        const std::string line =
+            fmt::format("hook {} {}", branch.key().xid.value(), step["hooks"].get<std::string>());
+        branch.after_commit([line] { say(line + " committed"); });
+        branch.after_abort([line] { say(line + " aborted"); });
+    } else if (step.contains("fence")) {
+        concordat::fence(branch, "invoices", step["fence"].get<std::uint64_t>());
     } else if (step.contains("later")) {
         throw concordat::TryLater(std::chrono::milliseconds(step["later"].get<long>()));
     } else if (step.contains("show")) {

@@ -1,6 +1,7 @@
 // The scene service of the C++ SDK, as tests/scenes/README.md specifies it.
 //
 // The store "statements" uses run() and add() of the branch, and "libpqxx" its transaction().
+// The stores on MySQL and MariaDB have only the first way.
 
 #include "tests/integration/postgres/programs/scene_clients.hpp"
 #include "tests/integration/postgres/programs/scene_joining.hpp"
@@ -8,6 +9,7 @@
 #include <concordat/call_headers.hpp>
 #include <concordat/client.hpp>
 #include <concordat/fence.hpp>
+#include <concordat/mysql_outbox.hpp>
 #include <concordat/outbox.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
@@ -48,7 +50,8 @@ void from_json(const Json& json, Goods& goods) {
     json.at("quantity").get_to(goods.quantity);
 }
 
-VoteCast price(const PostgresBranch& /*branch*/, const Goods& goods) {
+template <class Branch>
+VoteCast price(const Branch& /*branch*/, const Goods& goods) {
     return vote_yes(Json{{"id", goods.id},
                          {"amount", 12.5},
                          {"uuid", "0f8fad5b-d9cb-469f-a165-70867728950e"},
@@ -195,10 +198,13 @@ public:
     Store(const std::string& name, const Json& settings)
         : uses_libpqxx_(name == "libpqxx"),
           url_(settings.at("database")),
-          participant_(open(), {.recovery = {.interval = milliseconds(300),
-                                             .grace = milliseconds(300),
-                                             .coordinators = scenes::coordinators_in(settings)}}),
-          joined_(settings, prepared_, std::bind_front(&Store::act_joined, this)),
+          participant_(url_.starts_with("postgres") ? open() : open_mysql(name.ends_with("-mysql")),
+                       {.recovery = {.interval = milliseconds(300),
+                                     .grace = milliseconds(300),
+                                     .coordinators = scenes::coordinators_in(settings)}}),
+          joined_(mysql_ ? nullptr
+                         : std::make_unique<scenes::JoinedScenes>(
+                               settings, prepared_, std::bind_front(&Store::act_joined, this))),
           server_(participant_,
                   {.port = settings.at("port"),
                    .service = [this](const HttpRequest& request) { return serve(request); },
@@ -206,7 +212,7 @@ public:
         if (const auto started = server_.start(); !started) {
             throw std::runtime_error(started.error());
         }
-        run_apart("ALTER TABLE item ADD COLUMN IF NOT EXISTS label text");
+        migrate();
         is_ready_ = true;
     }
 
@@ -216,7 +222,7 @@ private:
             return [this, name](PostgresBranch& branch) { return work(branch, name); };
         };
         const auto any_work = [this](PostgresBranch& branch) {
-            return called_participant.ends_with("-typed") ? typed(price)(branch)
+            return called_participant.ends_with("-typed") ? typed(price<PostgresBranch>)(branch)
                                                           : work(branch, "do");
         };
         prepared_ = value_of(PostgresResource::open({.url = url_}, any_work));
@@ -228,7 +234,43 @@ private:
                                                                .release_when_begun = true})));
     }
 
-    VoteCast work(const PostgresBranch& branch, const char* list) {
+    std::shared_ptr<Resource> open_mysql(bool has_xa) {
+        const auto list = [this](const char* name) {
+            return [this, name](MysqlBranch& branch) { return work(branch, name); };
+        };
+        const auto any_work = [this](MysqlBranch& branch) {
+            return called_participant.ends_with("-typed")
+                       ? price(branch, typing::read<Goods>(branch.payload(), "the payload"))
+                       : work(branch, "do");
+        };
+        mysql_ =
+            std::make_unique<MysqlDatabase>(MysqlOptions{.url = url_,
+                                                         .max_connections = 6,
+                                                         .lock_timeout = std::chrono::minutes(4),
+                                                         .answer_timeout = {}});
+        if (has_xa) {
+            prepared_ = value_of(MysqlResource::open({.url = url_}, any_work));
+        } else {
+            prepared_ =
+                value_of(MysqlReservationResource::open({.url = url_}, {.reserve = any_work}));
+        }
+        return std::make_shared<BothStyles>(
+            prepared_,
+            value_of(MysqlReservationResource::open({.url = url_}, {.reserve = list("reserve"),
+                                                                    .confirm = list("confirm"),
+                                                                    .release = list("release"),
+                                                                    .release_when_begun = true})));
+    }
+
+    void migrate() {
+        if (!mysql_) {
+            run_apart("ALTER TABLE item ADD COLUMN IF NOT EXISTS label text");
+        } else if (!mysql_->run({"SELECT label FROM item LIMIT 0"})) {
+            run_apart("ALTER TABLE item ADD COLUMN label text");
+        }
+    }
+
+    VoteCast work(const auto& branch, const char* list) {
         const Json payload = Json::parse(branch.payload());
         for (const Json& action : payload.value("payload", payload).value(list, Json())) {
             if (action.at(0) == "refuse") {
@@ -254,7 +296,7 @@ private:
         act(*branch, action);
     }
 
-    void act(const PostgresBranch& branch, const Json& action) {
+    void act(const auto& branch, const Json& action) {
         const std::string name = action.at(0);
         if (name == "try") {
             try {
@@ -277,7 +319,25 @@ private:
             publish(branch, {.topic = action.at(1),
                              .key = action.at(2).get<std::string>(),
                              .payload = action.at(3).dump()});
-        } else if (uses_libpqxx_) {
+        } else {
+            run_statement(branch, name, action);
+        }
+    }
+
+    void run_statement(const MysqlBranch& branch, const std::string& name, const Json& action) {
+        if (name == "insert") {
+            branch.add({"INSERT INTO item (id) VALUES (?)", {action.at(1).get<std::string>()}});
+        } else if (action.back() == "KILL CONNECTION_ID()") { // a branch refuses to send it
+            run_apart("KILL " + branch.run({"SELECT CONNECTION_ID()"}).rows[0][0].value_or(""));
+            static_cast<void>(branch.run({"SELECT 1"}));
+        } else {
+            static_cast<void>(branch.run({action.back()}));
+        }
+    }
+
+    void run_statement(const PostgresBranch& branch, const std::string& name,
+                       const Json& action) const {
+        if (uses_libpqxx_) {
             act_with_libpqxx(branch.transaction(), name, action.back());
         } else if (name == "insert") {
             branch.add(sql("INSERT INTO item (id) VALUES ($1)", action.at(1).get<std::string>()));
@@ -321,17 +381,25 @@ private:
         }
     }
 
-    /// Through the application's pool, which opens a connection for each use.
+    static void publish(const MysqlBranch& branch, const outbox::Message& message) {
+        value_of(outbox::publish(branch, message));
+    }
+
+    /// Through the application's pool. On PostgreSQL it opens a connection for each use.
     void run_apart(const std::string& statement) {
         free_connections_.acquire();
         const auto give_back = [](Store* store) { store->free_connections_.release(); };
         const std::unique_ptr<Store, decltype(give_back)> lease(this, give_back);
+        if (mysql_) {
+            value_of(mysql_->run({statement}));
+            return;
+        }
         pqxx::connection connection(url_);
         pqxx::nontransaction(connection).exec(statement);
     }
 
     HttpResponse serve(const HttpRequest& request) {
-        if (auto response = joined_.serve(request)) {
+        if (auto response = joined_ ? joined_->serve(request) : std::nullopt) {
             return std::move(*response);
         }
         if (request.target == "/saga") {
@@ -358,7 +426,9 @@ private:
         if (request.target == "/sql") {
             run_apart(Json::parse(request.body).at("sql"));
         } else if (request.target == "/stop") {
-            joined_.drain();
+            if (joined_) {
+                joined_->drain();
+            }
             participant_.drain(std::chrono::seconds(10));
         } else {
             return {.status = 404, .body = "{}"};
@@ -373,8 +443,9 @@ private:
     scenes::LockOwners lock_owners_;
     std::unique_ptr<testing::DevNode> kept_node_;
     std::shared_ptr<Resource> prepared_;
+    std::unique_ptr<MysqlDatabase> mysql_;
     Participant participant_;
-    scenes::JoinedScenes joined_;
+    std::unique_ptr<scenes::JoinedScenes> joined_;
     ParticipantServer server_;
 };
 

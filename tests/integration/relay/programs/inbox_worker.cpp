@@ -14,6 +14,7 @@
 #include "participant-sdk/base/command_line/command_line.hpp"
 
 #include <concordat/inbox.hpp>
+#include <concordat/mysql_inbox.hpp>
 
 #include <fmt/format.h>
 #include <pqxx/pqxx>
@@ -46,7 +47,7 @@ public:
         : plan_(std::move(plan)), consumer_(std::move(consumer)) {}
 
     std::expected<void, concordat::inbox::HandlerError>
-    operator()(pqxx::transaction_base& work, const concordat::inbox::Record& record) {
+    operator()(auto& work, const concordat::inbox::Record& record) {
         const std::string value(record.payload.value_or(""));
         try {
             write(work, record, value);
@@ -84,6 +85,15 @@ private:
                          record.offset, std::string(record.key.value_or("")), value);
     }
 
+    void write(concordat::MysqlTransaction& work, const concordat::inbox::Record& record,
+               const std::string& value) const {
+        static_cast<void>(
+            work.run({"INSERT INTO effect (consumer, message_id, topic, part, off, `key`, value) "
+                      "VALUES (?, ?, ?, ?, ?, ?, ?)",
+                      {consumer_, record.message_id, record.topic, record.partition, record.offset,
+                       record.key, value}}));
+    }
+
     Plan plan_;
     std::string consumer_;
 };
@@ -118,6 +128,13 @@ void add_plan(CLI::App& app, Plan& plan) {
     app.add_flag("--no-retry", plan.no_retry);
     app.add_flag("--catch", plan.catches);
     app.add_flag("--swallow", plan.swallows);
+}
+
+auto create(const concordat::inbox::Options& options, const Effect& effect) {
+    const std::string& url = options.conninfo;
+    return url.starts_with("mysql:") || url.starts_with("mariadb:")
+               ? concordat::inbox::create_on_mysql(options, {.url = url}, effect)
+               : concordat::inbox::Consumer::create(options, effect);
 }
 
 } // namespace
@@ -170,7 +187,7 @@ int main(int argc, char** argv) {
     ::sigaddset(&signals, SIGTERM);
     ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
 
-    auto consumer = concordat::inbox::Consumer::create(options, Effect(plan, options.consumer));
+    auto consumer = create(options, Effect(plan, options.consumer));
     if (!consumer) {
         fmt::print(stderr, "{}\n", consumer.error().detail);
         return 2;

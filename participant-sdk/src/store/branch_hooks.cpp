@@ -1,4 +1,4 @@
-#include "participant-sdk/src/postgres/branch_hooks.hpp"
+#include "participant-sdk/src/store/branch_hooks.hpp"
 
 #include "participant-sdk/base/wire/log_lines.hpp"
 
@@ -8,7 +8,7 @@
 #include <iterator>
 #include <string_view>
 
-namespace concordat::postgres {
+namespace concordat::store {
 namespace {
 
 constexpr std::size_t most_branches_with_hooks = 10'000;
@@ -116,4 +116,4 @@ void BranchHooks::run(Due due) {
     }
 }
 
-} // namespace concordat::postgres
+} // namespace concordat::store

@@ -24,7 +24,7 @@
 #include <utility>
 #include <vector>
 
-namespace concordat::postgres {
+namespace concordat::store {
 
 struct Hook {
     Outcome after = Outcome::committed;
@@ -69,4 +69,4 @@ private:
     std::jthread thread_;     // last: it uses all of the above
 };
 
-} // namespace concordat::postgres
+} // namespace concordat::store

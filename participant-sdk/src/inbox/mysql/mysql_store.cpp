@@ -1,0 +1,254 @@
+// The inbox on MySQL and MariaDB.
+
+#include "participant-sdk/src/inbox/cursors.hpp"
+#include "participant-sdk/src/mysql/address.hpp"
+#include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/sql_text.hpp"
+
+#include <concordat/mysql_inbox.hpp>
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+
+namespace concordat::inbox {
+namespace {
+
+constexpr std::array procedures{"concordat_receive", "concordat_inbox_resume",
+                                "concordat_inbox_advance", "concordat_inbox_park",
+                                "concordat_inbox_maintain"};
+
+// Beyond those of MysqlError::may_pass.
+constexpr auto faults_of_the_server = std::to_array<unsigned>({
+    1021, 1026, 1030, 1114, 1598,       // a disk is full or fails
+    1037, 1038, 1041, 1206, 1226, 1637, // no memory, or another limit
+    1020, 1180, 1412, 3100, 3101, 3572, // a conflict with another transaction or with replication
+    1317, 1927, 1969, 3024,             // ended by an operator or a time-out
+    1036, 1047, 1792, 1836, 1874,       // read-only, or not ready
+});
+
+template <class Value>
+Value or_throw(std::expected<Value, mysql::SqlError> result) {
+    if (!result) {
+        throw std::runtime_error(result.error().message);
+    }
+    return std::move(*result);
+}
+
+mysql::Query query_of(const MysqlStatement& statement) {
+    auto text = mysql::text_of(statement);
+    if (!text) {
+        throw std::runtime_error(text.error());
+    }
+    return {.sql = std::move(text->sql), .is_call = text->verb == "CALL"};
+}
+
+MysqlValue bytes_of(std::optional<std::string_view> bytes) {
+    return bytes ? MysqlValue(MysqlBytes{std::string(*bytes)}) : MysqlValue(nullptr);
+}
+
+MysqlValue unless_empty(std::string_view bytes) {
+    return bytes.empty() ? MysqlValue(nullptr) : bytes_of(bytes);
+}
+
+std::string answer_in(const MysqlResult& result) {
+    return result.rows.at(0).at(0).value_or("");
+}
+
+class MysqlStore final : public Store {
+public:
+    MysqlStore(const Options& options, MysqlOptions database, MysqlHandler handler)
+        : options_(options), database_(std::move(database)), handler_(std::move(handler)) {}
+
+    void open() override { session_ = or_throw(mysql::Session::open(database_)); }
+    [[nodiscard]] bool is_open() const override { return session_ && !session_->was_closed(); }
+    void close() noexcept override { session_.reset(); }
+
+    std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
+        if (!read_revisions()) {
+            const auto made = database_.make_tables ? complete_mysql_schema(database_)
+                                                    : std::expected<void, MysqlError>();
+            if (!read_revisions()) {
+                throw std::runtime_error("the procedures of migration 000019 are missing, or the "
+                                         "user lacks EXECUTE: run "
+                                         "`concordat schema apply`" +
+                                         (made ? "" : " (" + made.error().detail + ")"));
+            }
+        }
+        return has_tracker ? nullptr : std::make_unique<Cursors>(options_, source, *this);
+    }
+
+    // The procedure has no slices, so it runs on a second connection, for one replica at a time.
+    Maintenance maintain() override {
+        const mysql::Query expire = call("concordat_inbox_maintain", {keep_days()});
+        const auto now = std::chrono::steady_clock::now();
+        if (!maintainer_) {
+            auto session = or_throw(mysql::Session::open(database_));
+            const auto turn = or_throw(session->ask(
+                {{"SELECT GET_LOCK(SHA2(CONCAT('concordat inbox ', DATABASE()), 224), 0)"}}));
+            if (answer_in(turn.front()) != "1") {
+                return {};
+            }
+            session->post(expire);
+            maintainer_ = std::move(session);
+            maintenance_deadline_ = now + std::chrono::hours(1);
+        }
+        const auto answer = maintainer_->collect(expire);
+        if (!answer && now < maintenance_deadline_) {
+            return {.has_more = true};
+        }
+        maintainer_.reset();
+        if (!answer) {
+            return {.complaint = "the server has not answered for an hour"};
+        }
+        if (answer->has_value() || answer->error().code == mysql::code::table_denied) {
+            return {};
+        }
+        return {.complaint = answer->error().message};
+    }
+
+    std::optional<Progress> position(const Partition& partition) override {
+        const auto found =
+            send({query_of({"SELECT newest_ms, next_offset FROM concordat_inbox_position WHERE "
+                            "consumer = ? AND topic = ? AND part = ?",
+                            {consumer(), partition.first, partition.second}})});
+        if (found.front().rows.empty()) {
+            return std::nullopt;
+        }
+        const auto& row = found.front().rows.front();
+        return Progress{.newest_ms = static_cast<std::int64_t>(mysql::number_in(row[0])),
+                        .next_offset = static_cast<std::int64_t>(mysql::number_in(row[1]))};
+    }
+
+    std::string resume(const Partition& partition, const GroupOffset& from) override {
+        const MysqlValue offset = from.offset < 0 ? MysqlValue(nullptr) : MysqlValue(from.offset);
+        const mysql::Query query =
+            call("concordat_inbox_resume",
+                 {consumer(), partition.first, partition.second, offset, from.metadata});
+        return answer_in(send({{"START TRANSACTION"}, query, {"COMMIT"}}).at(1));
+    }
+
+    void transact(const std::function<void()>& work) override {
+        send({{"START TRANSACTION"}});
+        const auto lend = [&](MysqlTransaction& transaction) {
+            transaction_ = &transaction;
+            work();
+        };
+        const auto done = mysql::run_transaction(*session_, lend, {});
+        transaction_ = nullptr;
+        if (!done) {
+            is_to_blame_ = mysql::public_error(done.error()).may_pass ||
+                           std::ranges::count(faults_of_the_server, done.error().code) > 0;
+            throw std::runtime_error(done.error().message);
+        }
+    }
+
+    std::vector<Verdict> receive(Stretches& stretches, std::span<const Arrival> arrivals) override {
+        mysql::Queries queries;
+        for (const auto& [partition, stretch] : stretches) {
+            queries.push_back(
+                call("concordat_inbox_advance", {consumer(), partition.first, partition.second,
+                                                 stretch.first, stretch.last, stretch.checkpoint}));
+        }
+        for (const Arrival& one : arrivals) {
+            queries.push_back(
+                call("concordat_receive",
+                     {consumer(), one.partition.first, one.partition.second, one.offset,
+                      one.time_ms, unless_empty(one.id), unless_empty(one.source),
+                      one.created_ms > 0 ? one.created_ms : one.time_ms, keep_days(),
+                      unless_empty(one.origin.topic), one.origin.partition, one.origin.offset,
+                      one.origin.time_ms, unless_empty(one.legacy_id), nullptr}));
+        }
+        const std::vector<MysqlResult> answers = send(queries);
+        auto answer = answers.begin();
+        for (auto& [partition, stretch] : stretches) {
+            stretch.checkpoint = answer_in(*answer++);
+        }
+        std::vector<Verdict> verdicts;
+        for (; answer != answers.end(); ++answer) {
+            verdicts.push_back(static_cast<Verdict>(std::stoi(answer_in(*answer))));
+        }
+        return verdicts;
+    }
+
+    void park(const Arrival& arrival, const Record& record, const std::string& reason) override {
+        const auto with = [&](const MysqlValue& key, const MysqlValue& payload) {
+            return call("concordat_inbox_park",
+                        {consumer(), arrival.partition.first, arrival.partition.second,
+                         arrival.offset, arrival.time_ms, unless_empty(arrival.id), key, payload,
+                         bytes_of(reason)});
+        };
+        const mysql::Query whole = with(bytes_of(record.key), bytes_of(record.payload));
+        send({whole.sql.size() <= session_->largest_query() ? whole : with(nullptr, nullptr)});
+    }
+
+    std::expected<void, HandlerError> handle(const Record& record) override {
+        return handler_(*transaction_, record);
+    }
+
+    [[nodiscard]] bool is_to_blame() const noexcept override { return is_to_blame_; }
+
+private:
+    [[nodiscard]] MysqlValue consumer() const { return bytes_of(options_.consumer); }
+    [[nodiscard]] std::int64_t keep_days() const {
+        return std::chrono::ceil<std::chrono::days>(options_.keep).count();
+    }
+
+    std::vector<MysqlResult> send(const mysql::Queries& queries) {
+        return or_throw(session_->send(queries));
+    }
+
+    // Returns whether all procedures exist. The name of each ends with its revision.
+    bool read_revisions() {
+        const auto listed =
+            send({{"SELECT routine_name FROM information_schema.routines WHERE "
+                   "routine_schema = DATABASE() AND routine_name LIKE 'concordat%'"}});
+        revisions_.clear();
+        for (const auto& row : listed.front().rows) {
+            const std::string name = row[0].value_or("");
+            const std::size_t mark = name.rfind('_');
+            std::uint64_t& highest = revisions_[name.substr(0, mark)];
+            highest = std::max(highest, mysql::number_in(name.substr(mark + 1)));
+        }
+        constexpr std::uint64_t needed = 19;
+        return std::ranges::all_of(procedures,
+                                   [this](const char* name) { return revisions_[name] >= needed; });
+    }
+
+    [[nodiscard]] mysql::Query call(const std::string& name, std::vector<MysqlValue> values) const {
+        std::string sql = fmt::format("CALL {}_{}(?", name, revisions_.at(name));
+        for (std::size_t i = 1; i < values.size(); ++i) {
+            sql += ", ?";
+        }
+        return query_of({sql + ")", std::move(values)});
+    }
+
+    const Options& options_;
+    const MysqlOptions database_;
+    const MysqlHandler handler_;
+    std::unique_ptr<mysql::Session> session_;
+    std::unique_ptr<mysql::Session> maintainer_; // while maintenance runs
+    std::chrono::steady_clock::time_point maintenance_deadline_;
+    std::map<std::string, std::uint64_t> revisions_;
+    MysqlTransaction* transaction_ = nullptr; // during transact()
+    bool is_to_blame_ = false;
+};
+
+} // namespace
+
+std::expected<std::unique_ptr<Consumer>, Error>
+create_on_mysql(Options options, MysqlOptions database, MysqlHandler handler) {
+    if (const auto address = mysql::parse_address(database.url); !address) {
+        return std::unexpected(Error{.detail = address.error()});
+    }
+    if (!handler) {
+        return std::unexpected(Error{.detail = "a handler is needed"});
+    }
+    return ConsumerFactory::create(std::move(options), [&](const Options& kept) {
+        return std::make_unique<MysqlStore>(kept, std::move(database), std::move(handler));
+    });
+}
+
+} // namespace concordat::inbox
