@@ -314,7 +314,7 @@ def test_inbox_status_says_why_it_cannot(outbox):
     assert concordat("inbox", "status").returncode == USAGE
     nowhere = f"postgresql://nobody@127.0.0.1:{free_ports(1)[0]}/none"
     assert concordat("inbox", "status", "--database", nowhere).returncode == UNREACHABLE
-    outbox.execute("DROP TABLE concordat_inbox")
+    outbox.execute("DROP TABLE concordat_inbox CASCADE")
     done = concordat("inbox", "status", "--database", outbox.url)
     assert done.returncode == NOT_FOUND and "concordat_inbox" in done.stderr
 
