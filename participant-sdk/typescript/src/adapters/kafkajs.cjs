@@ -2,6 +2,7 @@
 const { outsideTransaction } = require("../shared/context.cjs");
 const { metricsOf, prometheusText } = require("../shared/metrics.cjs");
 const { Pending, deferred, ignore, repeat } = require("../shared/waiting.cjs");
+const { withoutAborted } = require("./kafkajs_aborted.cjs");
 const { Partition, SHORTEST_PAUSE } = require("./kafkajs_partition.cjs");
 
 /** @import { EachBatchPayload, Kafka } from "kafkajs" */
@@ -27,7 +28,11 @@ class Consumer {
   constructor(store, kafka, options) {
     const { name = options.groupId, maxAttempts = 10, fromBeginning = true, log = console } = options;
     if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
-    const client = kafka.consumer({ maxWaitTimeInMs: LONGEST_FETCH, ...options, readUncommitted: false });
+    const client = withoutAborted(kafka).consumer({
+      maxWaitTimeInMs: LONGEST_FETCH,
+      ...options,
+      readUncommitted: false,
+    });
     this.#member = { ...options, name, maxAttempts, fromBeginning, log, store, client, admin: kafka.admin() };
     this.#concurrency = options.partitionsConsumedConcurrently ?? 1;
     this.#ended.promise.catch(ignore); // run() awaits it only after the start

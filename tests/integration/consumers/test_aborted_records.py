@@ -1,0 +1,33 @@
+"""Records of aborted Kafka transactions have no effect. KafkaJS by itself lets some of them through."""
+
+import json
+
+import pytest
+from confluent_kafka import Producer
+from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
+from test_starting_offsets import address_of
+
+
+def write(producer, order, key=None):
+    producer.begin_transaction()
+    producer.produce(TOPIC, json.dumps({"order": order}), key, partition=0)
+    producer.flush(PATIENCE)
+
+
+@pytest.mark.parametrize("shipping", ["typescript"], indirect=True)
+def test_aborted_records_have_no_effect(shipping):  # noqa: F811
+    first, second = shipping.producer, Producer({"bootstrap.servers": address_of(shipping), "transactional.id": "two"})
+    second.init_transactions(PATIENCE)
+    write(first, "outer")
+    write(second, "inner")
+    second.abort_transaction(PATIENCE)
+    write(second, "between")
+    second.commit_transaction(PATIENCE)
+    first.abort_transaction(PATIENCE)
+    write(first, "with the key of an abort marker", bytes(4))
+    first.abort_transaction(PATIENCE)
+    write(first, "last")
+    first.commit_transaction(PATIENCE)
+    shipping.replicas[0].start()
+    shipping.wait(lambda: shipping.sql("SELECT 1 FROM shipment WHERE order_id = 'last'"), "the last order ships")
+    assert shipping.sql("SELECT array_agg(order_id ORDER BY order_id) FROM shipment") == (["between", "last"],)
