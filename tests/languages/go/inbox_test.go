@@ -177,6 +177,13 @@ func (c eventCases[Tx]) park(t *testing.T) {
 	contains(t, process(func(ctx context.Context, tx Tx) error {
 		return fmt.Errorf("without a code: %v", c.store.Query(ctx, &tx, nil, c.endSession))
 	}), "without a code")
+	if strings.HasPrefix(c.endSession, "KILL") {
+		for _, number := range []string{"3", "1020", "1206", "3100", "3101", "3572"} {
+			contains(t, process(func(ctx context.Context, tx Tx) error {
+				return c.store.Query(ctx, &tx, nil, "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = "+number)
+			}), number)
+		}
+	}
 	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
 	must(t, process(func(context.Context, Tx) error { panic("a bug") }))
 	equal(t, cursor.Offset, 5)

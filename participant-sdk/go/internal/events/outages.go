@@ -11,9 +11,10 @@ import (
 var (
 	outageStates = regexp.MustCompile(`^((08|53|57|58)...|4000[13]|40P01|55P03|25006|25P0[34]|IN410)$`)
 
-	// MySQL lacks disk, memory or connections, is read-only, shuts down, or has interrupted a statement.
+	// MySQL lacks disk, memory or connections, is read-only, shuts down, or has met a conflict or an interruption.
 	outageNumbers = []uint16{
-		1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1226, 1290, 1317, 1792, 1836, 1927, 1969, 3024,
+		3, 1020, 1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1206, 1226, 1290, 1317,
+		1792, 1836, 1927, 1969, 3024, 3100, 3101, 3572,
 	}
 )
 

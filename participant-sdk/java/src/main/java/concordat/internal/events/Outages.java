@@ -9,11 +9,14 @@ import java.util.regex.Pattern;
 public final class Outages {
     private static final Pattern STATES = Pattern.compile("(53|58)...|40003|25P0[34]|IN410");
 
-    /** MySQL lacks disk, memory or connections, shuts down, or has interrupted a statement. */
+    /**
+     * MySQL lacks disk, memory or connections, shuts down, has met a conflict, or has interrupted a
+     * statement.
+     */
     private static final Set<Integer> NUMBERS =
             Set.of(
-                    1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1226, 1317, 1792,
-                    1969, 3024);
+                    3, 1020, 1021, 1030, 1037, 1040, 1041, 1053, 1114, 1180, 1203, 1205, 1206, 1226,
+                    1317, 1792, 1969, 3024, 3100, 3101, 3572);
 
     /** A suppressed exception, because callers catch the original one by its type. */
     private static final class Mark extends Exception {
