@@ -123,6 +123,22 @@ interface EventCases {
     }
 
     @Test
+    default void anEventKeepsItsFiveComponents() throws Exception {
+        assertThat(Event.class.getRecordComponents()).hasSize(5); // record patterns name them all
+        UUID id = UUID.randomUUID();
+        Event event = Event.of("order", "a").withId(id).withKeyBytes(new byte[1]).withKey(null);
+        try (Connection connection = database().getConnection()) {
+            connection.setAutoCommit(false);
+            assertThat(events(false).publish(connection, event.withType("t"))).isEqualTo(id);
+            assertThat(stored(connection, id, "payload")).isEqualTo("61");
+            assertThat(stored(connection, id, Database.isMysql(connection) ? "event_key" : "key"))
+                    .isNull();
+        }
+        assertThatThrownBy(() -> Event.of("order", new byte[1]).withId(id))
+                .hasMessageContaining("Payload.bytes");
+    }
+
+    @Test
     default void onlyStrictRefusesWhatReleasedProgramsPublish() throws Exception {
         Event bytes = Event.of("order", new byte[] {0});
         Event huge = Event.of("order", "a".repeat(1_000_001));
@@ -289,6 +305,14 @@ interface EventCases {
                                         payload,
                                         connection -> Databases.execute(connection, end)))
                 .isInstanceOf(SQLException.class);
+        if (store.use(Database::isMysql)) {
+            for (int number : List.of(3, 1020, 1206, 3100, 3101, 3572)) {
+                String signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = " + number;
+                Events.Effect effect = connection -> Databases.execute(connection, signal);
+                assertThatThrownBy(() -> cursor.process(record, null, payload, effect))
+                        .matches(Outages::isOutage);
+            }
+        }
         assertThatThrownBy(() -> cursor.process(record, null, payload, EventCases::writeAndFail))
                 .hasMessage("no credit");
         cursor.process(record, null, payload, EventCases::writeAndFail);

@@ -11,27 +11,13 @@ import java.util.UUID;
  * @param payload a {@link Payload}. Otherwise a String is text, null is a tombstone, and any other
  *     value is JSON
  * @param key events with the same key keep their order. It may be null
- * @param id null for a random one
- * @param keyBytes takes the place of `key`, unless it is null
  */
 public record Event(
-        String topic,
-        Object payload,
-        String key,
-        String type,
-        Map<String, String> headers,
-        UUID id,
-        byte[] keyBytes) {
+        String topic, Object payload, String key, String type, Map<String, String> headers) {
     /** Creates an event, and copies the headers. */
     public Event {
         Objects.requireNonNull(topic, "topic");
         headers = Map.copyOf(headers);
-    }
-
-    /** Creates an event that gets a random id. */
-    public Event(
-            String topic, Object payload, String key, String type, Map<String, String> headers) {
-        this(topic, payload, key, type, headers, null, null);
     }
 
     /** Returns an event without key, type and headers. */
@@ -41,28 +27,33 @@ public record Event(
 
     /** Returns a copy with this key. */
     public Event withKey(String value) {
-        return new Event(topic, payload, value, type, headers, id, null);
+        Object content = payload instanceof Payload explicit ? explicit.withKey(null) : payload;
+        return new Event(topic, content, value, type, headers);
     }
 
-    /** Returns a copy with a key that is not text. */
+    /** Returns a copy with a key that is not text. Its payload is a {@link Payload}. */
     public Event withKeyBytes(byte[] value) {
-        return new Event(topic, payload, null, type, headers, id, value.clone());
+        return new Event(
+                topic, Payload.explicit(payload).withKey(value.clone()), null, type, headers);
     }
 
-    /** Returns a copy with this id. Consumers skip a second event with the same id. */
+    /**
+     * Returns a copy with this id. Its payload is a {@link Payload}. Consumers skip a second event
+     * with the same id.
+     */
     public Event withId(UUID value) {
-        return new Event(topic, payload, key, type, headers, value, keyBytes);
+        return new Event(topic, Payload.explicit(payload).withId(value), key, type, headers);
     }
 
     /** Returns a copy with this type, for example `order.placed`. */
     public Event withType(String value) {
-        return new Event(topic, payload, key, value, headers, id, keyBytes);
+        return new Event(topic, payload, key, value, headers);
     }
 
     /** Returns a copy with one more header. */
     public Event withHeader(String name, String value) {
         Map<String, String> all = new HashMap<>(headers);
         all.put(name, value);
-        return new Event(topic, payload, key, type, all, id, keyBytes);
+        return new Event(topic, payload, key, type, all);
     }
 }

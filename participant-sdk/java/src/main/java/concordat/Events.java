@@ -79,11 +79,11 @@ public final class Events {
         if (!headers.containsKey(Tracing.PARENT)) {
             headers.putAll(Tracing.headers());
         }
-        byte[] payload = Payload.encode(codec, event.payload());
+        OutboxRules.Content content = Payload.of(event.payload()).encode(codec);
         return unchecked(
                 () -> {
                     OutboxRow row =
-                            rules.rowOf(event, payload, headers, connection.getAutoCommit());
+                            rules.rowOf(event, content, headers, connection.getAutoCommit());
                     dialects.of(connection).publish(connection, row);
                     return row.id();
                 });

@@ -1,16 +1,28 @@
 package concordat;
 
+import concordat.internal.events.OutboxRules;
 import concordat.internal.shared.Json;
 
 import java.nio.charset.StandardCharsets;
+import java.util.UUID;
 import java.util.function.Function;
 
 /** The payload of an {@link Event}, in a form that says which bytes Kafka gets. */
 public final class Payload {
     private final Function<PayloadCodec, byte[]> encoding;
 
+    // These belong to the event, but a new component of Event would break record patterns.
+    private final UUID id;
+    private final byte[] key;
+
     private Payload(Function<PayloadCodec, byte[]> encoding) {
+        this(encoding, null, null);
+    }
+
+    private Payload(Function<PayloadCodec, byte[]> encoding, UUID id, byte[] key) {
         this.encoding = encoding;
+        this.id = id;
+        this.key = key;
     }
 
     /** Sends the bytes as they are. */
@@ -34,12 +46,31 @@ public final class Payload {
         return new Payload(codec -> null);
     }
 
-    static byte[] encode(PayloadCodec codec, Object value) {
+    static Payload of(Object value) {
         if (value instanceof Payload payload) {
-            return payload.encoding.apply(codec);
+            return payload;
+        } else if (value instanceof String text) {
+            return text(text);
         }
-        return value == null
-                ? null
-                : encode(codec, value instanceof String text ? text(text) : json(value));
+        return value == null ? tombstone() : json(value);
+    }
+
+    static Payload explicit(Object value) {
+        if (OutboxRules.isBareBytes(value)) {
+            throw new IllegalStateException(OutboxRules.BARE_BYTES);
+        }
+        return of(value);
+    }
+
+    Payload withId(UUID value) {
+        return new Payload(encoding, value, key);
+    }
+
+    Payload withKey(byte[] value) {
+        return value == key ? this : new Payload(encoding, id, value);
+    }
+
+    OutboxRules.Content encode(PayloadCodec codec) {
+        return new OutboxRules.Content(id, key, encoding.apply(codec));
     }
 }

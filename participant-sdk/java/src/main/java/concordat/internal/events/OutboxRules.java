@@ -18,6 +18,11 @@ import java.util.regex.Pattern;
 
 /** Rejects events that the relay cannot send as they are. Thread-safe. */
 public final class OutboxRules {
+    /** What a Payload holds. Each part may be null. */
+    public record Content(UUID id, byte[] key, byte[] payload) {}
+
+    public static final String BARE_BYTES =
+            "bare bytes become base64 in JSON: use Payload.bytes() or Payload.json()";
     public static final int DEFAULT_PAYLOAD_BYTES = 900_000;
     static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
     private static final int RELAY_BYTES = 1_000_000;
@@ -34,13 +39,11 @@ public final class OutboxRules {
 
     /** Returns the row, or throws IllegalStateException. */
     public OutboxRow rowOf(
-            Event event, byte[] payload, Map<String, String> headers, boolean isAutoCommit)
+            Event event, Content content, Map<String, String> headers, boolean isAutoCommit)
             throws IOException {
         boolean refuses = isStrict || event.payload() instanceof Payload;
-        byte[] key =
-                event.keyBytes() != null || event.key() == null
-                        ? event.keyBytes()
-                        : utf8(event.key());
+        byte[] payload = content.payload();
+        byte[] key = event.key() == null ? content.key() : utf8(event.key());
         String type = Objects.toString(event.type(), "");
         String json = headers.isEmpty() ? null : Json.MAPPER.writeValueAsString(headers);
         if (!TOPIC.matcher(event.topic()).matches()) {
@@ -66,16 +69,18 @@ public final class OutboxRules {
                     refuses,
                     "the relay drops the headers id, ce_id and outbox-created-at: use withId()");
         }
-        if (event.payload() instanceof byte[] || event.payload() instanceof ByteBuffer) {
-            report(
-                    refuses,
-                    "bare bytes become base64 in JSON: use Payload.bytes() or Payload.json()");
+        if (isBareBytes(event.payload())) {
+            report(refuses, BARE_BYTES);
         }
         if (isAutoCommit) {
             report(refuses, "an event needs a transaction, but its connection has autocommit");
         }
-        UUID id = Objects.requireNonNullElseGet(event.id(), UUID::randomUUID);
+        UUID id = Objects.requireNonNullElseGet(content.id(), UUID::randomUUID);
         return new OutboxRow(id, event.topic(), key, type, json, payload);
+    }
+
+    public static boolean isBareBytes(Object value) {
+        return value instanceof byte[] || value instanceof ByteBuffer;
     }
 
     private void report(boolean refuses, String problem) {
