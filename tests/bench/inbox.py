@@ -17,10 +17,10 @@ from pathlib import Path
 TESTS = Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / "harness"), str(TESTS.parent / "scripts"), str(TESTS / "integration/inbox")]
 
-from inbox_databases import OnMysql, OnPostgres  # noqa: E402
-from language import Language  # noqa: E402
-from mysql_server import MysqlServer  # noqa: E402
-from postgres import PostgresCluster  # noqa: E402
+from inbox_databases import OnMysql, OnPostgres
+from language import Language
+from mysql_server import MysqlServer
+from postgres import PostgresCluster
 
 ROUNDS, CALLS = 30, 50
 

@@ -393,6 +393,7 @@ std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
             continue;
         }
         if (options_.strict) {
+            ++unknown_;
             throw std::runtime_error(doubt);
         }
         const Partition partition = partition_of(*batch[i]);

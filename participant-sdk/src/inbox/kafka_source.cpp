@@ -195,6 +195,15 @@ std::vector<Message> KafkaSource::poll(std::chrono::milliseconds patience) {
             }
             continue;
         }
+        // librdkafka would go on behind a batch that it cannot decode.
+        if (message->rkt != nullptr && (message->err == RD_KAFKA_RESP_ERR__BAD_MSG ||
+                                        message->err == RD_KAFKA_RESP_ERR__BAD_COMPRESSION ||
+                                        message->err == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED)) {
+            unreadable_ =
+                fmt::format("{}[{}] cannot be read: {}", rd_kafka_topic_name(message->rkt),
+                            message->partition, rd_kafka_message_errstr(message.get()));
+            break;
+        }
         if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
             listener_.on_source_event(Event::Kind::trouble, rd_kafka_message_errstr(message.get()));
             continue;
@@ -210,7 +219,7 @@ std::vector<Message> KafkaSource::poll(std::chrono::milliseconds patience) {
 std::optional<std::string> KafkaSource::fatal_error() const {
     std::array<char, 512> reason{};
     if (rd_kafka_fatal_error(handle_, reason.data(), reason.size()) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return std::nullopt;
+        return unreadable_;
     }
     return std::string(reason.data());
 }

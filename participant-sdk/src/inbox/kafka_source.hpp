@@ -73,6 +73,7 @@ private:
     const Options& options_;
     SourceListener& listener_;
     rd_kafka_t* handle_ = nullptr;
+    std::optional<std::string> unreadable_;
     std::vector<Message> collected_;
     std::set<Partition> paused_;
     std::map<Partition, GroupOffset> uncommitted_;

@@ -232,3 +232,19 @@ def test_faults_of_mysql_park_no_record(released, kafka, tmp_path):
         with shipping.worker("--park", "--catch", "--retry-ms", 1) as worker:
             assert shipping.finish(worker)["handled"] == 1
             assert worker.log().count("retrying") == 6
+
+
+@pytest.mark.parametrize("server", ["postgresql"], indirect=True)
+def test_the_consumer_stops_before_a_damaged_batch(shipping, kafka):
+    shipping.create("order")
+    for value in ("first", "damaged", "last"):
+        shipping.send(value)
+        assert shipping.producer.flush(DEADLINE_SECONDS) == 0
+    with next(kafka.directory.rglob(f"{shipping.topics[0]}-0/*.log")).open("r+b") as segment:
+        segment.seek(segment.read().index(b"damaged"))
+        segment.write(b"D")
+    with shipping.worker("--property", "check.crcs=true") as worker:
+        worker.watch.expect_exit()
+        assert worker.process.wait(DEADLINE_SECONDS) != 0
+        assert "cannot be read" in worker.log()
+    assert shipping.effects() in ([], ["first"])

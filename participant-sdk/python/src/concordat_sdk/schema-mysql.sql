@@ -2359,7 +2359,7 @@ BEGIN
 END;
 -- statement-breakpoint
 
-CREATE PROCEDURE IF NOT EXISTS concordat_receive_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_receive_any_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                    the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
                                    origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
                                    legacy_id mediumblob, legacy_source mediumblob) SQL SECURITY INVOKER
@@ -2440,4 +2440,48 @@ receive: BEGIN
         UPDATE concordat_inbox_cursor SET moved_at = moment WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     END IF;
     SELECT is_seen + 0 AS verdict;
+END;
+-- statement-breakpoint
+
+CREATE PROCEDURE IF NOT EXISTS concordat_receive_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
+                                   the_id mediumblob, the_source mediumblob, created_ms bigint, keep_days int,
+                                   origin_topic varbinary(249), origin_part int, origin_offset bigint, origin_ms bigint,
+                                   legacy_id mediumblob, legacy_source mediumblob) SQL SECURITY INVOKER
+BEGIN
+    DECLARE the_identity binary(16);
+    DECLARE is_seen boolean DEFAULT FALSE;
+    -- The usual record is young, has an id, and is the next of a partition that no older consumer reads.
+    IF the_ms BETWEEN UNIX_TIMESTAMP() * 1000 - 3600000 AND UNIX_TIMESTAMP() * 1000 + 3600000 AND LENGTH(the_id) > 0
+       AND COALESCE(created_ms, origin_topic, legacy_id, legacy_source) IS NULL THEN
+        BEGIN -- a search for a missing row would lock a gap, so an insert asks whether the partition is known
+            DECLARE EXIT HANDLER FOR NOT FOUND BEGIN END;
+            BEGIN
+                DECLARE EXIT HANDLER FOR 1062
+                    SELECT UNHEX(LEFT(SHA2(CONCAT(LENGTH(the_topic), ' ', COALESCE(LENGTH(the_source), 0), ' ', the_topic,
+                                                  COALESCE(the_source, ''), the_id), 256), 32)) INTO the_identity
+                      FROM concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
+                     WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part AND moved_at = updated_at
+                       AND the_offset >= GREATEST(p.next_offset, parked_below)
+                       AND (SELECT noticed FROM concordat_inbox_legacy WHERE consumer = the_consumer AND topic = the_topic AND part = the_part
+                              LOCK IN SHARE MODE) < UTC_DATE() - INTERVAL COALESCE(keep_days, 8) DAY FOR UPDATE SKIP LOCKED;
+                INSERT INTO concordat_inbox_legacy SET consumer = the_consumer, topic = the_topic, part = the_part;
+            END;
+        END;
+    END IF;
+    IF the_identity IS NULL THEN
+        CALL concordat_inbox_receive_any_19(the_consumer, the_topic, the_part, the_offset, the_ms, the_id, the_source, created_ms, keep_days,
+                                         origin_topic, origin_part, origin_offset, origin_ms, legacy_id, legacy_source);
+    ELSE
+        BEGIN
+            DECLARE CONTINUE HANDLER FOR 1062 SET is_seen = TRUE;
+            CALL concordat_inbox_enter_19(the_consumer, the_topic, the_part, the_offset, the_ms, the_identity, CRC32(the_id), is_seen);
+            INSERT INTO concordat_inbox SET day = DATE '1970-01-01' + INTERVAL the_ms DIV 86400000 DAY, consumer = the_consumer,
+                identity = the_identity, message_id = LEFT(the_id, 200);
+        END;
+        UPDATE concordat_inbox_cursor c STRAIGHT_JOIN concordat_inbox_position p ON (p.consumer, p.topic, p.part) = (c.consumer, c.topic, c.part)
+           SET p.next_offset = the_offset + 1, newest_ms = GREATEST(newest_ms, the_ms), skipped = skipped + is_seen,
+               updated_at = UTC_TIMESTAMP(6), moved_at = UTC_TIMESTAMP(6)
+         WHERE c.consumer = the_consumer AND c.topic = the_topic AND c.part = the_part;
+        SELECT is_seen + 0 AS verdict;
+    END IF;
 END;
