@@ -40,6 +40,7 @@ class DjangoStore:
         """Begins `atomic`. Raises ImproperlyConfigured if the end of the block would not commit."""
         connection = self._connection()
         with transaction.atomic(using=self._using):
+            connection.rollback_exc = None  # Django would name an earlier transaction's error as a cause
             yield connection
 
     def query(self, sql: str, values: Sequence[Value], tx: Any) -> Any:
