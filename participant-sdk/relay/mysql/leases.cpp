@@ -67,6 +67,12 @@ public:
     }
 
     OrError<Buckets> renew(const Leases& held, std::chrono::milliseconds duration) override {
+        // MariaDB logs the text of this statement, so it is short.
+        const std::string beat = "INSERT concordat_outbox_relay SET instance=@me,expires_at=@until "
+                                 "ON DUPLICATE KEY UPDATE expires_at=@until";
+        const std::string choose_end =
+            "SELECT IF(COUNT(*), @until, @far) INTO @far FROM concordat_outbox_lease WHERE "
+            "flushes <> -epoch AND expires_at > UTC_TIMESTAMP(6)";
         const std::string own = sql::still_held(instance_, held);
         auto renewed = connection_.run(
             {fmt::format("SET @me = {}, @until = {}, @far = {}", sql::bytes(instance_),
@@ -76,11 +82,7 @@ public:
              fmt::format("UPDATE concordat_outbox_lease l SET expires_at = {}, flushes = 0 WHERE "
                          "owner = @me AND flushes = -epoch AND NOT ({})",
                          sql::lease_end, own),
-             // MariaDB logs the text of this statement, so it is short.
-             "INSERT concordat_outbox_relay SET instance=@me,expires_at=@until ON DUPLICATE KEY "
-             "UPDATE expires_at=@until",
-             "SELECT IF(COUNT(*), @until, @far) INTO @far FROM concordat_outbox_lease WHERE "
-             "flushes <> -epoch AND expires_at > UTC_TIMESTAMP(6)",
+             beat, choose_end,
              "UPDATE concordat_outbox_lease SET expires_at = @far, flushes = -epoch WHERE (flushes "
              "<> -epoch OR expires_at < @until OR expires_at > @far) AND " +
                  own,
