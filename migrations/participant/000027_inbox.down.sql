@@ -109,6 +109,8 @@ DROP FUNCTION concordat_may_receive;
 
 DROP FUNCTION concordat_inbox_lock_key;
 
+DROP FUNCTION concordat_inbox_is_retry;
+
 DROP FUNCTION concordat_inbox_identity;
 
 DROP FUNCTION concordat_inbox_enter;
@@ -124,6 +126,8 @@ DROP FUNCTION concordat_inbox_advance;
 DROP FUNCTION concordat_inbox_park;
 
 DROP FUNCTION concordat_inbox_lock_cursor;
+
+DROP FUNCTION concordat_inbox_wait_for_lock;
 
 DROP FUNCTION concordat_inbox_move_cursor;
 
@@ -142,6 +146,8 @@ DROP FUNCTION concordat_inbox_enter_legacy;
 DROP FUNCTION concordat_inbox_had;
 
 DROP FUNCTION concordat_inbox_had_on_other_day;
+
+DROP FUNCTION concordat_inbox_may_have_retried;
 
 DROP FUNCTION concordat_inbox_lost_day;
 

@@ -23,7 +23,7 @@ resume: BEGIN
         SELECT CONVERT(CONCAT(why, ' ', the_start, ' ', the_checkpoint) USING ascii) AS answer;
         LEAVE resume;
     END IF;
-    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    CALL concordat_inbox_lock_cursor(the_consumer, the_topic, the_part);
     SELECT run, next_offset, retry_from INTO stored_run, stored_next, retry
       FROM concordat_inbox_cursor WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
     IF the_offset IS NULL THEN
@@ -53,7 +53,7 @@ CREATE PROCEDURE concordat_inbox_advance(the_consumer varbinary(200), the_topic 
 BEGIN
     DECLARE known_run, known_next, unused, stored_run, stored_next, below bigint;
     CALL concordat_inbox_read_checkpoint(the_consumer, the_checkpoint, known_run, unused, unused, unused, known_next);
-    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    CALL concordat_inbox_lock_cursor(the_consumer, the_topic, the_part);
     SELECT run, next_offset, parked_below INTO stored_run, stored_next, below
       FROM concordat_inbox_cursor WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
     IF stored_run < known_run OR stored_next < known_next THEN
@@ -77,6 +77,20 @@ BEGIN
     UPDATE concordat_inbox_cursor SET parked_below = GREATEST(parked_below, the_offset + 1)
      WHERE consumer = the_consumer AND topic = the_topic AND part = the_part;
     SELECT 1 AS answer;
+END;
+
+-- The partition's previous owner may have frozen in a handler. Its successor reports that, and serves other partitions.
+CREATE PROCEDURE concordat_inbox_lock_cursor(the_consumer varbinary(200), the_topic varbinary(249), the_part int) SQL SECURITY INVOKER
+BEGIN
+    DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
+    DECLARE EXIT HANDLER FOR 1205 BEGIN
+        SET innodb_lock_wait_timeout = waits;
+        RESIGNAL SET MESSAGE_TEXT = 'another session holds this partition of the inbox: if its consumer has frozen, find it in innodb_trx and KILL it';
+    END;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
+    SET innodb_lock_wait_timeout = 2;
+    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    SET innodb_lock_wait_timeout = waits;
 END;
 
 -- Gives the checkpoint at `reached`. The clock numbers the runs, so a restored database uses no number again.

@@ -64,17 +64,40 @@ BEGIN
     END IF;
 END;
 
--- Looks for an id in these days of concordat_inbox.
+-- Looks for an id in these days of concordat_inbox. It tries to insert the row, because a search would lock a gap.
 CREATE PROCEDURE concordat_inbox_had(the_consumer varbinary(200), the_identity binary(16), first_day date, last_day date, except_day date,
                                      OUT is_there boolean) SQL SECURITY INVOKER
 BEGIN
+    DECLARE CONTINUE HANDLER FOR 1062 SET is_there = TRUE;
     SET is_there = FALSE;
     WHILE last_day >= first_day AND NOT is_there DO
         IF NOT last_day <=> except_day THEN
-            SELECT COUNT(*) INTO is_there FROM concordat_inbox WHERE day = last_day AND consumer = the_consumer AND identity = the_identity
-              LOCK IN SHARE MODE;
+            INSERT INTO concordat_inbox SET day = last_day, consumer = the_consumer, identity = the_identity, message_id = '';
+            DELETE FROM concordat_inbox WHERE day = last_day AND consumer = the_consumer AND identity = the_identity AND NOT is_there;
         END IF;
         SET last_day = last_day - INTERVAL 1 DAY;
+    END WHILE;
+END;
+
+-- Whether an older consumer may have applied a copy of the record from a retry topic. It stored the id under that topic.
+CREATE PROCEDURE concordat_inbox_may_have_retried(the_consumer varbinary(200), the_topic varbinary(249), the_id mediumblob, the_source mediumblob,
+                                                  first_day date, OUT may_have boolean) SQL SECURITY INVOKER
+BEGIN
+    DECLARE other varbinary(249);
+    DECLARE the_identity binary(16);
+    -- Only names that begin with the topic's. Handlers would deadlock if they also locked the positions before their own.
+    DECLARE topics CURSOR FOR SELECT DISTINCT topic FROM concordat_inbox_position FORCE INDEX (PRIMARY)
+                               WHERE consumer = the_consumer AND topic > the_topic AND topic < CONCAT(the_topic, x'ff') LOCK IN SHARE MODE;
+    DECLARE EXIT HANDLER FOR NOT FOUND BEGIN END;
+    SET may_have = FALSE;
+    OPEN topics;
+    WHILE NOT may_have DO
+        FETCH topics INTO other;
+        CALL concordat_inbox_is_retry(other, the_topic, may_have);
+        IF may_have AND LENGTH(the_id) > 0 THEN
+            CALL concordat_inbox_identity(other, 0, 0, 0, the_id, the_source, the_identity);
+            CALL concordat_inbox_had(the_consumer, the_identity, first_day, UTC_DATE(), NULL, may_have);
+        END IF;
     END WHILE;
 END;
 

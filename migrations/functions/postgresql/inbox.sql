@@ -42,8 +42,7 @@ BEGIN
     ELSE
         legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
     END IF;
-    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
-    IF origin_topic <> $2 AND ($2 ~* '[._-]dl[tq]$' OR NOT starts_with($2, origin_topic) AND $2 !~* 'retry') THEN
+    IF origin_topic <> $2 AND NOT concordat_inbox_is_retry($2, origin_topic) THEN
         origin_topic := NULL;
     END IF;
     IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
@@ -61,7 +60,7 @@ BEGIN
                       ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
     -- No id expires within a day of its time stamp.
     IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR entry.identity <> old_row.identity THEN
-        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
+        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep, coalesce(legacy_id, id), coalesce(legacy_source, source));
     END IF;
     IF verdict = 'unknown' THEN
         RETURN 2;
@@ -108,6 +107,12 @@ LANGUAGE sql STABLE AS $$
     SELECT hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0)
 $$;
 
+-- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
+CREATE OR REPLACE FUNCTION concordat_inbox_is_retry(topic text, original text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (topic ~* 'retry' OR replace(topic, original, '') ~ '^[._-][0-9]+$') AND replace(topic, original, '') !~* 'dl[tq]|dead'
+$$;
+
 -- Lengths keep the parts apart.
 CREATE OR REPLACE FUNCTION concordat_inbox_identity(
     topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea) RETURNS uuid
@@ -145,7 +150,7 @@ END $$;
 -- What the tables know of an older record: 'processed', 'expired' (processed, but the id is gone), 'unknown', or NULL.
 CREATE OR REPLACE FUNCTION concordat_inbox_recall(
     entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy,
-    the_offset bigint, the_ms bigint, keep_days integer) RETURNS text
+    the_offset bigint, the_ms bigint, keep_days integer, old_id bytea, old_source bytea) RETURNS text
 LANGUAGE plpgsql STABLE AS $$ -- STABLE gives all statements one snapshot, so maintenance cannot move an id between them
 DECLARE
     is_legacy boolean := the_offset < legacy.next_offset AND the_ms <= legacy.until_ms;
@@ -170,7 +175,8 @@ BEGIN
         IF NOT is_lossy THEN
             RETURN 'processed';
         END IF;
-    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days) THEN
+    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days)
+          AND NOT (is_legacy AND concordat_inbox_may_have_retried(legacy, old_id, old_source, keep_days)) THEN
         RETURN NULL;
     END IF;
     -- Another record had this offset. If this one is older than the position, the topic can be a copy with other offsets.
@@ -180,6 +186,9 @@ BEGIN
         RETURN NULL;
     END IF;
     RETURN CASE WHEN legacy.processed_from IS NULL OR the_ms > legacy.settled_ms THEN 'unknown'
+                WHEN EXISTS (SELECT FROM concordat_inbox_parked p WHERE NOT p.is_discarded -- a settlement does not cover it
+                                AND (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms)
+                                  = (legacy.consumer, legacy.topic, legacy.partition, the_offset, the_ms)) THEN NULL
                 WHEN the_offset >= legacy.processed_from THEN 'expired' END;
 END $$;
 

@@ -87,13 +87,27 @@ LANGUAGE plpgsql AS $$
 DECLARE
     stored concordat_inbox_cursor;
 BEGIN
-    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
+    IF NOT pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)) THEN
+        PERFORM concordat_inbox_wait_for_lock(concordat_inbox_lock_key($1, $2, $3));
+    END IF;
     SELECT * INTO stored FROM concordat_inbox_cursor WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
     IF NOT FOUND THEN
         INSERT INTO concordat_inbox_cursor AS c VALUES ($1, $2, $3)
         ON CONFLICT (consumer, topic, partition) DO UPDATE SET run = c.run RETURNING * INTO STRICT stored;
     END IF;
     RETURN stored;
+END $$;
+
+-- The partition's previous owner may have frozen in a handler. Its successor reports that, and serves other partitions.
+CREATE OR REPLACE FUNCTION concordat_inbox_wait_for_lock(lock_key bigint) RETURNS void
+LANGUAGE plpgsql SET lock_timeout = '2s' AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock(lock_key);
+EXCEPTION WHEN lock_not_available THEN
+    RAISE lock_not_available USING MESSAGE = format(
+        'another session holds this partition of the inbox: if its consumer has frozen or vanished, run SELECT pg_terminate_backend(%s)',
+        (SELECT min(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted AND (classid::bigint << 32 | objid::bigint) = lock_key
+            AND database = (SELECT oid FROM pg_database WHERE datname = current_database())));
 END $$;
 
 -- Returns the checkpoint at `reached`. The clock numbers the runs, so a restored database uses no number again.

@@ -148,6 +148,25 @@ BEGIN
                       AND i.message_id IN (old_row.message_id, 'identity:' || old_row.identity::text) AND i.identity = old_row.identity);
 END $$;
 
+-- Whether an older consumer may have applied a copy of the record from a retry topic. It stored the id under that topic.
+CREATE OR REPLACE FUNCTION concordat_inbox_may_have_retried(legacy concordat_inbox_legacy, id bytea, source bytea, keep_days integer)
+RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    today date := (now() AT TIME ZONE 'UTC')::date;
+    retry text;
+BEGIN
+    FOR retry IN SELECT DISTINCT p.topic FROM concordat_inbox_position p
+                  WHERE p.consumer = legacy.consumer AND p.topic <> legacy.topic AND concordat_inbox_is_retry(p.topic, legacy.topic)
+    LOOP
+        IF coalesce(id, '') = '' OR concordat_inbox_had_on_other_day(
+                concordat_inbox_legacy_row(legacy.consumer, retry, 0, 0, 0, id, source, NULL), today - keep_days, today) THEN
+            RETURN true;
+        END IF;
+    END LOOP;
+    RETURN false;
+END $$;
+
 -- Whether maintenance may have deleted this day's rows of concordat_inbox.
 CREATE OR REPLACE FUNCTION concordat_inbox_lost_day(day date, keep_days integer) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$

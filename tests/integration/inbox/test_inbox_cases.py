@@ -126,12 +126,64 @@ def test_callers_of_the_released_function_keep_their_rights_and_their_turns(rele
         assert second.result() is False
 
 
-@pytest.mark.parametrize(("topic", "answer"), [("order-1", REPEAT), ("Retry", REPEAT), ("order.DLT", NEW), ("a", NEW)])
-def test_only_a_retry_counts_for_its_original(inbox, topic, answer):
-    for offset, name in enumerate(("order", "ord") if answer == REPEAT else ("order",)):
-        original = Record(0, inbox.now, b"a", topic=name)
-        assert inbox.receive(replace(original, offset=offset, topic=topic, origin=original.place)) == NEW
-        assert inbox.receive(original) == answer
+RETRIES = [("order", "order-1"), ("order", "Retry"), ("ord", "Retry"), ("deadline", "deadline-retry-0")]
+OTHERS = [("order", name) for name in ("order.DLT", "order-retry-dlq", "order-dead-letter", "order.errors", "a")]
+
+
+def test_only_a_retry_counts_for_its_original(inbox):
+    for offset, (name, topic) in enumerate(RETRIES + OTHERS):
+        original = Record(offset, inbox.now, b"%d" % (offset // 3), source=topic.encode(), topic=name)
+        assert inbox.receive(replace(original, topic=topic, origin=original.place)) == NEW
+        assert inbox.receive(original) == (REPEAT if (name, topic) in RETRIES else NEW), topic
+
+
+@pytest.mark.parametrize(("identifier", "if_left_out"), [(b"a", NEW), (None, UNKNOWN)])
+def test_a_released_consumer_may_have_applied_a_record_from_a_retry_topic(released, identifier, if_left_out):
+    inbox, retried = released, Record(0, released.now, identifier)
+    inbox.receive_released(Record(2, inbox.now, b"c"))
+    inbox.receive_released(replace(retried, topic="order-retry"))
+    inbox.upgrade()
+    assert inbox.receive(retried) == UNKNOWN
+    assert inbox.receive(Record(1, inbox.now, identifier and b"b")) == if_left_out
+
+
+def test_partitions_that_load_what_a_released_consumer_left_out_do_not_wait_for_each_other(released):
+    inbox = released
+    for partition in (0, 1):
+        inbox.receive_released(Record(9, inbox.now, b"%d" % partition, partition=partition))
+    inbox.upgrade()
+    for partition in (0, 1):
+        inbox.receive(Record(10, inbox.now, partition=partition))
+    records = [Record(0, inbox.now, b"left out of %d" % partition, partition=partition) for partition in (0, 1)]
+    with ThreadPoolExecutor() as pool:
+        assert inbox.receive(records[0], on=(first := begin(inbox))) == NEW
+        second = pool.submit(inbox.receive, records[1], on=begin(inbox))
+        wait_until(lambda: second.done() or inbox.is_waiting(), "the second handler has its answer, or waits")
+        has_waited = not second.done()
+        inbox.run("COMMIT", on=first)
+    assert (second.result(), has_waited) == (NEW, False)
+
+
+def test_a_settlement_leaves_a_parked_record_to_its_retry(inbox):
+    parked, skipped = Record(1, inbox.now, b"a"), Record(2, inbox.now, b"b")
+    inbox.call("inbox_advance", "shipping", "order", 0, 0, 1, None)
+    inbox.call("inbox_park", "shipping", *parked.place, parked.id, None, b"", b"no stock")
+    inbox.receive_released(Record(3, inbox.now, b"c"))
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    assert inbox.receive(parked) == UNKNOWN
+    inbox.run("UPDATE concordat_inbox_legacy SET processed_from = 0, settled_ms = %s", inbox.now)
+    assert [inbox.receive(record) for record in (parked, skipped, parked)] == [NEW, REPEAT, REPEAT]
+
+
+def test_maintenance_under_a_wrong_clock_loses_no_offset(inbox):
+    today, records = inbox.now, [Record(n, inbox.now, b"%d" % n) for n in (0, 1)]
+    for record in records:
+        inbox.set_clock(today)
+        inbox.receive(record)
+        inbox.set_clock(today + 20 * DAY)
+        inbox.maintain()
+    assert [inbox.receive(record) for record in records] == [REPEAT, REPEAT]
 
 
 def test_a_parked_record_stays_until_it_is_read_again_and_keeps_its_id_alive(inbox):

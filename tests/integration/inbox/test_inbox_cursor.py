@@ -1,7 +1,7 @@
 """A consumer's checkpoints, through restores, rewinds and lost commits of offsets."""
 
 import pytest
-from inbox_databases import ERRORS
+from inbox_databases import ERRORS, OnPostgres
 from run_seed import generator
 
 PARTITION = ("shipping", "order", 0)
@@ -63,3 +63,16 @@ def test_a_consumer_follows_an_offset_that_another_program_has_set(inbox, metada
     assert resume(inbox, 10, checkpoint) == ("same", 10, checkpoint)
     assert resume(inbox, 50, metadata)[:2] == ("skipped", 50)
     assert resume(inbox, 3, checkpoint)[:2] == ("same", 3)
+
+
+def test_a_consumer_does_not_wait_long_for_a_frozen_one(inbox):
+    frozen = inbox.connect()
+    inbox.run("BEGIN", on=frozen)
+    inbox.call("inbox_advance", *PARTITION, 0, 0, None, on=frozen)
+    limit = "SHOW lock_timeout" if isinstance(inbox, OnPostgres) else "SELECT @@innodb_lock_wait_timeout"
+    before = inbox.run(limit)
+    with pytest.raises(ERRORS, match="another session holds"):
+        resume(inbox, 0, None)
+    inbox.run("ROLLBACK", on=frozen)
+    assert resume(inbox, 0, None)[:2] == ("same", 0)
+    assert inbox.run(limit) == before

@@ -2110,6 +2110,13 @@ BEGIN
 END;
 -- statement-breakpoint
 
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_is_retry_19(the_topic varbinary(249), original varbinary(249), OUT is_retry boolean) SQL SECURITY INVOKER
+BEGIN
+    DECLARE added varchar(249) CHARSET latin1 DEFAULT REPLACE(the_topic, original, '');
+    SET is_retry = (CONVERT(the_topic USING latin1) REGEXP 'retry' OR added REGEXP '^[._-][0-9]+$') AND added NOT REGEXP 'dl[tq]|dead';
+END;
+-- statement-breakpoint
+
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_read_legacy_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int, the_offset bigint, the_ms bigint,
                                              OUT legacy_next bigint, OUT legacy_ms bigint, OUT legacy_day date, OUT settled_from bigint,
                                              OUT position_next bigint, OUT position_ms bigint, OUT position_kept date, OUT below bigint)
@@ -2156,11 +2163,12 @@ END;
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_had_19(the_consumer varbinary(200), the_identity binary(16), first_day date, last_day date, except_day date,
                                      OUT is_there boolean) SQL SECURITY INVOKER
 BEGIN
+    DECLARE CONTINUE HANDLER FOR 1062 SET is_there = TRUE;
     SET is_there = FALSE;
     WHILE last_day >= first_day AND NOT is_there DO
         IF NOT last_day <=> except_day THEN
-            SELECT COUNT(*) INTO is_there FROM concordat_inbox WHERE day = last_day AND consumer = the_consumer AND identity = the_identity
-              LOCK IN SHARE MODE;
+            INSERT INTO concordat_inbox SET day = last_day, consumer = the_consumer, identity = the_identity, message_id = '';
+            DELETE FROM concordat_inbox WHERE day = last_day AND consumer = the_consumer AND identity = the_identity AND NOT is_there;
         END IF;
         SET last_day = last_day - INTERVAL 1 DAY;
     END WHILE;
@@ -2206,6 +2214,20 @@ BEGIN
             known_first = SUBSTRING_INDEX(SUBSTRING_INDEX(the_checkpoint, ':', 6), ':', -1),
             known_next = SUBSTRING_INDEX(the_checkpoint, ':', -1);
     END IF;
+END;
+-- statement-breakpoint
+
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_lock_cursor_19(the_consumer varbinary(200), the_topic varbinary(249), the_part int) SQL SECURITY INVOKER
+BEGIN
+    DECLARE waits int DEFAULT @@innodb_lock_wait_timeout;
+    DECLARE EXIT HANDLER FOR 1205 BEGIN
+        SET innodb_lock_wait_timeout = waits;
+        RESIGNAL SET MESSAGE_TEXT = 'another session holds this partition of the inbox: if its consumer has frozen, find it in innodb_trx and KILL it';
+    END;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN SET innodb_lock_wait_timeout = waits; RESIGNAL; END;
+    SET innodb_lock_wait_timeout = 2;
+    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    SET innodb_lock_wait_timeout = waits;
 END;
 -- statement-breakpoint
 
@@ -2256,10 +2278,32 @@ BEGIN
 END;
 -- statement-breakpoint
 
+CREATE PROCEDURE IF NOT EXISTS concordat_inbox_may_have_retried_19(the_consumer varbinary(200), the_topic varbinary(249), the_id mediumblob, the_source mediumblob,
+                                                  first_day date, OUT may_have boolean) SQL SECURITY INVOKER
+BEGIN
+    DECLARE other varbinary(249);
+    DECLARE the_identity binary(16);
+    -- Only names that begin with the topic's. Handlers would deadlock if they also locked the positions before their own.
+    DECLARE topics CURSOR FOR SELECT DISTINCT topic FROM concordat_inbox_position FORCE INDEX (PRIMARY)
+                               WHERE consumer = the_consumer AND topic > the_topic AND topic < CONCAT(the_topic, x'ff') LOCK IN SHARE MODE;
+    DECLARE EXIT HANDLER FOR NOT FOUND BEGIN END;
+    SET may_have = FALSE;
+    OPEN topics;
+    WHILE NOT may_have DO
+        FETCH topics INTO other;
+        CALL concordat_inbox_is_retry_19(other, the_topic, may_have);
+        IF may_have AND LENGTH(the_id) > 0 THEN
+            CALL concordat_inbox_identity_19(other, 0, 0, 0, the_id, the_source, the_identity);
+            CALL concordat_inbox_had_19(the_consumer, the_identity, first_day, UTC_DATE(), NULL, may_have);
+        END IF;
+    END WHILE;
+END;
+-- statement-breakpoint
+
 CREATE PROCEDURE IF NOT EXISTS concordat_inbox_maintain_19(keep_days int) SQL SECURITY INVOKER
 BEGIN
     DECLARE first_kept date DEFAULT UTC_DATE() - INTERVAL GREATEST(COALESCE(keep_days, 8), 1) DAY;
-    DECLARE the_day date;
+    DECLARE the_day, free_day date;
     DECLARE the_consumer, the_topic varbinary(249);
     DECLARE the_part, low, expired, forgotten bigint DEFAULT 0;
     CALL concordat_inbox_forget_days_19(first_kept, forgotten);
@@ -2275,16 +2319,19 @@ BEGIN
             START TRANSACTION;
             SELECT day, consumer, topic, part, record_offset - CAST(record_offset & 2047 AS SIGNED) INTO the_day, the_consumer, the_topic, the_part, low
               FROM concordat_inbox_id WHERE day < first_kept ORDER BY day, consumer, topic, part, record_offset LIMIT 1;
+            -- The block has bits of this day already after an interrupted call, or after a call under a wrong clock.
+            SELECT IF(MAX(day = the_day), MIN(day) - INTERVAL 1 DAY, the_day) INTO free_day FROM concordat_inbox_offsets
+             WHERE consumer = the_consumer AND topic = the_topic AND part = the_part AND block = low >> 11;
             INSERT INTO concordat_inbox_offsets (consumer, topic, part, block, day, oldest_ms, newest_ms, is_mixed, bits)
             SELECT * FROM (
-                SELECT the_consumer, the_topic, the_part, low >> 11, the_day, MIN(oldest), MAX(newest), MAX(mixed),
+                SELECT the_consumer, the_topic, the_part, low >> 11, free_day, MIN(oldest), MAX(newest), MAX(mixed),
                        GROUP_CONCAT(' ', word, ':', LPAD(HEX(ones), 16, '0') SEPARATOR '') AS words
                   FROM (SELECT (record_offset >> 6) & 31 AS word, BIT_OR(1 << (record_offset & 63)) AS ones, MIN(time_ms) AS oldest,
                                MAX(time_ms) AS newest, COUNT(DISTINCT record_offset) < COUNT(DISTINCT record_offset, time_ms) AS mixed
                           FROM concordat_inbox_id WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
                            AND record_offset BETWEEN low AND low + 2047 GROUP BY word) w) b
              WHERE words IS NOT NULL
-                ON DUPLICATE KEY UPDATE day = the_day; -- an interrupted call has stored these bits
+                ON DUPLICATE KEY UPDATE day = free_day; -- a concurrent call has stored these bits
             COMMIT AND CHAIN NO RELEASE; -- so that no consumer waits for the bits while the deletion waits for a consumer
             DELETE FROM concordat_inbox_id WHERE day = the_day AND consumer = the_consumer AND topic = the_topic AND part = the_part
                AND record_offset BETWEEN low AND low + 2047;
@@ -2315,7 +2362,7 @@ resume: BEGIN
         SELECT CONVERT(CONCAT(why, ' ', the_start, ' ', the_checkpoint) USING ascii) AS answer;
         LEAVE resume;
     END IF;
-    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    CALL concordat_inbox_lock_cursor_19(the_consumer, the_topic, the_part);
     SELECT run, next_offset, retry_from INTO stored_run, stored_next, retry
       FROM concordat_inbox_cursor WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
     IF the_offset IS NULL THEN
@@ -2344,7 +2391,7 @@ CREATE PROCEDURE IF NOT EXISTS concordat_inbox_advance_19(the_consumer varbinary
 BEGIN
     DECLARE known_run, known_next, unused, stored_run, stored_next, below bigint;
     CALL concordat_inbox_read_checkpoint_19(the_consumer, the_checkpoint, known_run, unused, unused, unused, known_next);
-    INSERT INTO concordat_inbox_cursor SET consumer = the_consumer, topic = the_topic, part = the_part ON DUPLICATE KEY UPDATE part = part;
+    CALL concordat_inbox_lock_cursor_19(the_consumer, the_topic, the_part);
     SELECT run, next_offset, parked_below INTO stored_run, stored_next, below
       FROM concordat_inbox_cursor WHERE consumer = the_consumer AND topic = the_topic AND part = the_part FOR UPDATE;
     IF stored_run < known_run OR stored_next < known_next THEN
@@ -2370,14 +2417,12 @@ receive: BEGIN
     DECLARE the_identity, old_identity binary(16);
     DECLARE legacy_next, legacy_ms, position_next, position_ms, settled_from, below bigint;
     DECLARE legacy_day, position_kept date;
-    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row, is_retry, was_discarded boolean DEFAULT FALSE;
+    DECLARE is_lossy, is_old, is_legacy, is_seen, has_old_row, is_doubtful, is_retry, was_discarded boolean DEFAULT FALSE;
     DECLARE the_bit int DEFAULT 0;
     CALL concordat_inbox_identity_19(the_topic, the_part, the_offset, the_ms, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source), old_identity);
     SET the_identity = old_identity;
-    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
     IF origin_topic <> the_topic THEN
-        SET is_retry = CONVERT(the_topic USING latin1) NOT REGEXP '[._-]dl[tq]$'
-                       AND (LOCATE(origin_topic, the_topic) = 1 OR CONVERT(the_topic USING latin1) REGEXP 'retry');
+        CALL concordat_inbox_is_retry_19(the_topic, origin_topic, is_retry);
         SET origin_topic = IF(is_retry, origin_topic, NULL);
     END IF;
     IF COALESCE(origin_topic, legacy_id, legacy_source) IS NOT NULL AND LENGTH(the_id) > 0 THEN
@@ -2402,9 +2447,18 @@ receive: BEGIN
     -- If another record had this offset and this one is older than the position, the topic can be a copy with other offsets.
     IF the_bit = 2 OR the_bit < 3 AND is_legacy OR the_bit = 1 AND COALESCE(the_offset < position_next AND the_ms <= position_ms, TRUE) THEN
         CALL concordat_inbox_had_19(the_consumer, old_identity, written, written, NULL, has_old_row);
-        IF IF(has_old_row, is_lossy, the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept)) THEN
+        SET is_doubtful = IF(has_old_row, is_lossy, the_bit = 2 OR written > DATE '1970-01-01' AND (written < first_kept OR written < position_kept));
+        IF is_legacy AND NOT has_old_row AND is_doubtful IS NOT TRUE THEN
+            CALL concordat_inbox_may_have_retried_19(the_consumer, the_topic, COALESCE(legacy_id, the_id), COALESCE(legacy_source, the_source),
+                                                  GREATEST(written, first_kept), is_doubtful);
+        END IF;
+        IF is_doubtful THEN
             IF settled_from IS NOT NULL THEN
                 SET the_bit = IF(the_offset >= settled_from, 3, 0);
+                IF the_offset < below THEN -- a settlement does not cover a parked record
+                    SELECT IF(COUNT(*), 0, the_bit) INTO the_bit FROM concordat_inbox_parked WHERE consumer = the_consumer AND topic = the_topic
+                       AND part = the_part AND record_offset = the_offset AND time_ms = the_ms AND NOT is_discarded FOR UPDATE;
+                END IF;
             ELSEIF NOT EXISTS (SELECT 1 FROM concordat_inbox_id WHERE identity = the_identity AND consumer = the_consumer LOCK IN SHARE MODE) THEN
                 SELECT 2 AS verdict;
                 LEAVE receive;

@@ -2666,8 +2666,7 @@ BEGIN
     ELSE
         legacy := concordat_inbox_read_legacy($1, $2, $3, is_mover);
     END IF;
-    -- Only a retry has the effect of its original. A dead letter has another, and other topics may just carry the headers on.
-    IF origin_topic <> $2 AND ($2 ~* '[._-]dl[tq]$' OR NOT starts_with($2, origin_topic) AND $2 !~* 'retry') THEN
+    IF origin_topic <> $2 AND NOT concordat_inbox_is_retry($2, origin_topic) THEN
         origin_topic := NULL;
     END IF;
     IF num_nulls(origin_topic, origin_partition, origin_offset, origin_ms) = 0 THEN
@@ -2685,7 +2684,7 @@ BEGIN
                       ELSE DATE '9999-01-01' END; -- without a time stamp, an offset proves nothing
     -- No id expires within a day of its time stamp.
     IF entry.time_ms < date_part('epoch', now()) * 1000 - 3600000 OR $4 < legacy.next_offset OR entry.identity <> old_row.identity THEN
-        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep);
+        verdict := concordat_inbox_recall(entry, old_row, is_lossy, legacy, $4, $5, keep, coalesce(legacy_id, id), coalesce(legacy_source, source));
     END IF;
     IF verdict = 'unknown' THEN
         RETURN 2;
@@ -2731,6 +2730,11 @@ LANGUAGE sql STABLE AS $$
     SELECT hashtextextended(format('concordat inbox %s %s %s', $3, $2, $1), 0)
 $$;
 
+CREATE OR REPLACE FUNCTION concordat_inbox_is_retry(topic text, original text) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT (topic ~* 'retry' OR replace(topic, original, '') ~ '^[._-][0-9]+$') AND replace(topic, original, '') !~* 'dl[tq]|dead'
+$$;
+
 CREATE OR REPLACE FUNCTION concordat_inbox_identity(topic text, partition integer, record_offset bigint, time_ms bigint, id bytea, source bytea) RETURNS uuid
 LANGUAGE plpgsql STABLE AS $$
 BEGIN
@@ -2762,7 +2766,7 @@ BEGIN
     RETURN false;
 END $$;
 
-CREATE OR REPLACE FUNCTION concordat_inbox_recall(entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy, the_offset bigint, the_ms bigint, keep_days integer) RETURNS text
+CREATE OR REPLACE FUNCTION concordat_inbox_recall(entry concordat_inbox_id, old_row concordat_inbox, is_lossy boolean, legacy concordat_inbox_legacy, the_offset bigint, the_ms bigint, keep_days integer, old_id bytea, old_source bytea) RETURNS text
 LANGUAGE plpgsql STABLE AS $$ -- STABLE gives all statements one snapshot, so maintenance cannot move an id between them
 DECLARE
     is_legacy boolean := the_offset < legacy.next_offset AND the_ms <= legacy.until_ms;
@@ -2787,7 +2791,8 @@ BEGIN
         IF NOT is_lossy THEN
             RETURN 'processed';
         END IF;
-    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days) THEN
+    ELSIF bit.may_be_ours IS NOT TRUE AND NOT concordat_inbox_lost_day(old_row.day, keep_days)
+          AND NOT (is_legacy AND concordat_inbox_may_have_retried(legacy, old_id, old_source, keep_days)) THEN
         RETURN NULL;
     END IF;
     -- Another record had this offset. If this one is older than the position, the topic can be a copy with other offsets.
@@ -2797,6 +2802,9 @@ BEGIN
         RETURN NULL;
     END IF;
     RETURN CASE WHEN legacy.processed_from IS NULL OR the_ms > legacy.settled_ms THEN 'unknown'
+                WHEN EXISTS (SELECT FROM concordat_inbox_parked p WHERE NOT p.is_discarded -- a settlement does not cover it
+                                AND (p.consumer, p.topic, p.partition, p.record_offset, p.time_ms)
+                                  = (legacy.consumer, legacy.topic, legacy.partition, the_offset, the_ms)) THEN NULL
                 WHEN the_offset >= legacy.processed_from THEN 'expired' END;
 END $$;
 
@@ -2946,13 +2954,26 @@ LANGUAGE plpgsql AS $$
 DECLARE
     stored concordat_inbox_cursor;
 BEGIN
-    PERFORM pg_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3));
+    IF NOT pg_try_advisory_xact_lock(concordat_inbox_lock_key($1, $2, $3)) THEN
+        PERFORM concordat_inbox_wait_for_lock(concordat_inbox_lock_key($1, $2, $3));
+    END IF;
     SELECT * INTO stored FROM concordat_inbox_cursor WHERE (consumer, topic, partition) = ($1, $2, $3) FOR UPDATE;
     IF NOT FOUND THEN
         INSERT INTO concordat_inbox_cursor AS c VALUES ($1, $2, $3)
         ON CONFLICT (consumer, topic, partition) DO UPDATE SET run = c.run RETURNING * INTO STRICT stored;
     END IF;
     RETURN stored;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_inbox_wait_for_lock(lock_key bigint) RETURNS void
+LANGUAGE plpgsql SET lock_timeout = '2s' AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock(lock_key);
+EXCEPTION WHEN lock_not_available THEN
+    RAISE lock_not_available USING MESSAGE = format(
+        'another session holds this partition of the inbox: if its consumer has frozen or vanished, run SELECT pg_terminate_backend(%s)',
+        (SELECT min(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted AND (classid::bigint << 32 | objid::bigint) = lock_key
+            AND database = (SELECT oid FROM pg_database WHERE datname = current_database())));
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_inbox_move_cursor(stored concordat_inbox_cursor, is_new_run boolean, start bigint, reached bigint) RETURNS text
@@ -3126,6 +3147,23 @@ BEGIN
                       AND i.message_id IN (old_row.message_id, 'identity:' || old_row.identity::text) AND i.identity = old_row.identity);
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_inbox_may_have_retried(legacy concordat_inbox_legacy, id bytea, source bytea, keep_days integer) RETURNS boolean
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    today date := (now() AT TIME ZONE 'UTC')::date;
+    retry text;
+BEGIN
+    FOR retry IN SELECT DISTINCT p.topic FROM concordat_inbox_position p
+                  WHERE p.consumer = legacy.consumer AND p.topic <> legacy.topic AND concordat_inbox_is_retry(p.topic, legacy.topic)
+    LOOP
+        IF coalesce(id, '') = '' OR concordat_inbox_had_on_other_day(
+                concordat_inbox_legacy_row(legacy.consumer, retry, 0, 0, 0, id, source, NULL), today - keep_days, today) THEN
+            RETURN true;
+        END IF;
+    END LOOP;
+    RETURN false;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_inbox_lost_day(day date, keep_days integer) RETURNS boolean
 LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -3143,7 +3181,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_next_context concordat_receive concordat_stored_use concordat_use_of concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_next_context concordat_receive concordat_stored_use concordat_use_of concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;
