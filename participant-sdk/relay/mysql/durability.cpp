@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <initializer_list>
 #include <utility>
 
 namespace concordat::relay {
@@ -13,28 +14,46 @@ namespace {
 constexpr std::chrono::seconds replication_check_interval{1};
 
 // MariaDB and MySQL's older plug-in say "master".
-std::string show_semi_sync(std::string_view list, std::string_view name) {
-    return fmt::format("SHOW GLOBAL {0} WHERE Variable_name IN ('rpl_semi_sync_master_{1}', "
-                       "'rpl_semi_sync_source_{1}')",
-                       list, name);
+constexpr std::size_t prefix_length = std::string_view("rpl_semi_sync_master_").size();
+
+std::string show_semi_sync(std::string_view list, std::initializer_list<std::string_view> names) {
+    std::string all;
+    for (const std::string_view name : names) {
+        all += fmt::format("{0}'rpl_semi_sync_master_{1}', 'rpl_semi_sync_source_{1}'",
+                           all.empty() ? "" : ", ", name);
+    }
+    return fmt::format("SHOW GLOBAL {} WHERE Variable_name IN ({})", list, all);
 }
 
-bool has_setting(const MysqlResult& result, std::string_view value) {
-    return std::ranges::any_of(result.rows, [&](const Cells& row) { return row[1] == value; });
+std::string value_of(const MysqlResult& shown, std::string_view name) {
+    const auto row = std::ranges::find_if(shown.rows, [&](const Cells& cells) {
+        return cells[0].value_or("").substr(prefix_length) == name;
+    });
+    return row == shown.rows.end() ? "" : (*row)[1].value_or("");
+}
+
+DatabaseError not_acknowledged() {
+    return {.detail = "events wait, because no semi-synchronous replica acknowledges them"};
 }
 
 } // namespace
 
 OrError<> Durability::check_replication(MysqlConnection& connection) {
-    const auto shown = connection.run({show_semi_sync("VARIABLES", "enabled"),
-                                       show_semi_sync("VARIABLES", "wait_point"),
-                                       show_semi_sync("STATUS", "status")});
+    const auto shown =
+        connection.run({show_semi_sync("VARIABLES", {"enabled", "wait_point", "wait_no_slave"}),
+                        show_semi_sync("STATUS", {"status", "clients", "no_tx"})});
     if (!shown) {
         return std::unexpected(shown.error());
     }
-    is_semi_synchronous_ = connection.has_binary_log() && has_setting(shown->at(0), "ON");
-    shows_commits_early_ = !has_setting(shown->at(1), "AFTER_SYNC");
-    const bool waits = is_semi_synchronous_ && has_setting(shown->at(2), "ON");
+    const MysqlResult& settings = shown->at(0);
+    const MysqlResult& status = shown->at(1);
+    is_semi_synchronous_ = connection.has_binary_log() && value_of(settings, "enabled") == "ON";
+    shows_commits_early_ = value_of(settings, "wait_point") != "AFTER_SYNC";
+    unacknowledged_commits_ = integer(value_of(status, "no_tx"));
+    // MariaDB's status stays ON in this case.
+    const bool skips_waiting =
+        value_of(settings, "wait_no_slave") == "OFF" && value_of(status, "clients") == "0";
+    const bool waits = is_semi_synchronous_ && value_of(status, "status") == "ON" && !skips_waiting;
     if (requires_replica_ && !waits) {
         return std::unexpected(DatabaseError{
             .detail = "events wait, because the server commits without a semi-synchronous replica: "
@@ -61,24 +80,36 @@ OrError<> Durability::await(MysqlConnection& connection, std::int16_t own_bucket
     if (connection.has_binary_log() && !awaits_replica && !requires_replica_) {
         return {};
     }
+    // A commit also succeeds when the server gives its replica up, or after KILL QUERY. The server
+    // counts such commits for all sessions together, so the first rise may have another cause.
+    for (int attempt = 0; attempt < 2; ++attempt) {
+        const std::int64_t before = unacknowledged_commits_;
+        auto done = write(connection, own_bucket);
+        if (done && is_semi_synchronous_) {
+            done = check_replication(connection);
+        }
+        if (!done || !is_semi_synchronous_ || has_lost_replica_ ||
+            unacknowledged_commits_ == before) {
+            has_written_ = done.has_value();
+            return done;
+        }
+    }
+    return std::unexpected(not_acknowledged());
+}
+
+OrError<> Durability::write(MysqlConnection& connection, std::int16_t own_bucket) const {
     const auto written = connection.run({fmt::format(
         "UPDATE concordat_outbox_lease SET expires_at = expires_at + INTERVAL 1 MICROSECOND "
         "WHERE bucket = {}",
         own_bucket)});
     if (is_semi_synchronous_ && connection.has_timed_out()) {
-        return std::unexpected(DatabaseError{
-            .detail = "events wait, because no semi-synchronous replica acknowledges them"});
+        return std::unexpected(not_acknowledged());
     }
-    if (!written) {
-        return std::unexpected(written.error());
-    }
-    if (written->front().affected_rows == 0) {
+    if (written && written->front().affected_rows == 0) {
         return std::unexpected(
             DatabaseError{.detail = "rows of concordat_outbox_lease are missing"});
     }
-    has_written_ = true;
-    // The commit also ends when the server gives its replica up.
-    return requires_replica_ ? check_replication(connection) : OrError<>();
+    return without_value(written);
 }
 
 } // namespace concordat::relay

@@ -24,12 +24,14 @@ public:
 
 private:
     [[nodiscard]] OrError<> check_replication(MysqlConnection& connection);
+    [[nodiscard]] OrError<> write(MysqlConnection& connection, std::int16_t own_bucket) const;
 
     bool requires_replica_;
     bool is_semi_synchronous_ = false;
     bool shows_commits_early_ = false;
     bool has_lost_replica_ = false;
     bool has_written_ = false;
+    std::int64_t unacknowledged_commits_ = 0; // of the whole server, at the last check
     std::chrono::steady_clock::time_point next_check_{};
 };
 

@@ -93,6 +93,46 @@ def test_a_server_that_gives_its_replica_up(pair, kafka, tmp_path):
         strict.wait_deleted(1)
 
 
+def test_a_killed_wait_is_no_acknowledgement(pairs, kafka, tmp_path, pool):
+    """MariaDB reports such a commit as a success."""
+    pair = pairs("mariadb")
+    outbox = Outbox(pair.primary, kafka, tmp_path)
+    topic = outbox.topic()
+    outbox.publish((topic, "a", "0"))
+    waits = "information_schema.processlist WHERE state LIKE '%semi-sync ACK%' AND info LIKE '%1 MICROSECOND%'"
+
+    def kill_wait():
+        for (session,) in outbox.execute(f"SELECT id FROM {waits}"):
+            outbox.execute(f"KILL QUERY {session}")
+        return "replica acknowledges" in relay.log() or relay.metric("published_total") > 1
+
+    with outbox.relay(lease__duration="1h", database__require_replica="true") as relay:
+        outbox.wait_until_left(0, relay)
+        outbox.execute("CREATE TABLE acknowledged (a int)")
+        with pair.cut_off():
+            pool.submit(outbox.publish, (topic, "a", "1"))
+            wait_until(kill_wait, relay.log)
+            assert relay.metric("published_total") == 1
+        outbox.wait_until_left(0, relay)
+
+
+def test_a_server_that_does_not_wait_for_an_absent_replica(pairs, kafka, tmp_path):
+    """MariaDB's status stays ON."""
+    pair = pairs("mariadb")
+    outbox = Outbox(pair.primary, kafka, tmp_path)
+    topic = outbox.topic()
+    with contextlib.ExitStack() as later:
+        later.callback(pair.set, wait_no_slave=1)
+        pair.set(wait_no_slave=0)
+        with pair.cut_off():
+            wait_until(lambda: outbox.execute("SHOW STATUS LIKE 'Rpl_semi_sync_master_clients'")[0][1] == "0", "a cut")
+            outbox.publish((topic, "a", "0"))
+            relay = later.enter_context(outbox.relay(database__require_replica="true"))
+            wait_until(lambda: "without a semi-synchronous replica" in relay.log() or not outbox.count(), relay.log)
+            assert relay.metric("published_total") == 0
+        outbox.wait_until_left(0, relay)
+
+
 @pytest.mark.parametrize("library", ["procedures", "cpp"])
 @pytest.mark.parametrize("operation", ["prepare", "commit-one-phase"])
 def test_a_repeated_call_waits_for_the_replica(pair, library, operation, tmp_path, pool):
