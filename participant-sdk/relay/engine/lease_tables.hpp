@@ -51,7 +51,7 @@ public:
     [[nodiscard]] virtual OrError<Leases> take(std::size_t count,
                                                std::chrono::milliseconds duration) = 0;
     [[nodiscard]] virtual OrError<> release(const Leases& held) = 0;
-    // Removes the heartbeat.
+    // Removes the heartbeat, unless leases of another process depend on it.
     [[nodiscard]] virtual OrError<> leave() = 0;
 };
 

@@ -20,7 +20,7 @@ inline constexpr std::string_view outbox = "concordat_outbox o FORCE INDEX (PRIM
 // When the lease `l` ends: see leases.hpp.
 inline constexpr std::string_view lease_end =
     "IF(l.flushes = -l.epoch, LEAST(l.expires_at, COALESCE((SELECT r.expires_at FROM "
-    "concordat_outbox_relay r WHERE r.instance = l.owner), TIMESTAMP '2000-01-01 00:00:00')), "
+    "concordat_outbox_relay r WHERE r.instance = l.owner), l.expires_at)), "
     "l.expires_at)";
 
 // A literal for any bytes.

@@ -21,6 +21,13 @@ std::string from_now(std::chrono::microseconds duration) {
     return fmt::format("UTC_TIMESTAMP(6) + INTERVAL {} MICROSECOND", duration.count());
 }
 
+// Keeps the heartbeats of owners, whose leases would otherwise last until their distant end.
+std::string remove_heartbeats(std::string_view condition) {
+    return fmt::format("DELETE FROM concordat_outbox_relay WHERE {} AND instance NOT IN (SELECT "
+                       "owner FROM concordat_outbox_lease WHERE owner IS NOT NULL)",
+                       condition);
+}
+
 // There is no UPDATE … RETURNING, so a SELECT follows in the same round trip.
 class MysqlLeases final : public LeaseTables {
 public:
@@ -126,9 +133,11 @@ public:
              sql::still_held(instance_, held)}));
     }
 
+    // A successor with the same name may use the row already.
     OrError<> leave() override {
         return without_value(connection_.run(
-            {"DELETE FROM concordat_outbox_relay WHERE instance = " + sql::bytes(instance_)}));
+            {remove_heartbeats(fmt::format("instance = {} AND {} = {}", sql::bytes(instance_),
+                                           sql::microseconds("expires_at"), heartbeat_.now))}));
     }
 
 private:
@@ -150,8 +159,8 @@ OrError<std::unique_ptr<LeaseTables>> open_mysql_leases(const Options& options,
     if (!missing || !missing->empty()) {
         return std::unexpected(missing ? DatabaseError{.detail = *missing} : missing.error());
     }
-    const auto forgotten = connection->run({"DELETE FROM concordat_outbox_relay WHERE expires_at < "
-                                            "UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE"});
+    const auto forgotten =
+        connection->run({remove_heartbeats("expires_at < UTC_TIMESTAMP(6) - INTERVAL 1 MINUTE")});
     if (!forgotten) {
         return std::unexpected(forgotten.error());
     }

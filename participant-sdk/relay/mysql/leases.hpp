@@ -3,6 +3,8 @@
 // Every write goes into the binary log, so a renewal usually writes only the relay's heartbeat. Its
 // leases have a distant expires_at, and are tied to the heartbeat: they end when either expires.
 // `flushes = -epoch` marks a tied lease. A new column would need an ALTER, and a new table a grant.
+// A missing heartbeat ends no lease, because another process with the same name may have removed
+// it.
 //
 // Relays of 0.5.0 read only expires_at, so they never take a lease too early. Their own leases are
 // not tied, because taking one raises its epoch. While they hold any, all relays keep expires_at

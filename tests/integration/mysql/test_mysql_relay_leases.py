@@ -49,6 +49,27 @@ def test_leases_end_with_the_heartbeat_of_their_process(outbox, successor):
         assert outbox.execute("SELECT UTC_TIMESTAMP(6)")[0][0] > end
 
 
+def test_the_end_of_a_process_with_the_same_name_frees_no_lease(outbox):
+    heartbeats = "concordat_outbox_relay WHERE instance = 'one'"
+    with outbox.relay(lease__instance="one", lease__duration="1h") as relay:
+        wait_until(lambda: relay.metric("buckets_owned") == 64, relay.log)
+        outbox.execute(f"DELETE FROM {heartbeats}")  # as a relay of 0.5.0 leaves
+        with outbox.relay(lease__instance="two") as other:
+            other.told("lease_database")
+            assert outbox.count(f"{LEASES} WHERE owner = 'one'") == 64
+        with outbox.relay(lease__instance="one") as twin:
+            twin.told("lease_database")
+            assert twin.terminate() == 0
+        assert outbox.count(heartbeats) == 1
+
+
+def test_an_old_heartbeat_still_ends_its_leases(outbox):
+    outbox.execute(f"UPDATE {LEASES} SET owner = 'dead', epoch = 1, flushes = -1, expires_at = '2999-01-01'")
+    outbox.execute("INSERT INTO concordat_outbox_relay VALUES ('dead', '2001-01-01')")
+    with outbox.relay() as relay:
+        wait_until(lambda: relay.metric("buckets_owned") == 64, relay.log)
+
+
 def test_leases_beside_a_released_relay(outbox):
     with outbox.relay(lease__instance="new", **QUICK) as relay:
         wait_until(lambda: outbox.count(DISTANT) == 64, relay.log)
