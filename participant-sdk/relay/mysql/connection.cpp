@@ -41,31 +41,58 @@ std::int64_t integer(const std::optional<std::string>& cell) {
     return number;
 }
 
-OrError<MysqlConnection> MysqlConnection::open(const Options::Database& options, int patience) {
+void LeaseServer::set(std::string server) {
+    const std::lock_guard lock(mutex_);
+    server_ = std::move(server);
+}
+
+std::string LeaseServer::objection_to(const std::string& server) const {
+    const std::lock_guard lock(mutex_);
+    if (server_.empty() || server == server_) {
+        return {};
+    }
+    return fmt::format("this connection has reached {}, but the leases are on {}: only one server "
+                       "may take writes",
+                       server, server_);
+}
+
+std::expected<void, mysql::SqlError> MysqlConnection::identify(mysql::Session& session) {
+    const auto answers =
+        session.ask({{"SELECT VERSION() LIKE '%MariaDB%', @@log_bin, CONCAT('server ', "
+                      "@@server_id, ' at ', @@hostname, ':', @@port) LIMIT 1"}});
+    if (!answers) {
+        return std::unexpected(answers.error());
+    }
+    const Cells& facts = answers->front().rows.at(0);
+    is_mariadb_ = facts[0] == "1";
+    has_binary_log_ = facts[1] == "1";
+    server_ = facts[2].value_or("");
+    if (std::string why = leases_ != nullptr ? leases_->objection_to(server_) : ""; !why.empty()) {
+        return std::unexpected(mysql::SqlError{.message = std::move(why), .is_lost = true});
+    }
+    return {};
+}
+
+OrError<MysqlConnection> MysqlConnection::open(const Options::Database& options,
+                                               const LeaseServer* leases, int patience) {
     const auto timeout = std::chrono::ceil<std::chrono::seconds>(options.timeout);
+    MysqlConnection connection;
+    connection.leases_ = leases;
     // The server's own time-outs come first, because their errors name the cause.
     auto session =
         mysql::Session::open({.url = options.conninfo,
                               .password_file = options.password_file,
                               .connect_timeout = timeout,
                               .lock_timeout = timeout,
-                              .answer_timeout = timeout * patience + std::chrono::seconds(1)});
+                              .answer_timeout = timeout * patience + std::chrono::seconds(1)},
+                             [&](mysql::Session& one) { return connection.identify(one); });
     if (!session) {
         return failure_of(session.error());
     }
-    MysqlConnection connection;
     connection.session_ = std::move(*session);
     connection.timeout_ = timeout;
     connection.patience_ = patience;
-    const auto server =
-        connection.select("SELECT VERSION() LIKE '%MariaDB%', @@log_bin, CONCAT_WS(' ', "
-                          "@@server_id, @@hostname, @@port) LIMIT 1");
-    if (!server) {
-        return std::unexpected(server.error());
-    }
-    connection.settings_ = relay_settings(server->at(0)[0] == "1", timeout * patience);
-    connection.server_ = server->at(0)[2].value_or("");
-    connection.has_binary_log_ = server->at(0)[1] == "1";
+    connection.settings_ = relay_settings(connection.is_mariadb_, timeout * patience);
     if (const auto set = connection.run({connection.settings_}); !set) {
         return std::unexpected(set.error());
     }
@@ -84,7 +111,7 @@ void MysqlConnection::end_patience(const Options::Database& options) {
     }
     last_slow_ = now;
     // If the old connection still answers, the server has not restarted.
-    if (auto next = open(options); next && next->server_ == server_ && run({"DO 0"})) {
+    if (auto next = open(options, leases_); next && next->server_ == server_ && run({"DO 0"})) {
         *this = std::move(*next);
     }
 }
@@ -94,6 +121,9 @@ std::string MysqlConnection::limit_idle_time() const {
 }
 
 OrError<Results> MysqlConnection::run(std::vector<std::string> statements) {
+    if (std::string why = leases_ != nullptr ? leases_->objection_to(server_) : ""; !why.empty()) {
+        return std::unexpected(DatabaseError{.connection_lost = true, .detail = std::move(why)});
+    }
     mysql::Queries queries;
     for (std::string& statement : statements) {
         queries.push_back({std::move(statement)});

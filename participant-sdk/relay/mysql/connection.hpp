@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,11 +26,27 @@ using Results = std::vector<MysqlResult>; // one for each statement
 // 0 for NULL.
 [[nodiscard]] std::int64_t integer(const std::optional<std::string>& cell);
 
+// The server on which the relay has last opened its leases. Its other connections must reach the
+// same one: rows that are read from one server and deleted on another are published without end.
+//
+// Threading: any thread.
+class LeaseServer {
+public:
+    void set(std::string server);
+    // Why the relay must not use this server. Empty: it may.
+    [[nodiscard]] std::string objection_to(const std::string& server) const;
+
+private:
+    mutable std::mutex mutex_;
+    std::string server_; // empty until the leases are open
+};
+
 class MysqlConnection {
 public:
     // Refuses a read-only server. A statement may take `patience` times database.timeout.
+    // `leases` must outlive the connection, and is null for that of the leases.
     [[nodiscard]] static OrError<MysqlConnection> open(const Options::Database& options,
-                                                       int patience = 1);
+                                                       const LeaseServer* leases, int patience = 1);
 
     // The last round trip has used up its time.
     [[nodiscard]] bool has_timed_out() const noexcept { return has_timed_out_; }
@@ -50,6 +67,8 @@ public:
     // The server's error number for a statement that may fail; 0 if it succeeds.
     [[nodiscard]] OrError<unsigned> error_of(std::string statement);
 
+    // Tells the server from others.
+    [[nodiscard]] const std::string& server() const noexcept { return server_; }
     [[nodiscard]] bool was_closed() const { return session_->was_closed(); }
     [[nodiscard]] bool has_binary_log() const noexcept { return has_binary_log_; }
     [[nodiscard]] std::size_t largest_statement() const noexcept {
@@ -58,15 +77,18 @@ public:
 
 private:
     MysqlConnection() = default;
+    [[nodiscard]] std::expected<void, mysql::SqlError> identify(mysql::Session& session);
 
     std::unique_ptr<mysql::Session> session_;
     std::string settings_;
-    std::string server_; // tells it from other servers
+    std::string server_;
+    const LeaseServer* leases_ = nullptr;
     std::chrono::seconds timeout_{};
     int patience_ = 1;
     std::chrono::steady_clock::time_point last_slow_ = std::chrono::steady_clock::now();
     bool has_timed_out_ = false;
     bool has_binary_log_ = false;
+    bool is_mariadb_ = false;
 };
 
 } // namespace concordat::relay

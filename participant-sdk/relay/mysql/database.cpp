@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/wire/text_file.hpp"
 #include "participant-sdk/relay/mysql/admin.hpp"
+#include "participant-sdk/relay/mysql/connection.hpp"
 #include "participant-sdk/relay/mysql/leases.hpp"
 #include "participant-sdk/relay/mysql/source.hpp"
 
@@ -28,22 +29,23 @@ public:
 
     std::unique_ptr<OutboxSource> make_source(RowTable& rows, Telemetry& telemetry,
                                               std::function<void()> wake) const override {
-        return make_mysql_source(options_, instance_, rows, telemetry, wake);
+        return make_mysql_source(options_, instance_, lease_server_, rows, telemetry, wake);
     }
 
     OrError<std::unique_ptr<LeaseTables>> open_leases() const override {
-        return open_mysql_leases(options_, instance_);
+        return open_mysql_leases(options_, instance_, lease_server_);
     }
 
     OrError<std::unique_ptr<AdminTables>> open_admin() const override {
-        return transform(MysqlConnection::open(options_.database), [](MysqlConnection& connection) {
-            return make_mysql_admin(std::move(connection));
-        });
+        return transform(
+            MysqlConnection::open(options_.database, &lease_server_),
+            [](MysqlConnection& connection) { return make_mysql_admin(std::move(connection)); });
     }
 
 private:
     const Options& options_;
     const std::string instance_;
+    mutable LeaseServer lease_server_;
 };
 
 } // namespace

@@ -150,11 +150,12 @@ private:
 } // namespace
 
 OrError<std::unique_ptr<LeaseTables>> open_mysql_leases(const Options& options,
-                                                        std::string instance) {
-    auto connection = MysqlConnection::open(options.database);
+                                                        std::string instance, LeaseServer& server) {
+    auto connection = MysqlConnection::open(options.database, nullptr);
     if (!connection) {
         return std::unexpected(connection.error());
     }
+    server.set(connection->server());
     const auto missing = missing_for(*connection, Duty::publishing);
     if (!missing || !missing->empty()) {
         return std::unexpected(missing ? DatabaseError{.detail = *missing} : missing.error());

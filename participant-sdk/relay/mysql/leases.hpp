@@ -12,6 +12,7 @@
 #pragma once
 
 #include "participant-sdk/relay/engine/lease_tables.hpp"
+#include "participant-sdk/relay/mysql/connection.hpp"
 #include "participant-sdk/relay/options.hpp"
 
 #include <memory>
@@ -19,8 +20,8 @@
 
 namespace concordat::relay {
 
-// See Database::open_leases().
-[[nodiscard]] OrError<std::unique_ptr<LeaseTables>> open_mysql_leases(const Options& options,
-                                                                      std::string instance);
+// See Database::open_leases(). Sets `server` to the one that it reaches.
+[[nodiscard]] OrError<std::unique_ptr<LeaseTables>>
+open_mysql_leases(const Options& options, std::string instance, LeaseServer& server);
 
 } // namespace concordat::relay

@@ -65,10 +65,11 @@ std::string reason_and_detail(const Refusal& refusal) {
 
 class MysqlSource final : public OutboxSource {
 public:
-    MysqlSource(const Options& options, std::string instance, RowTable& rows, Telemetry& telemetry,
-                const std::function<void()>& wake)
+    MysqlSource(const Options& options, std::string instance, const LeaseServer& lease_server,
+                RowTable& rows, Telemetry& telemetry, const std::function<void()>& wake)
         : options_(options),
           instance_(std::move(instance)),
+          lease_server_(lease_server),
           workers_{Worker(wake), Worker(wake), Worker(wake)},
           reader_(options, rows, telemetry, at(Lane::reading)) {}
 
@@ -206,7 +207,8 @@ private:
     }
 
     OrError<> open(Lane lane) {
-        auto opened = MysqlConnection::open(options_.database, patience_[std::to_underlying(lane)]);
+        auto opened = MysqlConnection::open(options_.database, &lease_server_,
+                                            patience_[std::to_underlying(lane)]);
         if (opened) {
             at(lane).connection() = std::make_unique<MysqlConnection>(std::move(*opened));
         }
@@ -220,6 +222,7 @@ private:
 
     const Options& options_;
     const std::string instance_;
+    const LeaseServer& lease_server_;
     std::bitset<all_lanes.size()> connected_;
     std::array<int, all_lanes.size()> patience_{1, 1, 1};
     std::string trouble_; // of the present attempt to connect
@@ -232,9 +235,11 @@ private:
 } // namespace
 
 std::unique_ptr<OutboxSource> make_mysql_source(const Options& options, std::string instance,
-                                                RowTable& rows, Telemetry& telemetry,
+                                                const LeaseServer& lease_server, RowTable& rows,
+                                                Telemetry& telemetry,
                                                 const std::function<void()>& wake) {
-    return std::make_unique<MysqlSource>(options, std::move(instance), rows, telemetry, wake);
+    return std::make_unique<MysqlSource>(options, std::move(instance), lease_server, rows,
+                                         telemetry, wake);
 }
 
 } // namespace concordat::relay

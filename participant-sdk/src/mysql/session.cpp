@@ -14,6 +14,8 @@
 #include <array>
 #include <charconv>
 #include <cstdlib>
+#include <map>
+#include <mutex>
 #include <utility>
 
 namespace concordat::mysql {
@@ -127,6 +129,36 @@ bool is_plain_name(std::string_view name) {
            });
 }
 
+/// The position of the host that each URL has last led to. Without it, a former primary would cost
+/// each connection a time-out while it is frozen, and attract some when it returns writable.
+class LastHosts {
+public:
+    std::size_t of(const std::string& url) {
+        const std::lock_guard lock(mutex_);
+        const auto found = hosts_.find(url);
+        return found == hosts_.end() ? 0 : found->second;
+    }
+
+    void note(const std::string& url, std::size_t host) {
+        constexpr std::size_t most_urls = 1000;
+        const std::lock_guard lock(mutex_);
+        if (hosts_.size() >= most_urls && !hosts_.contains(url)) {
+            hosts_.clear();
+        }
+        hosts_[url] = host;
+    }
+
+private:
+    std::mutex mutex_;
+    std::map<std::string, std::size_t> hosts_;
+};
+
+// Threads may still connect when the program ends, so it is never destroyed.
+LastHosts& last_hosts() {
+    static LastHosts& only = *new LastHosts; // NOLINT(cppcoreguidelines-owning-memory)
+    return only;
+}
+
 } // namespace
 
 MysqlError public_error(const SqlError& error) {
@@ -154,19 +186,29 @@ std::uint64_t number_in(const std::optional<std::string>& cell) {
     return number;
 }
 
-std::expected<std::unique_ptr<Session>, SqlError> Session::open(const MysqlOptions& options) {
+std::expected<std::unique_ptr<Session>, SqlError> Session::open(const MysqlOptions& options,
+                                                                const HostCheck& check) {
     const auto addresses = parse_addresses(options.url);
     if (!addresses) {
         return std::unexpected(SqlError{0, addresses.error()});
     }
     SqlError failure;
-    for (const Address& address : *addresses) {
+    const std::size_t first = last_hosts().of(options.url);
+    for (std::size_t turn = 0; turn < addresses->size(); ++turn) {
+        const std::size_t host = turn == 0 ? first : turn - (turn <= first ? 1 : 0);
+        const Address& address = addresses->at(host);
         std::unique_ptr<Session> session(new Session());
         auto done = session->connect(options, address);
         if (done) {
             done = session->set_up();
         }
+        if (done && check) {
+            done = check(*session);
+        }
         if (done) {
+            if (host != first) {
+                last_hosts().note(options.url, host);
+            }
             return session;
         }
         if (addresses->size() == 1) {

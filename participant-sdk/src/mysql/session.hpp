@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <expected>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -73,10 +74,13 @@ struct Address;
 
 class Session {
 public:
-    /// Takes the URL's first host that is not read-only: a replica may not know the newest
-    /// branches.
+    /// A further condition for a host.
+    using HostCheck = std::function<std::expected<void, SqlError>(Session&)>;
+
+    /// Takes a host of the URL that is not read-only: a replica may not know the newest branches.
+    /// It tries the host that the process has last taken first, and then the others in their order.
     [[nodiscard]] static std::expected<std::unique_ptr<Session>, SqlError>
-    open(const MysqlOptions& options);
+    open(const MysqlOptions& options, const HostCheck& check = {});
     ~Session();
     Session(const Session&) = delete;
     Session& operator=(const Session&) = delete;

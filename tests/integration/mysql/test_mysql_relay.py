@@ -230,6 +230,37 @@ def test_a_url_may_list_several_hosts(outbox):
         relay.wait_deleted(1)
 
 
+def test_all_connections_stay_with_one_of_two_writable_servers_on_mysql(servers, kafka, tmp_path):
+    """The two servers are of different kinds, because the tests have those anyway."""
+    outbox, former = Outbox(servers("mariadb"), kafka, tmp_path), servers("mysql")
+    topic, url = outbox.topic(), new_user(outbox).replace("@", f"@127.0.0.1:{former.port},")
+    outbox.run_script(GRANTS.replace("TO relay", f"TO {outbox.name}"))
+    former.create_database(outbox.name)
+    former.apply_schema(outbox.name)
+    sessions = f"SELECT id FROM information_schema.processlist WHERE user = '{outbox.name}' AND db IS NOT NULL"
+
+    def five_sessions(other_than=()):
+        ids = [id for (id,) in outbox.execute(sessions) if id not in other_than]
+        return len(ids) == 5 and ids
+
+    with outbox.relay(url) as relay:
+        ended = wait_until(five_sessions, relay.log)
+        former.create_user(outbox.name, "ALL")
+        outbox.server.end_sessions(ended)
+        wait_until(lambda: five_sessions(ended), relay.log)  # new connections prefer the last host
+        outbox.publish((topic, "a", "0"))
+        outbox.wait_until_left(0, relay)
+        outbox.execute(f"ALTER USER {outbox.name} ACCOUNT LOCK")
+        with Session(outbox) as session:
+            session("LOCK TABLES concordat_outbox WRITE")
+            ((poll,),) = wait_until(lambda: session(f"{sessions} AND info LIKE 'SELECT MIN(id)%'"), relay.log)
+            outbox.server.end_sessions([poll])  # only the other server accepts a new connection
+        wait_for_reason(relay, "only one server may take writes")
+        outbox.execute(f"ALTER USER {outbox.name} ACCOUNT UNLOCK")
+        outbox.publish((topic, "a", "1"))
+        outbox.wait_until_left(0, relay)
+
+
 def test_open_transactions_are_counted(outbox):
     topic = outbox.topic()
     outbox.publish(("missing", "a", "held"))
