@@ -120,3 +120,9 @@ def test_consumer_that_may_not_make_partitions_says_so_when_they_are_missing(eff
             wait_until(lambda: "SELECT concordat_inbox_maintain()" in worker.log(), worker.log)
     finally:
         effects.execute("DROP OWNED BY reader; DROP ROLE reader")
+
+
+def test_a_mysql_url_may_list_several_hosts(outbox, tmp_path):
+    topic, hosts = outbox.topic(), [f"127.0.0.1:{port}" for port in free_ports(2)]
+    with Worker(tmp_path, outbox.kafka.bootstrap, f"mysql://shop@{','.join(hosts)}/shop", f"outbox.event.{topic}") as worker:
+        wait_until(lambda: all(f"{host}: " in worker.log() for host in hosts), worker.log)

@@ -240,7 +240,7 @@ private:
 
 std::expected<std::unique_ptr<Consumer>, Error>
 create_on_mysql(Options options, MysqlOptions database, MysqlHandler handler) {
-    if (const auto address = mysql::parse_address(database.url); !address) {
+    if (const auto address = mysql::parse_addresses(database.url); !address) {
         return std::unexpected(Error{.detail = address.error()});
     }
     if (!handler) {
