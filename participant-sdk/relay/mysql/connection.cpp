@@ -21,7 +21,8 @@ std::string relay_settings(bool is_mariadb, std::chrono::seconds timeout) {
            (is_mariadb
                 ? fmt::format("max_statement_time = {}, in_predicate_conversion_threshold = 0",
                               timeout.count())
-                : fmt::format("max_execution_time = {}, range_optimizer_max_mem_size = 0",
+                : fmt::format("max_execution_time = {}, range_optimizer_max_mem_size = 0, "
+                              "information_schema_stats_expiry = 0",
                               timeout.count() * 1000));
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <limits>
 #include <span>
@@ -19,6 +20,7 @@ constexpr std::int64_t ids_per_scan = 100'000;
 // The server reads a whole payload to tell its length, and a result may have 64 MiB.
 constexpr std::size_t rows_per_fetch = 250;
 constexpr std::size_t most_uncommitted = 1000;
+constexpr std::chrono::milliseconds slow_scans{250};
 
 namespace column {
 enum : std::uint8_t { id, bucket, event_id, created_at, topic, key, type, headers, payload, size };
@@ -30,6 +32,7 @@ struct Scan {
     std::int64_t after;
     std::int64_t upto;
     std::size_t limit;
+    bool is_slow;
 };
 
 std::vector<std::string> begin_reading(const MysqlConnection& connection,
@@ -40,14 +43,31 @@ std::vector<std::string> begin_reading(const MysqlConnection& connection,
             "START TRANSACTION READ ONLY"};
 }
 
+std::string lowest_id_above(std::int64_t id) {
+    return fmt::format("SELECT MIN(id) FROM concordat_outbox WHERE id > {}", id);
+}
+
 // Begins a transaction, which it leaves open, and returns the lowest ids that meet the condition.
 OrError<std::vector<std::int64_t>> scan_ids(MysqlConnection& connection, const Scan& scan) {
     std::vector<std::string> statements = begin_reading(connection, scan.isolation);
     std::vector<std::int64_t> ids;
-    for (std::int64_t after = scan.after;;) {
+    std::int64_t after = scan.after;
+    // Both statements of a slice would pass over the deleted rows, whatever its range.
+    if (scan.is_slow) {
+        statements.push_back(lowest_id_above(after));
+        const auto results = connection.run(std::exchange(statements, {}));
+        if (!results) {
+            return std::unexpected(results.error());
+        }
+        const std::int64_t lowest = integer(results->back().rows.at(0)[0]);
+        if (lowest == 0 || lowest > scan.upto) {
+            return ids;
+        }
+        after = lowest - 1;
+    }
+    while (true) {
         const std::int64_t upto = after + std::min(ids_per_scan, scan.upto - after);
-        statements.push_back(
-            fmt::format("SELECT MIN(id) FROM concordat_outbox WHERE id > {}", upto));
+        statements.push_back(lowest_id_above(upto));
         statements.push_back(
             fmt::format("SELECT id FROM {} WHERE id > {} AND id <= {} AND {} ORDER BY id LIMIT {}",
                         sql::outbox, after, upto, scan.condition, scan.limit - ids.size()));
@@ -66,33 +86,35 @@ OrError<std::vector<std::int64_t>> scan_ids(MysqlConnection& connection, const S
     }
 }
 
+// The counter also covers deleted rows, and reading it passes over none.
+OrError<std::int64_t> highest_drawn_id(MysqlConnection& connection) {
+    auto counter = connection.select(
+        "SELECT MAX(auto_increment), @@auto_increment_increment FROM information_schema.tables "
+        "WHERE table_schema = DATABASE() AND table_name = 'concordat_outbox'");
+    return transform(std::move(counter), [](const auto& rows) {
+        return integer(rows.at(0)[0]) - integer(rows.at(0)[1]);
+    });
+}
+
 // READ UNCOMMITTED sees the rows of open and of prepared transactions.
-OrError<> raise_floor(MysqlConnection& connection, const Poll::Rise& rise, Polled& polled) {
+OrError<> raise_floor(MysqlConnection& connection, const Poll::Rise& rise, bool is_slow,
+                      Polled& polled) {
+    const auto drawn = highest_drawn_id(connection);
+    polled.highest_id = drawn.value_or(0);
+    if (!drawn || rise.settled <= polled.floor) {
+        return without_value(drawn);
+    }
     const auto lowest = scan_ids(connection, {.isolation = "READ UNCOMMITTED",
                                               .condition = rise.condition,
                                               .after = polled.floor,
                                               .upto = rise.settled,
-                                              .limit = 1});
+                                              .limit = 1,
+                                              .is_slow = is_slow});
     if (!lowest) {
         return std::unexpected(lowest.error());
     }
     polled.floor = lowest->empty() ? rise.settled : lowest->front() - 1;
-    // If no row is above the floor, MAX would go back over all deleted rows below it.
-    const auto above = connection.select(
-        fmt::format("SELECT MIN(id) FROM concordat_outbox WHERE id > {}", polled.floor));
-    if (!above) {
-        return without_value(above);
-    }
-    if (!above->at(0)[0]) {
-        return without_value(connection.run({"COMMIT"}));
-    }
-    const auto highest = connection.run(
-        {fmt::format("SELECT MAX(id) FROM concordat_outbox WHERE id > {}", polled.floor),
-         "COMMIT"});
-    if (highest) {
-        polled.highest_id = integer(highest->front().rows.at(0)[0]);
-    }
-    return without_value(highest);
+    return without_value(connection.run({"COMMIT"}));
 }
 
 // The lowest ids, committed or not.
@@ -102,7 +124,8 @@ OrError<std::vector<std::int64_t>> written_ids(MysqlConnection& connection, cons
                                      .condition = poll.condition,
                                      .after = floor,
                                      .upto = std::numeric_limits<std::int64_t>::max(),
-                                     .limit = std::min(most_uncommitted, poll.wanted)});
+                                     .limit = std::min(most_uncommitted, poll.wanted),
+                                     .is_slow = poll.is_slow});
     if (!ids) {
         return ids;
     }
@@ -155,7 +178,8 @@ OrError<std::vector<std::int64_t>> ids_to_read(MysqlConnection& connection, Poll
                                            .condition = poll.condition,
                                            .after = floor,
                                            .upto = std::numeric_limits<std::int64_t>::max(),
-                                           .limit = poll.known.size() + poll.wanted});
+                                           .limit = poll.known.size() + poll.wanted,
+                                           .is_slow = poll.is_slow});
     if (!ids) {
         return std::unexpected(ids.error());
     }
@@ -168,15 +192,17 @@ OrError<std::vector<std::int64_t>> ids_to_read(MysqlConnection& connection, Poll
 } // namespace
 
 OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& limits, Poll poll) {
+    const auto began = std::chrono::steady_clock::now();
     Polled polled;
     polled.floor = poll.floor;
     if (poll.rise) {
-        if (const auto raised = raise_floor(connection, *poll.rise, polled); !raised) {
+        if (const auto raised = raise_floor(connection, *poll.rise, poll.is_slow, polled);
+            !raised) {
             return std::unexpected(raised.error());
         }
     }
     const bool continues = !poll.listed.empty();
-    const bool counts = poll.rise && !continues;
+    const bool counts = poll.rise && !continues && !poll.is_slow;
     const auto written =
         counts ? written_ids(connection, poll, polled.floor) : std::vector<std::int64_t>();
     if (!written) {
@@ -186,6 +212,7 @@ OrError<Polled> run_poll(MysqlConnection& connection, const Options::Pipeline& l
     if (!ids) {
         return std::unexpected(ids.error());
     }
+    polled.was_slow = std::chrono::steady_clock::now() - began >= slow_scans;
     if (counts) {
         polled.uncommitted =
             static_cast<std::size_t>(std::ranges::count_if(*written, [&](std::int64_t id) {

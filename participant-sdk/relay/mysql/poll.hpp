@@ -26,16 +26,18 @@ struct Poll {
     std::vector<std::int64_t> known;  // in memory already
     std::vector<std::int64_t> listed; // to read instead of a new list, unless it is empty
     std::size_t wanted;               // unknown ids in a new list
+    bool is_slow; // many deleted rows may lie above the floor, so pass over them only once
 };
 
 struct Polled {
     std::int64_t floor = 0;
-    std::int64_t highest_id = 0; // in the table, if the floor was to rise
+    std::int64_t highest_id = 0; // that was drawn, if the floor was to rise
     std::int64_t database_us = 0;
     std::vector<Cells> rows;                // by id
     std::vector<std::int64_t> listed;       // the ids that follow them
     std::optional<std::size_t> uncommitted; // rows, if this poll has counted them
     bool has_more = false;
+    bool was_slow = false;
 };
 
 // The rows that it returns may not be durable yet: see durability.hpp.

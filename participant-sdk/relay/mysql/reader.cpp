@@ -22,7 +22,8 @@ OrError<> MysqlReader::poll(const std::vector<std::int16_t>& buckets, const Hold
               .condition = sql::of_buckets(buckets, holds.held_topics()),
               .known = {rows_.known().begin(), rows_.known().end()},
               .listed = std::exchange(listed_, {}),
-              .wanted = options_.pipeline.batch_rows * batches_per_list};
+              .wanted = options_.pipeline.batch_rows * batches_per_list,
+              .is_slow = is_slow_};
     if (const auto now = Clock::now(); now >= next_rise_) {
         next_rise_ = now + rise_interval;
         poll.rise = {.settled = settled_.advance(highest_drawn_, now), .condition = poll.condition};
@@ -100,6 +101,7 @@ void MysqlReader::take_rows(const std::shared_ptr<Polled>& polled) {
         highest_read_ = std::max(highest_read_, id);
     }
     floor_ = polled->floor;
+    is_slow_ = polled->was_slow;
     uncommitted_ = polled->uncommitted.value_or(uncommitted_);
     listed_ = std::exchange(polled->listed, {});
     highest_drawn_ = std::max({highest_drawn_, highest_read_, polled->highest_id});
@@ -111,6 +113,7 @@ void MysqlReader::take_rows(const std::shared_ptr<Polled>& polled) {
 // All the way: polls leave out held rows, so the caller does not know the lowest of them.
 void MysqlReader::go_back(std::int64_t /*id*/) {
     floor_ = 0;
+    is_slow_ = true;
     listed_.clear();
     highest_read_ = 0;
     next_rise_ = {};

@@ -58,6 +58,7 @@ private:
     std::int64_t highest_drawn_ = 0;
     std::int64_t highest_read_ = 0; // since reading last went back
     Clock::time_point next_rise_{};
+    bool is_slow_ = true; // until a poll from this floor has been quick
 };
 
 } // namespace concordat::relay

@@ -261,6 +261,19 @@ def test_all_connections_stay_with_one_of_two_writable_servers_on_mysql(servers,
         outbox.wait_until_left(0, relay)
 
 
+def test_the_floor_passes_rows_that_were_deleted_before_the_start(outbox):
+    """An old snapshot may keep millions of them, so each statement that passes over them counts."""
+    outbox.publish(*[("gone", "a", "x")] * 3)
+    outbox.execute("DELETE FROM concordat_outbox")
+    with (
+        Wiretap(outbox.server.port) as tap,
+        outbox.relay(outbox.server.url(outbox.name, tap.port), **FLOOR_ALONE) as relay,
+    ):
+        wait_until(lambda: floor(relay) == 3, relay.log)
+        (polls,) = (text for text in map(b";".join, tap.connections) if b"READ ONLY" in text)
+    assert polls.partition(b"UTC_TIMESTAMP")[0].count(b"FROM concordat_outbox ") == 1
+
+
 def test_open_transactions_are_counted(outbox):
     topic = outbox.topic()
     outbox.publish(("missing", "a", "held"))
