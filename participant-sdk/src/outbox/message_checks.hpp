@@ -17,6 +17,11 @@
 
 namespace concordat::outbox {
 
+// A relay with default settings sends 1,000,000 bytes, of which its envelope takes up to 500.
+static_assert(payload_limit_bytes + key_limit_bytes + type_limit_bytes + headers_limit_bytes +
+                  500 <=
+              1'000'000);
+
 inline std::unexpected<PublishError> invalid(std::string detail) {
     return std::unexpected(
         PublishError{.kind = PublishError::Kind::invalid_message, .detail = std::move(detail)});

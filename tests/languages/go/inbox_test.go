@@ -105,9 +105,9 @@ func unhex(t *testing.T, text string) []byte {
 
 func (c eventCases[Tx]) publish(t *testing.T, v publishVector) {
 	repeat := func(text string) string { return strings.Repeat(text, max(1, v.Repeat)) }
-	forms := map[string]concordat.Payload{
+	forms := map[string]any{
 		"bytes": concordat.Bytes(unhex(t, repeat(v.Hex))), "text": concordat.Text(repeat(fmt.Sprint(v.Value))),
-		"json": concordat.JSON(v.Value), "tombstone": concordat.Tombstone(),
+		"json": concordat.JSON(v.Value), "tombstone": concordat.Tombstone(), "bare": repeat(fmt.Sprint(v.Value)),
 	}
 	topic, service := "order", newService(c.store, concordat.Options{})
 	event := concordat.Event{

@@ -124,7 +124,8 @@ def test_the_vectors_of_publish(shop):
         shop.sql("DELETE FROM concordat_outbox")
         times, key = case.get("repeat", 1), bytes.fromhex(case["key"]) if "key" in case else None
         values = [bytes.fromhex(case["hex"])] if "hex" in case else [case["value"]] if "value" in case else []
-        payload = getattr(Payload, case["form"])(*(one * times if times > 1 else one for one in values))
+        form = str if case["form"] == "bare" else getattr(Payload, case["form"])
+        payload = form(*(one * times if times > 1 else one for one in values))
         with pytest.raises(ValueError) if case.get("refused") else contextlib.nullcontext():
             found = shop.publish(
                 case.get("topic", "order"), payload, key=key, id=case.get("id"), headers=case.get("headers", {"a": "ü"})
@@ -148,9 +149,9 @@ def test_the_vectors_of_once(shop):
 def test_bare_values_are_sent_as_before(shop, caplog):
     for value, sent in ((None, b"null"), ("a", b'"a"'), ({"ü": 1}, b'{"\\u00fc": 1}'), (b"\xff\0", b"\xff\0")):
         assert shop.publish("order", value, key=7, headers={"id": "7"})[1:] == (b"7", sent)
-    shop.publish("order", b"a" * 1_000_000)
+    shop.publish("order", b"a" * 999_500)
     assert [caplog.text.count(words) for words in ("reserved header id", "max_payload_bytes")] == [1, 1]
-    for events, size in ((shop.lenient, 1_000_001), (shop.strict, 900_001)):
+    for events, size in ((shop.lenient, 999_501), (shop.strict, 900_001)):
         with pytest.raises(ValueError, match="max_payload_bytes"):
             shop.publish("order", b"a" * size, events=events)
     shop.publish("order", Payload.bytes(b"a" * 1_000_001), events=Events(shop.app.store, max_payload_bytes=1_000_001))

@@ -53,9 +53,8 @@ export const testEvents = (
 
     await t.test("the vectors of publish", async () => {
       for (const { name, form, hex, value, repeat, id, headers = { a: "ü" }, ...rest } of VECTORS.publish) {
-        const payload = Payload[form as "json"](
-          form === "bytes" ? bytes(hex, repeat) : repeat ? value.repeat(repeat) : value,
-        );
+        const content = form === "bytes" ? bytes(hex, repeat) : repeat ? value.repeat(repeat) : value;
+        const payload = form === "bare" ? content : Payload[form as "json"](content);
         const key = rest.key && bytes(rest.key);
         const sent = send(payload, { id, key, headers }, rest.topic);
         if (rest.refused) await assert.rejects(sent, /^(Type|Range)Error/, name);

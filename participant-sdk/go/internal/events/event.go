@@ -18,6 +18,7 @@ const (
 	maxTypeBytes    = 255
 	maxHeadersBytes = 8192
 	relayBytes      = 1_000_000 // a default relay sends no larger record
+	envelopeBytes   = 500       // what the relay and Kafka add to a record
 )
 
 var (
@@ -47,7 +48,7 @@ func (e Event) Check(maxPayloadBytes int) (flaws []string, err error) {
 	case len(e.Payload) > maxPayloadBytes:
 		flaws = append(flaws, fmt.Sprintf("the payload of an event may have %d bytes: "+
 			"if the relay takes more, raise MaxPayloadBytes", maxPayloadBytes))
-		if len(e.Payload) > relayBytes {
+		if len(e.Payload)+len(e.Key)+len(e.Type)+len(e.headersJSON())+envelopeBytes > relayBytes {
 			return nil, errors.New("concordat: " + flaws[0])
 		}
 	}

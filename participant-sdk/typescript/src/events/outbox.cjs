@@ -13,10 +13,13 @@ const { warnOnce } = require("./warnings.cjs");
 
 const MAX_PAYLOAD = 900_000;
 const MAX_RECORD = 1_000_000; // of a relay with default settings
+const ENVELOPE = 500; // what the relay and Kafka add to a record
 const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
 const BARE_BYTES = "publish() turns bare bytes into JSON: use Payload.bytes(), or Payload.json() to keep that";
+
+const sizeOf = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
 
 /** The constructor throws if the event cannot arrive as it is. It only warns where released programs must go on. */
 class OutboxEvent {
@@ -59,7 +62,9 @@ class OutboxEvent {
     const [size, limit] = [Buffer.byteLength(this.#row.value ?? ""), ownLimit ?? MAX_PAYLOAD];
     if (size <= limit) return;
     const problem = `a payload has more than ${limit} bytes: if relay and topic allow that, raise maxPayloadBytes`;
-    this.#object(new RangeError(problem), size > MAX_RECORD || ownLimit !== undefined);
+    const { key, type, headers } = this.#row;
+    const record = size + sizeOf(key) + sizeOf(type) + sizeOf(headers) + ENVELOPE;
+    this.#object(new RangeError(problem), record > MAX_RECORD || ownLimit !== undefined);
   }
 
   /** @param {number} spaces */
@@ -68,8 +73,7 @@ class OutboxEvent {
     if (typeof topic !== "string" || !TOPIC.test(topic))
       throw new TypeError(`the topic ${JSON.stringify(topic)} does not match [A-Za-z0-9._-]{1,249}`);
     if (id !== undefined && !UUID.test(id)) throw new TypeError("the id of an event must be a UUID");
-    const size = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
-    if (size(key) > 4096 || size(type) > 255 || size(headers) + spaces > 8192)
+    if (sizeOf(key) > 4096 || sizeOf(type) > 255 || sizeOf(headers) + spaces > 8192)
       throw new RangeError("the key of an event may have 4096 bytes, its type 255, and its headers 8192");
   }
 

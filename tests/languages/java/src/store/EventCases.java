@@ -70,11 +70,12 @@ interface EventCases {
 
     private static Event eventOf(JsonNode vector) {
         int repeat = vector.path("repeat").asInt(1);
-        Payload payload =
+        Object payload =
                 switch (vector.path("form").asText()) {
                     case "bytes" ->
                             Payload.bytes(HEX.parseHex(vector.path("hex").asText().repeat(repeat)));
                     case "text" -> Payload.text(vector.path("value").asText().repeat(repeat));
+                    case "bare" -> vector.path("value").asText().repeat(repeat);
                     case "json" ->
                             Payload.json(
                                     Json.MAPPER.convertValue(vector.get("value"), Object.class));

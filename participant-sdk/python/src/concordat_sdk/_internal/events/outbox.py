@@ -17,6 +17,7 @@ from concordat_sdk.store import Adapter, Value
 
 MAX_PAYLOAD = 900_000
 MAX_RECORD = 1_000_000  # of a relay with default settings
+ENVELOPE = 500  # what the relay and Kafka add to a record
 RESERVED = ("id", "ce_id", "outbox-created-at")
 BYTES = (bytes, bytearray, memoryview)
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -63,7 +64,8 @@ class Event:
         size, limit = len(self._payload or b""), MAX_PAYLOAD if max_payload_bytes is None else max_payload_bytes
         if size > limit:
             problem = f"a payload has more than {limit} bytes: if relay and topic allow that, raise max_payload_bytes"
-            self._object(problem, is_fatal=size > MAX_RECORD or max_payload_bytes is not None)
+            record = size + len(self._key or b"") + len(self._type.encode()) + len(self._headers or "") + ENVELOPE
+            self._object(problem, is_fatal=record > MAX_RECORD or max_payload_bytes is not None)
         for name in self._reserved:
             self._object(f"the relay drops the reserved header {name}: rename it, or pass the argument `id`")
         if not self._needs_insert:

@@ -26,6 +26,7 @@ public final class OutboxRules {
     public static final int DEFAULT_PAYLOAD_BYTES = 900_000;
     static final Pattern TOPIC = Pattern.compile("[A-Za-z0-9._-]{1,249}");
     private static final int RELAY_BYTES = 1_000_000;
+    private static final int ENVELOPE_BYTES = 500; // what the relay and Kafka add to a record
     private static final Set<String> RESERVED = Set.of("id", "ce_id", "outbox-created-at");
 
     private final boolean isStrict;
@@ -58,8 +59,10 @@ public final class OutboxRules {
             report(refuses, "the headers of an event may have 8192 bytes as JSON");
         }
         if (payload != null && payload.length > maxPayloadBytes) {
+            int rest =
+                    (key == null ? 0 : key.length) + utf8(type + Objects.toString(json, "")).length;
             report(
-                    refuses || payload.length > RELAY_BYTES,
+                    refuses || payload.length > RELAY_BYTES - ENVELOPE_BYTES - rest,
                     "the payload of an event may have "
                             + maxPayloadBytes
                             + " bytes: if the relay takes more, raise maxPayloadBytes");
