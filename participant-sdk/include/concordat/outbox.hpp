@@ -10,10 +10,10 @@
 // Delivery: at least once. Every delivery carries the same event id, which concordat::inbox uses to
 // act on it once.
 //
-// Threading: like the transaction it is given; no state of its own but an atomic in wake().
+// Threading: like the transaction it is given; no state of its own but two atomics.
 // Ownership: nothing is kept after the call. Durability: that of the transaction.
 // Errors: PublishError. After `database_error` the transaction is unusable and must be rolled back;
-// after any other error nothing was sent and it goes on. No exception leaves these functions.
+// after any other error nothing was written and it goes on. No exception leaves these functions.
 #pragma once
 
 #include <concordat/component.hpp>
@@ -27,9 +27,15 @@
 
 namespace concordat::outbox {
 
-// Returns the event id.
+// Returns the event id. If the first pqxx::nontransaction that the process passes has sent no
+// BEGIN, it logs a warning, because the event then commits alone.
 CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::string, PublishError>
 publish(pqxx::transaction_base& transaction, const Message& message);
+
+// The same, but refuses every such nontransaction as `invalid_message`. The check costs a round
+// trip, except for a branch and for libpqxx's other transactions.
+CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::string, PublishError>
+publish_strictly(pqxx::transaction_base& transaction, const Message& message);
 
 // The same as a statement, to travel with others: branch.add(*outbox::statement(message)). The
 // event id is the message's, or one that the database makes and nobody learns here.

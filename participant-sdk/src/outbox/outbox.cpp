@@ -1,4 +1,6 @@
+#include "participant-sdk/base/wire/branch_transaction.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
+#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/outbox/message_checks.hpp"
 
 #include <concordat/outbox.hpp>
@@ -12,6 +14,9 @@ namespace concordat::outbox {
 namespace {
 
 constexpr std::chrono::milliseconds wake_interval{20};
+constexpr const char* commits_alone =
+    "publish() got a connection in autocommit mode, so the event would commit alone: begin a "
+    "transaction";
 
 std::optional<pqxx::binarystring> as_binary(const std::optional<std::string>& bytes) {
     if (!bytes) {
@@ -28,10 +33,20 @@ std::optional<std::string> as_text(const std::optional<std::string>& bytes) {
     return "\\x" + wire::to_hex(*bytes);
 }
 
-} // namespace
+// The application may have sent BEGIN through a nontransaction, so only the server knows.
+bool may_have_autocommit(const pqxx::transaction_base& transaction) {
+    return dynamic_cast<const pqxx::nontransaction*>(&transaction) != nullptr &&
+           transaction.name() != wire::branch_transaction_name;
+}
 
-std::expected<std::string, PublishError> publish(pqxx::transaction_base& transaction,
-                                                 const Message& message) {
+// The two times are equal only in the first statement of a transaction.
+bool has_autocommit(pqxx::transaction_base& transaction) {
+    return !transaction.exec("SELECT 1 WHERE statement_timestamp() = transaction_timestamp()")
+                .empty();
+}
+
+std::expected<std::string, PublishError> insert_event(pqxx::transaction_base& transaction,
+                                                      const Message& message, bool is_strict) {
     if (auto checked = check(message); !checked) {
         return std::unexpected(checked.error());
     }
@@ -40,6 +55,14 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
         return std::unexpected(headers.error());
     }
     try {
+        static std::atomic<bool> has_asked{false}; // a warning is not worth a round trip each time
+        if (may_have_autocommit(transaction) && (is_strict || !has_asked.exchange(true)) &&
+            has_autocommit(transaction)) {
+            if (is_strict) {
+                return invalid(commits_alone);
+            }
+            wire::log({.level = LogLevel::warning, .event = "autocommit", .detail = commits_alone});
+        }
         const auto key = as_binary(message.key);
         const auto payload = as_binary(message.payload);
         const pqxx::binarystring none("");
@@ -60,6 +83,18 @@ std::expected<std::string, PublishError> publish(pqxx::transaction_base& transac
         return std::unexpected(
             PublishError{.kind = PublishError::Kind::database_error, .detail = error.what()});
     }
+}
+
+} // namespace
+
+std::expected<std::string, PublishError> publish(pqxx::transaction_base& transaction,
+                                                 const Message& message) {
+    return insert_event(transaction, message, false);
+}
+
+std::expected<std::string, PublishError> publish_strictly(pqxx::transaction_base& transaction,
+                                                          const Message& message) {
+    return insert_event(transaction, message, true);
 }
 
 std::expected<Statement, PublishError> statement(const Message& message) {

@@ -1,5 +1,6 @@
 #include "participant-sdk/src/postgres/branch_work.hpp"
 
+#include "participant-sdk/base/wire/branch_transaction.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/postgres/libpq_connection.hpp"
 #include "participant-sdk/src/postgres/statement_effects.hpp"
@@ -109,7 +110,7 @@ public:
             return *transaction_;
         }
         refuse_if_aborted();
-        return transaction_.emplace(connection);
+        return transaction_.emplace(connection, std::string(wire::branch_transaction_name));
     }
 
     void add_hook(Outcome outcome, const std::function<void()>& hook) override {

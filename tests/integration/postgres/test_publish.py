@@ -1,5 +1,7 @@
 """concordat::outbox::publish(): what it takes goes into the row byte by byte, what it does not is said before it is sent."""
 
+import os
+
 import pytest
 
 EVENT_ID = "01234567-89ab-cdef-0123-456789abcdef"
@@ -84,6 +86,19 @@ def test_what_is_beyond_a_limit_is_refused_before_it_is_sent(database, message, 
     refused = service.prepare("x", publish(**message))
     assert refused.vote == "no"
     assert refused.reason.startswith("invalid: ") and reason in refused.reason
+
+
+def test_autocommit_is_refused_by_the_strict_form_and_reported_by_the_other(database):
+    service = database.service()
+    strict = {"topic": "t", "url": database.url, "strict": True}
+    assert "autocommit" in service.prepare("x", publish(**strict)).reason
+    assert service.prepare("y", publish(**strict, first="BEGIN"), publish(topic="t", strict=True)).vote == "yes"
+    assert service.abort("y").status == 200
+    assert outbox(database) == []
+    service.prepare("z", publish(topic="t", url=database.url), {"throw": "no"})
+    assert len(outbox(database)) == 1
+    os.set_blocking(service.process.stderr.fileno(), False)
+    assert b"autocommit" in os.read(service.process.stderr.fileno(), 65536)
 
 
 def test_an_error_of_the_database_is_told_apart(database):

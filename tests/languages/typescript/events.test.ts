@@ -1,10 +1,10 @@
 // Events on PostgreSQL.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { once, withTransaction, type Store } from "concordat-sdk";
+import { Payload, once, publish, withTransaction, type Store } from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import { Pool } from "pg";
-import { pool, rows, url, withOrders } from "./database.js";
+import { pool, recorder, rows, url, withOrders } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { APPLICATIONS } from "./scene_stores.js";
 
@@ -21,6 +21,19 @@ test("a store in autocommit mode is refused", async () => {
     /autocommit/,
   );
   assert.ok(await once(store, "autocommit", record, () => {}));
+});
+
+test("the server is asked about autocommit if the driver cannot tell", async (t) => {
+  const [client, log] = [await pool.connect(), recorder()];
+  t.after(() => client.query("DELETE FROM concordat_outbox").finally(() => client.release(true)));
+  Object.assign(client, { getTransactionStatus: undefined }); // as in pg 8.16
+  await assert.rejects(publish(store, client, "order", Payload.json(1)), /autocommit/);
+  await client.query("BEGIN");
+  await publish(store, client, "order", Payload.json(1));
+  await client.query("ROLLBACK");
+  assert.equal((await client.query("SELECT FROM concordat_outbox")).rowCount, 0);
+  await publish(store, client, "order", 1, { log });
+  assert.match(log.lines.join(), /autocommit/);
 });
 
 test("a transaction fails if a failed record has undone another task's statement", () =>

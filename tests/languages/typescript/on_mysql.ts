@@ -303,6 +303,19 @@ await test("a redirect fails a joined POST", async (t) => {
   );
 });
 
+await test("a connection without a transaction is refused", async (t) => {
+  const connection = await pool.getConnection();
+  t.after(() => connection.destroy());
+  const send = () => publish(store, connection, "alone", "a", { strict: true });
+  await assert.rejects(send(), /autocommit/);
+  for (const begin of ["BEGIN", "SET autocommit = 0"]) {
+    await connection.query(begin);
+    await Promise.all([send(), send()]);
+    await connection.rollback();
+  }
+  assert.deepEqual(await column("SELECT id FROM concordat_outbox WHERE topic = 'alone'"), []);
+});
+
 const cells = async (sql: string) => [(await pool.query({ sql, rowsAsArray: true }))[0]].flat(2);
 for (const [name, make] of Object.entries(MYSQL_APPLICATIONS)) await testEvents(name, make, url, cells);
 

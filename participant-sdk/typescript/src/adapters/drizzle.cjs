@@ -42,7 +42,10 @@ class DrizzleStore extends DriverStore {
     });
     this.#driver = driver;
     this.#pool = pool;
-    addTraits(this, { isAutocommit: (tx) => isPoolOrIdle(tx.session?.client) });
+    addTraits(this, {
+      isAutocommit: (tx) => !tx.rollback && isPoolOrIdle(tx.session?.client),
+      clientOf: ({ session: { client } }) => client.connection ?? client,
+    });
     this.connections = mysqlPool ? pool.config?.connectionLimit || undefined : pool.options.max;
     if (!mysqlPool) outliveConnections(pool);
     if (hooks.inspect(mysqlPool ? { db, mysqlPool } : { db, pool }))

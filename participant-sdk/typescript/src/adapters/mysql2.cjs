@@ -32,7 +32,7 @@ class Mysql2Store extends DriverStore {
       queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
     });
     this.#pool = pool;
-    addTraits(this, { isAutocommit: isPoolOrIdle });
+    addTraits(this, { isAutocommit: isPoolOrIdle, clientOf: (tx) => tx.connection ?? tx });
     this.connections = pool.config?.connectionLimit || undefined;
     if (hooks.inspect({ pool })) forbidInParts(this, pool, "getConnection");
   }

@@ -150,7 +150,7 @@ class PostgresStore {
     this.connections = sql.options.max;
     addTraits(this, {
       // A single connection may be in a transaction that the application has begun with SQL.
-      isAutocommit: (tx) => !tx.savepoint && !tx.release && sql.options.max > 1,
+      isAutocommit: (tx) => !tx.savepoint && (tx.release || sql.options.max <= 1 ? undefined : true),
       commitsOrFails: (tx) => this.#controls.has(tx),
       isBroken: (tx) => this.control(tx)?.isBroken?.(),
       savepoint: (tx, task) => tx.savepoint(task),

@@ -165,7 +165,11 @@ class TypeOrmStore extends DriverStore {
     this.#dataSource = dataSource;
     addTraits(this, {
       isAutocommit: ({ queryRunner }) =>
-        queryRunner ? isPoolOrIdle(queryRunner.databaseConnection) : currentContext()?.store !== this,
+        queryRunner
+          ? !queryRunner.isTransactionActive &&
+            (!queryRunner.databaseConnection || isPoolOrIdle(queryRunner.databaseConnection))
+          : currentContext()?.store !== this,
+      clientOf: ({ queryRunner }) => queryRunner.databaseConnection,
     });
     this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);
     this.connections = extra?.max ?? (extra?.connectionLimit || undefined) ?? poolSize ?? 10;

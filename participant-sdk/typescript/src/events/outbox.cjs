@@ -3,8 +3,8 @@ const { literal } = require("../mysql/mysql_statements.cjs");
 const { functionCall } = require("../postgres/statements.cjs");
 const { randomUUID } = require("../shared/builtins.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
-const { traitsOf } = require("../shared/stores/traits.cjs");
 const { traceHeaders } = require("../shared/tracing.cjs");
+const { askForAutocommit, knownAutocommit } = require("./autocommit.cjs");
 const { Payload, asBytes, toBytes } = require("./payload.cjs");
 const { TOPIC } = require("./records.cjs");
 const { warnOnce } = require("./warnings.cjs");
@@ -18,6 +18,9 @@ const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
 const BARE_BYTES = "publish() turns bare bytes into JSON: use Payload.bytes(), or Payload.json() to keep that";
+
+/** The stores whose server was asked about autocommit for a warning. @type {WeakSet<object>} */
+const asked = new WeakSet();
 
 const sizeOf = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
 
@@ -79,8 +82,21 @@ class OutboxEvent {
 
   /** Returns the event's id. @param {unknown} tx @param {string} [schema] quoted */
   async write(tx, schema) {
+    const store = this.#store;
+    const known = knownAutocommit(store, tx);
+    if (known ?? (this.#isStrict && (await askForAutocommit(store, tx)))) this.#object(new TypeError(AUTOCOMMIT));
+    const id = await this.#insert(tx, schema);
+    // A mere warning must neither delay the INSERT, nor fail it, nor cost round trips for each event.
+    if (known === undefined && !this.#isStrict && !asked.has(store)) {
+      asked.add(store);
+      if (await askForAutocommit(store, tx).catch(() => false)) this.#object(new TypeError(AUTOCOMMIT));
+    }
+    return id;
+  }
+
+  /** @param {unknown} tx @param {string} [schema] */
+  async #insert(tx, schema) {
     const [store, { topic, value, key, type, headers }] = [this.#store, this.#row];
-    if (traitsOf(store).isAutocommit?.(tx)) this.#object(new TypeError(AUTOCOMMIT));
     if (this.#isText) {
       const values = /** @type {(string | null)[]} */ ([topic, value, key, type, headers]);
       return String(await store.query(functionCall("publish", values, schema), values, tx));

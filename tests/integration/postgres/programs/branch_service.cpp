@@ -9,7 +9,9 @@
 // {"publish":
 // {"topic", "key", "payload", "type", "headers", "event_id"}} goes through the outbox; all but the
 // topic may be missing, a text may be
-// {"bytes": [numbers]} or {"size": N}, headers are pairs. It throws what publish() says. In the
+// {"bytes": [numbers]}, {"size": N} or {"repeat": N, "of": text}, headers are pairs. "strict"
+// chooses publish_strictly(), and "url" a connection of its own, which runs the SQL in "first".
+// It throws what publish() says. In the
 // reservation style `confirm` and `release` hold the steps of the second phase. `result` is what a
 // step of a saga gives; with --undo its undo has a function of its own, which notes it as an item.
 // {"later": ms} throws TryLater. {"hooks": "name"} adds hooks that print a line, and one that
@@ -48,6 +50,14 @@ std::string text_of(const Json& value) {
     if (value.contains("size")) {
         return std::string(value["size"].get<std::size_t>(), 'x');
     }
+    if (value.contains("repeat")) {
+        const std::string part = text_of(value.at("of"));
+        std::string all;
+        for (auto left = value["repeat"].get<std::size_t>(); left > 0; --left) {
+            all += part;
+        }
+        return all;
+    }
     const auto bytes = value.at("bytes").get<std::vector<unsigned char>>();
     return {bytes.begin(), bytes.end()};
 }
@@ -66,7 +76,16 @@ void publish(const Json& step, concordat::PostgresBranch& branch) {
         message.headers.emplace_back(text_of(header.at(0)), text_of(header.at(1)));
     }
     message.event_id = step.value("event_id", "");
-    const auto published = concordat::outbox::publish(branch.transaction(), message);
+    const auto send = step.value("strict", false) ? concordat::outbox::publish_strictly
+                                                  : concordat::outbox::publish;
+    const auto send_apart = [&] {
+        pqxx::connection connection(step["url"].get<std::string>());
+        pqxx::nontransaction work(connection);
+        work.exec(step.value("first", "SELECT 1"));
+        return send(work, message);
+    };
+    const auto published =
+        step.contains("url") ? send_apart() : send(branch.transaction(), message);
     if (!published) {
         const bool refused =
             published.error().kind == concordat::outbox::PublishError::Kind::invalid_message;

@@ -82,6 +82,7 @@ class DriverStore {
     this.#orm = orm;
     this[PRIVATE_HOOKS] = orm.hooks;
     addTraits(this, {
+      isAutocommit: () => false, // unless the adapter knows handles that are no transactions
       commitsOrFails: (tx) => this.#controls.has(tx),
       isBroken: (tx) => this.#controls.get(tx)?.isBroken(),
       discard: (tx) => this.#controls.get(tx)?.discard(),

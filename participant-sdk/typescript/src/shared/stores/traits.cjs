@@ -2,7 +2,8 @@
 
 /**
  * @typedef {object} Traits
- * @property {(tx: any) => boolean} [isAutocommit] the handle is known to be outside a transaction
+ * @property {(tx: any) => boolean | undefined} [isAutocommit] undefined if only the server knows
+ * @property {(tx: any) => any} [clientOf] the connection of mysql2 on which to ask the server
  * @property {(tx: any) => boolean} [commitsOrFails] the commit cannot turn into a silent rollback
  * @property {(tx: any) => boolean | undefined} [isBroken] the transaction has lost its connection
  * @property {(tx: any) => void} [discard] keeps the connection from returning to its pool
@@ -19,11 +20,12 @@ const traitsOf = (store) => store[TRAITS] ?? {};
 /** @param {object} store @param {Traits} traits */
 const addTraits = (store, traits) => void Object.assign(store, { [TRAITS]: { ...traitsOf(store), ...traits } });
 
-/** @param {any} client a pool or a connection of pg or mysql2 */
-const isPoolOrIdle = (client) =>
-  client?.totalCount !== undefined ||
-  client?.releaseConnection !== undefined ||
-  (client?.readyForQuery === true && client.getTransactionStatus?.() === "I");
+/** Returns undefined if the driver cannot tell. @param {any} client a pool or a connection of pg or mysql2 */
+function isPoolOrIdle(client) {
+  if (client?.totalCount !== undefined || client?.releaseConnection !== undefined) return true;
+  const status = client?.readyForQuery === true ? client.getTransactionStatus?.() : undefined;
+  return status ? status === "I" : undefined;
+}
 
 exports.addTraits = addTraits;
 exports.isPoolOrIdle = isPoolOrIdle;
