@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <random>
 
 namespace concordat::outbox {
@@ -31,6 +32,9 @@ std::expected<std::string, PublishError> add_insert(auto& transaction, const Mes
         return std::unexpected(headers.error());
     }
     std::string event_id = message.event_id.empty() ? random_uuid() : message.event_id;
+    std::ranges::transform(event_id, event_id.begin(), [](char c) {
+        return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+    });
     transaction.add({"INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, "
                      "payload) VALUES (?, ?, ?, ?, ?, ?)",
                      {event_id, message.topic, bytes_or_null(message.key), MysqlBytes{message.type},

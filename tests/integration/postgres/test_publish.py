@@ -3,6 +3,7 @@
 import os
 
 import pytest
+from event_vectors import check_publish
 
 EVENT_ID = "01234567-89ab-cdef-0123-456789abcdef"
 
@@ -86,6 +87,19 @@ def test_what_is_beyond_a_limit_is_refused_before_it_is_sent(database, message, 
     refused = service.prepare("x", publish(**message))
     assert refused.vote == "no"
     assert refused.reason.startswith("invalid: ") and reason in refused.reason
+
+
+def test_the_shared_vectors(database):
+    service = database.service()
+
+    def send(xid, event):
+        voted = service.prepare(xid, publish(**event))
+        if voted.vote != "yes":
+            return voted.reason
+        assert service.commit(xid).status == 200
+        return ""
+
+    check_publish(send, lambda: database.execute("DELETE FROM concordat_outbox RETURNING event_id::text, key, payload"))
 
 
 def test_autocommit_is_refused_by_the_strict_form_and_reported_by_the_other(database):

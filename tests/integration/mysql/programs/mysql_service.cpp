@@ -8,6 +8,7 @@
 //   later                milliseconds for TryLater
 //   hooks                a word that the hooks print, as in "hook XID WORD committed"
 //   fence                a token of the lock "invoices"
+//   publish              an event as in event_vectors.py; prints "published ID"
 //   throw                the text of an exception
 // A value is JSON, or {"bytes": [numbers]}, {"decimal": "1.5"} or {"size": N}.
 // Each call of a function prints a line, such as "release XID".
@@ -19,6 +20,7 @@
 #include "participant-sdk/src/mysql/session.hpp"
 
 #include <concordat/mysql.hpp>
+#include <concordat/mysql_outbox.hpp>
 #include <concordat/participant.hpp>
 
 #include <fmt/format.h>
@@ -66,6 +68,33 @@ concordat::MysqlValue value_of(const Json& value) {
     return nullptr;
 }
 
+std::string bytes_of(const Json& value) {
+    const auto part = value.at("of").at("bytes").get<std::vector<unsigned char>>();
+    std::string all;
+    for (auto left = value.at("repeat").get<std::size_t>(); left > 0; --left) {
+        all.append(part.begin(), part.end());
+    }
+    return all;
+}
+
+void publish(const Json& event, const MysqlBranch& branch) {
+    concordat::outbox::Message message;
+    event.at("topic").get_to(message.topic);
+    event.at("headers").get_to(message.headers);
+    event.at("event_id").get_to(message.event_id);
+    if (event.contains("key")) {
+        message.key = bytes_of(event["key"]);
+    }
+    if (event.contains("payload")) {
+        message.payload = bytes_of(event["payload"]);
+    }
+    const auto id = concordat::outbox::publish(branch, message);
+    if (!id) {
+        throw std::runtime_error("invalid: " + id.error().detail);
+    }
+    say("published " + *id);
+}
+
 void run_step(const Json& step, const MysqlBranch& branch) {
     const auto statement = [&step](const char* name) {
         concordat::MysqlStatement made{step.at(name).get<std::string>()};
@@ -95,6 +124,8 @@ void run_step(const Json& step, const MysqlBranch& branch) {
         branch.after_abort([line] { say(line + " aborted"); });
     } else if (step.contains("fence")) {
         concordat::fence(branch, "invoices", step["fence"].get<std::uint64_t>());
+    } else if (step.contains("publish")) {
+        publish(step["publish"], branch);
     } else if (step.contains("later")) {
         throw concordat::TryLater(std::chrono::milliseconds(step["later"].get<long>()));
     } else if (step.contains("show")) {
