@@ -203,10 +203,6 @@ bool names_mysql(const std::string& conninfo) {
 }
 
 std::string why_unreadable(const std::string& conninfo) {
-    if (conninfo.starts_with("jdbc:mysql:") || conninfo.starts_with("jdbc:mariadb:")) {
-        return "is a JDBC URL: write mysql://user@host:3306/database, without the driver's "
-               "parameters";
-    }
     if (!names_mysql(conninfo)) {
         return postgres::why_unreadable(conninfo);
     }

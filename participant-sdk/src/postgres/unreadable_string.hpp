@@ -109,6 +109,10 @@ namespace detail {
     if (is_url) {
         return detail::why_not_a_url(text);
     }
+    if (text.starts_with("jdbc:mysql:") || text.starts_with("jdbc:mariadb:")) {
+        return "is a JDBC URL: write mysql://user@host:3306/database, without the driver's "
+               "parameters";
+    }
     constexpr std::string_view of_schemes =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-.:";
     if (scheme.size() < text.size() &&

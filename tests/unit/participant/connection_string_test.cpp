@@ -80,6 +80,8 @@ TEST(ConnectionString, says_why_it_cannot_be_read_without_quoting_it) {
     const std::map<std::string, std::string> causes{
         {"postgresql+psycopg2://ada:topsecret@db/d", "begins with postgresql+psycopg2://"},
         {"jdbc:postgresql://ada:topsecret@db/d", "begins with jdbc:postgresql://"},
+        {"jdbc:mysql://db/d?password=topsecret", "write mysql://user@"},
+        {"jdbc:mariadb://db/d?password=topsecret", "write mysql://user@"},
         {"\"postgresql://ada:topsecret@db/d\"", "quotation mark"},
         {"'host=db password=topsecret'", "quotation mark"},
         {"postgresql://ada:top%secret@db/d", "write %25"},
