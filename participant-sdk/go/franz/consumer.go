@@ -3,6 +3,7 @@ package franz
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -23,12 +25,13 @@ const (
 
 type partition[Tx any] struct {
 	*concordat.Cursor[Tx]
-	place      place
-	hasResumed bool
-	isReading  bool
-	committed  string // a checkpoint
-	resumeAt   time.Time
-	backoff    time.Duration
+	place        place
+	hasResumed   bool
+	isReading    bool
+	isRestarting bool   // the group's offset has vanished
+	committed    string // a checkpoint
+	resumeAt     time.Time
+	backoff      time.Duration
 }
 
 // consumer has two clients: a member of the group that fetches nothing, and a reader outside the group. A member
@@ -37,17 +40,24 @@ type consumer[Tx any] struct {
 	Options
 	service *concordat.Participants[Tx]
 	handle  func(context.Context, Tx, *kgo.Record) error
-	reader  *kgo.Client
 
-	rebalances atomic.Int32 // callbacks that wait for the mutex
-	mutex      sync.Mutex
-	partitions map[place]*partition[Tx]
-	commitAt   time.Time
+	rebalances    atomic.Int32 // callbacks that wait for the mutex
+	mutex         sync.Mutex
+	reader        *kgo.Client
+	isReaderStale bool // it may know the id of a deleted topic
+	partitions    map[place]*partition[Tx]
+	hadOffset     map[place]bool // the group has had an offset there. It outlasts assignments
+	commitAt      time.Time
+	checkAt       time.Time
 }
 
 func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
+	if c.isReaderStale {
+		c.replaceReader()
+		member.ForceMetadataRefresh()
+	}
 	for _, p := range c.partitions {
 		if !c.mustYield(ctx) && time.Now().After(p.resumeAt) {
 			if err := c.resume(ctx, p); err != nil && ctx.Err() == nil {
@@ -63,10 +73,29 @@ func (c *consumer[Tx]) turn(ctx context.Context, member *kgo.Client) {
 		}
 	})
 	if time.Now().After(c.commitAt) {
-		c.commit(ctx, member)
+		if len(c.moved()) > 0 || time.Now().After(c.checkAt) {
+			c.commit(ctx, member)
+		}
+		c.commitAt = time.Now().Add(commitInterval)
 		var noWait context.Context
 		for _, failure := range member.PollFetches(noWait).Errors() {
 			c.Log.Warn("concordat: the consumer group has failed", "topic", failure.Topic, "error", failure.Err)
+		}
+	}
+}
+
+// replaceReader is needed because a client never fetches from a topic whose id has changed.
+func (c *consumer[Tx]) replaceReader() {
+	reader, err := newReader(c.Kafka)
+	if err != nil {
+		c.Log.Error("concordat: the consumer cannot replace its Kafka client", "error", err)
+		return
+	}
+	c.reader.Close()
+	c.reader, c.isReaderStale = reader, false
+	for _, p := range c.partitions {
+		if p.isReading {
+			p.isReading, p.resumeAt = false, time.Time{}
 		}
 	}
 }
@@ -87,6 +116,11 @@ func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) error {
 	if err := p.Resume(ctx); err != nil {
 		return err
 	}
+	if !p.hasResumed && p.isRestarting {
+		c.Log.Warn("concordat: the consumer starts again at the earliest offset: "+
+			"the group's offset has vanished, as it does when a topic is recreated", "partition", p.place)
+		delete(c.hadOffset, p.place)
+	}
 	p.hasResumed, p.resumeAt = true, time.Now().Add(resumeInterval)
 	if p.isReading && p.Offset == before {
 		return nil
@@ -94,11 +128,16 @@ func (c *consumer[Tx]) resume(ctx context.Context, p *partition[Tx]) error {
 	return c.seek(ctx, p)
 }
 
-func (c *consumer[Tx]) findStart(ctx context.Context, p *partition[Tx]) (err error) {
-	if p.Offset, p.Checkpoint, err = p.place.committed(ctx, c.reader, c.Group); err != nil || p.Offset >= 0 {
+func (c *consumer[Tx]) findStart(ctx context.Context, p *partition[Tx]) error {
+	found, err := committed(ctx, c.reader, c.Group, p.place)
+	if err != nil {
 		return err
 	}
-	if !c.StartAtEnd {
+	p.Offset, p.Checkpoint = found[p.place].offset, found[p.place].checkpoint
+	p.isRestarting = p.Offset < 0 && c.hadOffset[p.place]
+	if p.Offset >= 0 {
+		c.hadOffset[p.place] = true
+	} else if !c.StartAtEnd || p.isRestarting {
 		p.Offset, err = p.place.offsetAt(ctx, c.reader, earliest)
 	} else if err = p.Resume(ctx); err == nil && p.Offset < 0 {
 		p.Offset, err = p.place.offsetAt(ctx, c.reader, latest)
@@ -159,26 +198,64 @@ func (c *consumer[Tx]) process(ctx context.Context, p *partition[Tx], fetched kg
 
 func (c *consumer[Tx]) backOff(p *partition[Tx], err error) {
 	c.stopReading(p)
+	c.isReaderStale = c.isReaderStale || errors.Is(err, kerr.UnknownTopicID)
 	p.backoff = min(resumeInterval, max(firstBackoff, 2*p.backoff))
 	p.resumeAt = time.Now().Add(p.backoff)
 	c.Log.Warn("concordat: the consumer tries again", "partition", p.place, "offset", p.Offset, "error", err)
 }
 
-func (c *consumer[Tx]) commit(ctx context.Context, member *kgo.Client) {
+func (c *consumer[Tx]) moved() map[place]position {
 	moved := map[place]position{}
 	for _, p := range c.partitions {
 		if p.hasResumed && p.Checkpoint != p.committed {
 			moved[p.place] = position{p.Offset, p.Checkpoint}
 		}
 	}
-	if err := commit(context.WithoutCancel(ctx), member, moved); err != nil {
+	return moved
+}
+
+// dropStaleCursors finds recreated topics: Kafka deletes a group's offsets with their topic.
+func (c *consumer[Tx]) dropStaleCursors(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	var places []place
+	for _, p := range c.partitions {
+		if p.hasResumed && c.hadOffset[p.place] {
+			places = append(places, p.place)
+		}
+	}
+	found, err := committed(ctx, c.reader, c.Group, places...)
+	if err != nil {
+		return err
+	}
+	for _, place := range places {
+		if found[place].offset < 0 {
+			c.stopReading(c.partitions[place])
+			c.add(place)
+			c.isReaderStale = true
+		}
+	}
+	return nil
+}
+
+// commit first checks the group's offsets, because it would hide that they have vanished.
+func (c *consumer[Tx]) commit(ctx context.Context, member *kgo.Client) {
+	if len(c.moved()) > 0 {
+		ctx = context.WithoutCancel(ctx)
+	}
+	err := c.dropStaleCursors(ctx)
+	moved := c.moved()
+	if err == nil {
+		err = commit(ctx, member, moved)
+	}
+	if err != nil && ctx.Err() == nil {
 		c.Log.Warn("concordat: Kafka has not stored the offsets", "error", err)
 		clear(moved)
 	}
 	for place, position := range moved {
-		c.partitions[place].committed = position.checkpoint
+		c.partitions[place].committed, c.hadOffset[place] = position.checkpoint, true
 	}
-	c.commitAt = time.Now().Add(commitInterval)
+	c.checkAt = time.Now().Add(resumeInterval)
 }
 
 // interrupt takes the mutex after the current record.
@@ -194,16 +271,22 @@ func (c *consumer[Tx]) assign(_ context.Context, _ *kgo.Client, assigned map[str
 	c.forget(assigned)
 	for topic, numbers := range assigned {
 		for _, number := range numbers {
-			p := &partition[Tx]{Cursor: c.service.Cursor(c.Name, topic, number), place: place{topic, number}}
-			p.MaxAttempts, c.partitions[p.place] = c.MaxAttempts, p
+			c.add(place{topic, number})
 		}
 	}
+}
+
+func (c *consumer[Tx]) add(place place) {
+	p := &partition[Tx]{Cursor: c.service.Cursor(c.Name, place.Topic, place.Partition), place: place}
+	p.MaxAttempts, c.partitions[place] = c.MaxAttempts, p
 }
 
 func (c *consumer[Tx]) revoke(ctx context.Context, member *kgo.Client, revoked map[string][]int32) {
 	c.interrupt()
 	defer c.mutex.Unlock()
-	c.commit(ctx, member)
+	if len(c.moved()) > 0 {
+		c.commit(ctx, member)
+	}
 	c.forget(revoked)
 }
 

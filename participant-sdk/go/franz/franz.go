@@ -43,14 +43,14 @@ func Consume[Tx any](
 	}
 	options.Name = cmp.Or(options.Name, options.Group)
 	options.Log = cmp.Or(options.Log, slog.Default()).With("consumer", options.Name)
-	c := &consumer[Tx]{Options: options, service: service, handle: handle, partitions: map[place]*partition[Tx]{}}
-	briefFetches := []kgo.Opt{kgo.FetchMaxWait(500 * time.Millisecond)} // an added partition waits for the next fetch
-	c.reader, err = kgo.NewClient(append(slices.Concat(briefFetches, options.Kafka),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
-	if err != nil {
+	c := &consumer[Tx]{
+		Options: options, service: service, handle: handle,
+		partitions: map[place]*partition[Tx]{}, hadOffset: map[place]bool{},
+	}
+	if c.reader, err = newReader(options.Kafka); err != nil {
 		return err
 	}
-	defer c.reader.Close()
+	defer func() { c.reader.Close() }() // the consumer may replace its reader
 	if c.reader.OptValue(kgo.ConsumerGroup) != "" || len(c.reader.GetConsumeTopics()) > 0 {
 		return errors.New("concordat: name the group and the topics in Group and Topics, and not in Kafka")
 	}
@@ -66,4 +66,10 @@ func Consume[Tx any](
 		c.turn(ctx, member)
 	}
 	return nil
+}
+
+func newReader(options []kgo.Opt) (*kgo.Client, error) {
+	briefFetches := []kgo.Opt{kgo.FetchMaxWait(500 * time.Millisecond)} // an added partition waits for the next fetch
+	return kgo.NewClient(append(slices.Concat(briefFetches, options),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
 }

@@ -32,19 +32,35 @@ type position struct {
 	checkpoint string
 }
 
-// committed returns the group's offset, or -1, and its metadata.
-func (p place) committed(ctx context.Context, client *kgo.Client, group string) (int64, string, error) {
+// committed returns the group's position in each of the places. Its offset is negative if the group has none.
+func committed(ctx context.Context, client *kgo.Client, group string, places ...place) (map[place]position, error) {
+	if len(places) == 0 {
+		return nil, nil
+	}
+	numbers := map[string][]int32{}
+	for _, p := range places {
+		numbers[p.Topic] = append(numbers[p.Topic], p.Partition)
+	}
 	request := kmsg.NewPtrOffsetFetchRequest()
 	request.Group = group
-	request.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Partition}}}
+	for topic, partitions := range numbers {
+		request.Topics = append(request.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: partitions})
+	}
 	response, err := request.RequestWith(ctx, client)
 	if err != nil {
-		return -1, "", err
-	} else if response.ErrorCode != 0 || len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return -1, "", cmp.Or(kerr.ErrorForCode(response.ErrorCode), errNoPartition)
+		return nil, err
 	}
-	found := response.Topics[0].Partitions[0]
-	return found.Offset, *cmp.Or(found.Metadata, new(string)), kerr.ErrorForCode(found.ErrorCode)
+	positions, err := map[place]position{}, kerr.ErrorForCode(response.ErrorCode)
+	for _, topic := range response.Topics {
+		for _, one := range topic.Partitions {
+			positions[place{topic.Topic, one.Partition}] = position{one.Offset, *cmp.Or(one.Metadata, new(string))}
+			err = cmp.Or(err, kerr.ErrorForCode(one.ErrorCode))
+		}
+	}
+	if len(positions) != len(places) {
+		err = cmp.Or(err, errNoPartition)
+	}
+	return positions, err
 }
 
 func (p place) offsetAt(ctx context.Context, client *kgo.Client, timestamp int64) (int64, error) {

@@ -51,7 +51,14 @@ void Cursors::check(const Seek& seek) {
             cursors_[partition] = {.next = committed};
         }
     }
-    for (auto& [partition, cursor] : cursors_) {
+    // An exception ends the check. The next one begins after that partition, which may be locked.
+    auto entry = cursors_.upper_bound(last_checked_);
+    for (std::size_t i = 0; i < cursors_.size(); ++i, ++entry) {
+        if (entry == cursors_.end()) {
+            entry = cursors_.begin();
+        }
+        auto& [partition, cursor] = *entry;
+        last_checked_ = partition;
         if (cursor.next.offset < 0 && (cursor.is_resumed || starts_at_earliest(options_))) {
             cursor.is_resumed = true; // the first record begins a run
             continue;

@@ -40,6 +40,7 @@ private:
     Store& store_;
     std::set<Partition> unloaded_; // assigned partitions whose group offset is not read yet
     std::map<Partition, Cursor> cursors_;
+    Partition last_checked_;
     Stretches pending_; // of the latest transaction
 };
 

@@ -103,6 +103,15 @@ private:
             }
         }
     }
+    void on_offset_vanished(const Partition& partition, std::int64_t earliest) override {
+        warn(options_, partition,
+             "the consumer starts again at the earliest offset: the group's offset has vanished, "
+             "as it does when a topic is recreated");
+        on_revoked({partition}); // the tracker forgets its offset and its checkpoint
+        on_assigned({partition});
+        seek(partition, earliest);
+    }
+    void seek(const Partition& partition, std::int64_t offset);
     void tell(Event::Kind kind, const std::string& detail);
     [[nodiscard]] std::expected<void, std::string> connect();
     void examine();
@@ -246,15 +255,19 @@ std::expected<void, Error> Consumer::State::run() {
     return {};
 }
 
+void Consumer::State::seek(const Partition& partition, std::int64_t offset) {
+    pauses_[partition] = {.until = Clock::now(),
+                          .offset = offset,
+                          .paused = true,
+                          .rewound = source_->pause_at(partition, offset)};
+}
+
 void Consumer::State::check_for_loss() {
     if (Clock::now() < next_loss_check_) {
         return;
     }
-    const auto seek = [this](const Partition& partition, std::int64_t offset, bool is_loss) {
-        pauses_[partition] = {.until = Clock::now(),
-                              .offset = offset,
-                              .paused = true,
-                              .rewound = source_->pause_at(partition, offset)};
+    const auto go_to = [this](const Partition& partition, std::int64_t offset, bool is_loss) {
+        seek(partition, offset);
         rewinds_ += is_loss ? 1 : 0;
     };
     try {
@@ -262,7 +275,7 @@ void Consumer::State::check_for_loss() {
             if (Clock::now() >= next_examination_) {
                 examine();
             }
-            tracker_->check(seek);
+            tracker_->check(go_to);
         }
     } catch (const std::exception& error) {
         store_->close();

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <span>
 
 namespace concordat::inbox {
@@ -14,6 +15,7 @@ namespace {
 constexpr int seek_timeout_ms = 5000;
 constexpr int query_timeout_ms = 5000;
 constexpr std::chrono::seconds commit_interval{1};
+constexpr std::chrono::seconds check_interval{5};
 
 class PartitionList {
 public:
@@ -139,12 +141,16 @@ void KafkaSource::rebalance(rd_kafka_t* handle, rd_kafka_resp_err_t code,
         } else {
             rd_kafka_assign(handle, partitions);
         }
-        source.listener_.on_assigned(partitions_in(partitions));
+        const std::vector<Partition> added = partitions_in(partitions);
+        source.assigned_.insert(added.begin(), added.end());
+        source.listener_.on_assigned(added);
         source.listener_.on_source_event(Event::Kind::assigned, describe(partitions));
         return;
     }
     // Everything stored is committed work; the next owner should not see it again.
-    source.commit(true);
+    if (!source.uncommitted_.empty()) {
+        source.commit(true);
+    }
     source.revoke(partitions);
     if (cooperative) {
         discard_error(rd_kafka_incremental_unassign(handle, partitions));
@@ -170,6 +176,7 @@ void KafkaSource::revoke(const rd_kafka_topic_partition_list_t* partitions) {
     // A pause outlives the assignment in librdkafka, and nobody would end it when the partition is
     // back.
     for (const Partition& partition : gone) {
+        assigned_.erase(partition);
         uncommitted_.erase(partition);
         if (paused_.contains(partition)) {
             resume(partition);
@@ -180,9 +187,10 @@ void KafkaSource::revoke(const rd_kafka_topic_partition_list_t* partitions) {
 
 std::vector<Message> KafkaSource::poll(std::chrono::milliseconds patience) {
     const auto now = [] { return std::chrono::steady_clock::now(); };
-    if (now() >= next_commit_) {
+    if (now() >= next_commit_ && (!uncommitted_.empty() || now() >= next_check_)) {
+        start_again(commit(false));
         next_commit_ = now() + commit_interval;
-        commit(false);
+        next_check_ = now() + check_interval;
     }
     auto deadline = now() + patience;
     while (collected_.size() < options_.batch_records) {
@@ -228,19 +236,53 @@ void KafkaSource::store(const Partition& partition, GroupOffset next) {
     uncommitted_[partition] = std::move(next);
 }
 
-void KafkaSource::commit(bool waits) {
-    if (uncommitted_.empty() || rd_kafka_assignment_lost(handle_) != 0) {
-        return;
+std::set<Partition> KafkaSource::commit(bool waits) {
+    if (rd_kafka_assignment_lost(handle_) != 0) {
+        return {};
+    }
+    // Kafka deletes a group's offsets with their topic. A commit would hide that.
+    std::set<Partition> unchecked;
+    std::ranges::set_intersection(assigned_, had_offset_,
+                                  std::inserter(unchecked, unchecked.end()));
+    std::set<Partition> vanished;
+    for (const auto& [partition, found] : ask_group(unchecked)) {
+        unchecked.erase(partition);
+        if (found.offset < 0) {
+            vanished.insert(partition);
+            uncommitted_.erase(partition);
+        }
     }
     PartitionList list;
     for (const auto& [partition, next] : uncommitted_) {
+        if (unchecked.contains(partition)) {
+            continue;
+        }
+        // The next check must know whether a partition's first commit has succeeded.
+        waits = waits || !had_offset_.contains(partition);
         rd_kafka_topic_partition_t& entry = list.add(partition);
         entry.offset = next.offset;
         entry.metadata = rd_kafka_mem_calloc(handle_, next.metadata.size() + 1, 1); // the list's
         entry.metadata_size =
             next.metadata.copy(static_cast<char*>(entry.metadata), next.metadata.size());
     }
-    rd_kafka_commit(handle_, list.get(), waits ? 0 : 1);
+    if (list.get()->cnt > 0 && waits) {
+        rd_kafka_commit_queue(handle_, list.get(), nullptr, confirm, this);
+    } else if (list.get()->cnt > 0) {
+        rd_kafka_commit(handle_, list.get(), 1);
+    }
+    return vanished;
+}
+
+void KafkaSource::start_again(const std::set<Partition>& partitions) {
+    for (const Partition& partition : partitions) {
+        const auto earliest = earliest_offset(partition);
+        if (!earliest) {
+            return; // the topic may not exist yet, and the next check finds the partition again
+        }
+        had_offset_.erase(partition);
+        store(partition, {.offset = *earliest});
+        listener_.on_offset_vanished(partition, *earliest);
+    }
 }
 
 // An offset is committed again until the brokers confirm it.
@@ -249,17 +291,37 @@ void KafkaSource::confirm(rd_kafka_t*, rd_kafka_resp_err_t code,
     if (code != RD_KAFKA_RESP_ERR_NO_ERROR || offsets == nullptr) {
         return;
     }
-    auto& uncommitted = static_cast<KafkaSource*>(self)->uncommitted_;
+    auto& source = *static_cast<KafkaSource*>(self);
     for (const auto& entry : entries_of(offsets)) {
-        const auto stored = uncommitted.find({entry.topic, entry.partition});
-        if (entry.err == RD_KAFKA_RESP_ERR_NO_ERROR && stored != uncommitted.end() &&
-            stored->second == offset_in(entry)) {
-            uncommitted.erase(stored);
+        if (entry.err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            continue;
+        }
+        const Partition partition(entry.topic, entry.partition);
+        source.had_offset_.insert(partition);
+        const auto stored = source.uncommitted_.find(partition);
+        if (stored != source.uncommitted_.end() && stored->second == offset_in(entry)) {
+            source.uncommitted_.erase(stored);
         }
     }
 }
 
 std::map<Partition, GroupOffset> KafkaSource::committed(const std::set<Partition>& partitions) {
+    std::map<Partition, GroupOffset> offsets = ask_group(partitions);
+    for (auto& [partition, found] : offsets) {
+        if (found.offset >= 0) {
+            had_offset_.insert(partition);
+        }
+        if (const auto stored = uncommitted_.find(partition); stored != uncommitted_.end()) {
+            found = stored->second;
+        }
+    }
+    return offsets;
+}
+
+std::map<Partition, GroupOffset> KafkaSource::ask_group(const std::set<Partition>& partitions) {
+    if (partitions.empty()) {
+        return {};
+    }
     PartitionList list;
     for (const Partition& partition : partitions) {
         list.add(partition);
@@ -274,9 +336,7 @@ std::map<Partition, GroupOffset> KafkaSource::committed(const std::set<Partition
                 fmt::format("cannot read the group's offset: {}", rd_kafka_err2str(error)));
             continue;
         }
-        const Partition partition(entry.topic, entry.partition);
-        const auto stored = uncommitted_.find(partition);
-        offsets[partition] = stored != uncommitted_.end() ? stored->second : offset_in(entry);
+        offsets[{entry.topic, entry.partition}] = offset_in(entry);
     }
     return offsets;
 }
@@ -320,7 +380,9 @@ void KafkaSource::resume(const Partition& partition) {
 
 void KafkaSource::close() {
     collected_.clear();
-    commit(true);
+    if (!uncommitted_.empty()) {
+        commit(true);
+    }
     uncommitted_.clear();
     rd_kafka_consumer_close(handle_);
 }

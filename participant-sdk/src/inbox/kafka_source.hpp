@@ -30,6 +30,9 @@ struct SourceListener {
     virtual void on_source_event(Event::Kind kind, const std::string& detail) = 0;
     virtual void on_assigned(const std::vector<Partition>& partitions) = 0;
     virtual void on_revoked(const std::vector<Partition>& partitions) = 0;
+    // The group's offset has vanished, as it does with a deleted topic. The source has stored
+    // `earliest` in its place, and the listener must seek there.
+    virtual void on_offset_vanished(const Partition& partition, std::int64_t earliest) = 0;
 };
 
 class KafkaSource {
@@ -67,7 +70,11 @@ private:
     static void trouble(rd_kafka_t* handle, int code, const char* reason, void* self);
     static void confirm(rd_kafka_t* handle, rd_kafka_resp_err_t code,
                         rd_kafka_topic_partition_list_t* offsets, void* self);
-    void commit(bool waits);
+    // Leaves out the partitions without an answer.
+    [[nodiscard]] std::map<Partition, GroupOffset> ask_group(const std::set<Partition>& partitions);
+    // Returns the partitions whose group offset has vanished, and drops their stored offsets.
+    std::set<Partition> commit(bool waits);
+    void start_again(const std::set<Partition>& partitions);
     void revoke(const rd_kafka_topic_partition_list_t* partitions);
 
     const Options& options_;
@@ -75,9 +82,12 @@ private:
     rd_kafka_t* handle_ = nullptr;
     std::optional<std::string> unreadable_;
     std::vector<Message> collected_;
+    std::set<Partition> assigned_;
+    std::set<Partition> had_offset_; // in the group. The set outlasts assignments
     std::set<Partition> paused_;
     std::map<Partition, GroupOffset> uncommitted_;
     std::chrono::steady_clock::time_point next_commit_{};
+    std::chrono::steady_clock::time_point next_check_{}; // of the group's offsets
 };
 
 } // namespace concordat::inbox

@@ -5,7 +5,6 @@ import json
 import pytest
 from confluent_kafka import Producer
 from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
-from test_starting_offsets import address_of
 
 
 def write(producer, order, key=None):
@@ -16,7 +15,7 @@ def write(producer, order, key=None):
 
 @pytest.mark.parametrize("shipping", ["typescript"], indirect=True)
 def test_aborted_records_have_no_effect(shipping):  # noqa: F811
-    first, second = shipping.producer, Producer({"bootstrap.servers": address_of(shipping), "transactional.id": "two"})
+    first, second = shipping.producer, Producer({"bootstrap.servers": shipping.bootstrap, "transactional.id": "two"})
     second.init_transactions(PATIENCE)
     write(first, "outer")
     write(second, "inner")

@@ -5,12 +5,13 @@ The long form: CONCORDAT_EVENTS=20000 CONCORDAT_READ_ONLY_SECONDS=60 scripts/tes
 
 import json
 import os
+import uuid
 from contextlib import closing, contextmanager
 
 import psycopg
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from kafka import KafkaBroker
+from confluent_kafka.admin import AdminClient, NewTopic
 from language import LANGUAGES, Language
 from postgres import PostgresCluster
 from process_watch import poll
@@ -31,11 +32,15 @@ class Shipping:
         cluster.create_database("shipping")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
         self.sql("CREATE TABLE shipment (order_id text NOT NULL CONSTRAINT known CHECK (order_id <> 'unknown'))")
+        self.name = f"shipping-{uuid.uuid4()}"  # the group of an earlier test may still wait for its killed members
+        self.admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+        self.group = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": self.name})
+        self.bootstrap, self.replicas = broker.bootstrap, []
+        self.create_topic()
         self.producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "orders"})
         self.producer.init_transactions(PATIENCE)
-        self.group = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "shipping"})
-        self.ends = {}
         settings = {
+            "CONSUMER": self.name,
             "DATABASE_URL": cluster.url("shipping"),
             "SPRING_DATASOURCE_URL": f"jdbc:postgresql://127.0.0.1:{cluster.port}/shipping",
             "SPRING_DATASOURCE_USERNAME": cluster.user,
@@ -52,9 +57,27 @@ class Shipping:
 
     def close(self):
         self.group.close()
-        self.producer = None
+        self.producer = self.admin = None
         for replica in self.replicas:
             replica.kill()
+
+    def create_topic(self):
+        """Deletes the topic first if it exists."""
+
+        def is_listed():
+            return TOPIC in self.admin.list_topics(timeout=PATIENCE).topics
+
+        if is_listed():
+            self.admin.delete_topics([TOPIC])[TOPIC].result(PATIENCE)
+            self.wait(lambda: not is_listed() and max(self.committed()) < 0, "Kafka deletes the topic and its offsets")
+        self.admin.create_topics([NewTopic(TOPIC, PARTITIONS)])[TOPIC].result(PATIENCE)
+        self.wait(is_listed, "Kafka creates the topic")
+        self.ends = {}
+
+    def committed(self):
+        return [
+            one.offset for one in self.group.committed([TopicPartition(TOPIC, n) for n in range(PARTITIONS)], PATIENCE)
+        ]
 
     def sql(self, text):
         with psycopg.connect(self.cluster.url("shipping"), autocommit=True) as session:
@@ -93,8 +116,8 @@ class Shipping:
 
     def wait_for_all(self):
         def is_committed():
-            offsets = self.group.committed([TopicPartition(TOPIC, n) for n in self.ends], PATIENCE)
-            return all(one.offset >= self.ends[one.partition] for one in offsets)
+            offsets = self.committed()
+            return all(offsets[partition] >= end for partition, end in self.ends.items())
 
         self.wait(lambda: is_committed() and self.shipped() == self.orders, "all orders ship")
 
@@ -102,9 +125,9 @@ class Shipping:
         for replica in self.replicas:
             assert replica.terminate(PATIENCE) in (None, 0, 143), replica.log_tail()
 
-    def rewind(self):
+    def rewind(self, partitions=range(PARTITIONS)):
         try:
-            return self.group.commit(offsets=[TopicPartition(TOPIC, n, 0) for n in self.ends], asynchronous=False)
+            return self.group.commit(offsets=[TopicPartition(TOPIC, n, 0) for n in partitions], asynchronous=False)
         except KafkaException:  # the group still has a member
             return False
 
@@ -123,13 +146,10 @@ class Shipping:
 
 
 @pytest.fixture(params=["cpp", *LANGUAGES])
-def shipping(request, tmp_path):
-    properties = {"num.partitions": str(PARTITIONS), "auto.create.topics.enable": "true"}
-    properties |= {f"transaction.state.log.{name}": "1" for name in ("replication.factor", "min.isr", "num.partitions")}
+def shipping(request, shared_broker, tmp_path):
     with (
         PostgresCluster(settings={"fsync": "off"}) as cluster,
-        KafkaBroker(properties) as broker,
-        closing(Shipping(request.param, cluster, broker, tmp_path)) as made,
+        closing(Shipping(request.param, cluster, shared_broker, tmp_path)) as made,
     ):
         yield made
 

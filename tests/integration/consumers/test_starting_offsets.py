@@ -4,7 +4,6 @@ import sys
 
 import pytest
 from confluent_kafka import TopicPartition
-from confluent_kafka.admin import AdminClient
 from language import Language
 from stack import Program
 from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
@@ -29,11 +28,6 @@ asyncio.run(main(*sys.argv[1:]))
 """
 
 
-def address_of(shop):
-    [broker] = shop.group.list_topics(timeout=PATIENCE).brokers.values()
-    return f"{broker.host}:{broker.port}"
-
-
 def assert_only_a_new_order_ships(shop):
     shop.send([(-1, '{"order": "new"}')])
     shop.wait(lambda: shop.sql("SELECT 1 FROM shipment WHERE order_id = 'new'"), "the new order ships")
@@ -45,7 +39,7 @@ def assert_only_a_new_order_ships(shop):
 def test_deleted_offsets_are_logged(shipping):  # noqa: F811
     shipping.order()
     shipping.wait(shipping.rewind, "Kafka takes the offset 0")
-    admin, replica = AdminClient({"bootstrap.servers": address_of(shipping)}), shipping.replicas[0]
+    admin, replica = shipping.admin, shipping.replicas[0]
     for deletion in admin.delete_records([TopicPartition(TOPIC, *end) for end in shipping.ends.items()]).values():
         deletion.result(PATIENCE)
     replica.start()
@@ -58,7 +52,7 @@ def test_deleted_offsets_are_logged(shipping):  # noqa: F811
 def test_an_asynchronous_consumer_begins_at_the_end(shipping, tmp_path):  # noqa: F811
     shipping.order()
     python = ["env", *map("=".join, Language("python").environment().items()), sys.executable, "-c", FROM_THE_END]
-    command = [*python, shipping.cluster.url("shipping"), address_of(shipping), TOPIC]
+    command = [*python, shipping.cluster.url("shipping"), shipping.bootstrap, TOPIC]
 
     def is_readable():  # Kafka marks the end of a transaction after it has answered the producer
         return all(

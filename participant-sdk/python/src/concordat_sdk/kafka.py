@@ -33,6 +33,7 @@ _KAFKA_TIMEOUT = 10.0
 _FIXED = {"enable.auto.commit": "false", "isolation.level": "read_committed"}
 _EARLIEST = ("earliest", "smallest", "beginning")
 _LATEST = ("latest", "largest", "end")
+_VANISHED = "the group's offset has vanished, as it does when a topic is recreated"
 
 
 @dataclass
@@ -41,9 +42,14 @@ class _Partition:
     number: int
     cursor: Cursor
     is_positioned: bool = False  # the client's next record is the cursor's next one
+    is_restarting: bool = False  # the group's offset has vanished
     resume_at: float = 0
     pause: float = _SHORTEST_PAUSE
     committed: str | None = None  # the checkpoint that Kafka has
+
+    @property
+    def key(self) -> tuple[str, int]:
+        return self.topic, self.number
 
     def at(self, offset: int = confluent_kafka.OFFSET_INVALID) -> TopicPartition:
         return TopicPartition(self.topic, self.number, offset)
@@ -80,6 +86,8 @@ class _Consumer:
         self._name: str = name or config["group.id"]
         self._max_attempts = max_attempts
         self._partitions: dict[tuple[object, object], _Partition] = {}
+        # Partitions in which the group has had an offset. Deleting a topic ends the assignment, so the set outlasts it.
+        self._had_offset: set[tuple[str, int]] = set()
         self._thread: ThreadPoolExecutor | None = None
         self._is_stopped = False
 
@@ -90,7 +98,7 @@ class _Consumer:
     async def _run(self, topics: Sequence[str], handler: Callable[[Any, Message], object]) -> None:
         if isinstance(topics, str):
             raise TypeError("topics must be a list of names")
-        self._client, commit_at = confluent_kafka.Consumer(self._config), 0.0
+        self._client, commit_at, check_at = confluent_kafka.Consumer(self._config), 0.0, 0.0
         try:
             self._client.subscribe(list(topics), on_assign=self._add, on_revoke=self._revoke, on_lost=self._drop)
             while not self._is_stopped:
@@ -104,7 +112,9 @@ class _Consumer:
                 if message is not None:
                     await self._take(message, handler)
                 if time.monotonic() >= commit_at:
-                    await self._ask(self._commit)
+                    if self._moved() or time.monotonic() >= check_at:
+                        await self._ask(self._check_and_commit)
+                        check_at = time.monotonic() + _RESUME_INTERVAL
                     commit_at = time.monotonic() + _COMMIT_INTERVAL
         finally:
             await self._ask(self._close)
@@ -142,6 +152,9 @@ class _Consumer:
         try:
             start = await self._ask(self._start, partition) if before is None else (before, cursor.checkpoint)
             await cursor.resume(*start)
+            if before is None and partition.is_restarting:
+                _log.warning("%s starts again at the earliest offset: %s", cursor.name, _VANISHED)
+                self._had_offset.discard(partition.key)
             if cursor.offset is None:
                 await cursor.resume((await self._ask(self._range, partition))[1], None)
             if cursor.offset != before or not partition.is_positioned:
@@ -154,9 +167,11 @@ class _Consumer:
         [found] = self._client.committed([partition.at()], _KAFKA_TIMEOUT)
         if found.error:
             raise KafkaException(found.error)
+        partition.is_restarting = found.offset < 0 and partition.key in self._had_offset
         if found.offset >= 0:
+            self._had_offset.add(partition.key)
             return found.offset, found.metadata if found.metadata and found.metadata.isascii() else None
-        return None if self._starts_at_end else self._range(partition)[0], None
+        return None if self._starts_at_end and not partition.is_restarting else self._range(partition)[0], None
 
     def _range(self, partition: _Partition) -> tuple[int, int]:
         return self._client.get_watermark_offsets(partition.at(), _KAFKA_TIMEOUT)
@@ -171,16 +186,38 @@ class _Consumer:
                 "%s cannot read offsets %d to %d: Kafka has deleted them", partition.cursor.name, offset, first - 1
             )
 
-    def _commit(self) -> None:
-        offsets = [
+    def _moved(self) -> list[TopicPartition]:
+        return [
             TopicPartition(one.topic, one.number, one.cursor.offset, one.cursor.checkpoint)
             for one in self._partitions.values()
             if one.cursor.offset is not None and one.cursor.checkpoint and one.cursor.checkpoint != one.committed
         ]
+
+    def _drop_stale_cursors(self) -> None:
+        """Kafka deletes a group's offsets with their topic. A commit would hide that, so this check precedes it."""
+        places = [
+            one.at()
+            for key, one in self._partitions.items()
+            if key in self._had_offset and one.cursor.offset is not None
+        ]
+        for found in self._client.committed(places, _KAFKA_TIMEOUT) if places else ():
+            if found.error:
+                raise KafkaException(found.error)
+            if found.offset < 0:
+                self._add(self._client, [found])
+
+    def _commit(self) -> None:
+        if self._moved():
+            self._check_and_commit()
+
+    def _check_and_commit(self) -> None:
         try:
+            self._drop_stale_cursors()
+            offsets = self._moved()
             for result in self._client.commit(offsets=offsets, asynchronous=False) if offsets else ():
                 if result.error:
                     raise KafkaException(result.error)
+                self._had_offset.add((result.topic, result.partition))
         except KafkaException as error:
             _log.warning("consumer %s cannot commit its offsets now: %s", self._name, error)
             return

@@ -33,7 +33,8 @@ class Consumer {
       ...options,
       readUncommitted: false,
     });
-    this.#member = { ...options, name, maxAttempts, fromBeginning, log, store, client, admin: kafka.admin() };
+    const [admin, hadOffset] = [kafka.admin(), new Set()];
+    this.#member = { ...options, name, maxAttempts, fromBeginning, log, store, client, admin, hadOffset };
     this.#concurrency = options.partitionsConsumedConcurrently ?? 1;
     this.#ended.promise.catch(ignore); // run() awaits it only after the start
     client.on(client.events.GROUP_JOIN, ({ payload }) => this.#assign(payload.memberAssignment));
@@ -111,9 +112,12 @@ class Consumer {
       this.#leaving.add(partition.stop());
     }
     this.#partitions = new Map();
-    for (const [topic, numbers] of this.#isStopped ? [] : Object.entries(assignment))
+    for (const [topic, numbers] of this.#isStopped ? [] : Object.entries(assignment)) {
+      // A fetch before the first seek could be out of range, and KafkaJS would then overwrite the group's offset.
+      this.#member.client.pause([{ topic, partitions: numbers }]);
       for (const number of numbers)
         this.#partitions.set(`${topic} ${number}`, new Partition(this.#member, topic, number));
+    }
   }
 }
 

@@ -9,12 +9,22 @@ const { ignore } = require("../shared/waiting.cjs");
 /** @import { Store } from "../index.cjs" */
 /** @import { Handler } from "./kafkajs.cjs" */
 
-/** @typedef {Settings & { store: Store<any>, client: Consumer, admin: Admin, groupId: string, fromBeginning: boolean }} Member */
+/**
+ * @typedef {object} Membership
+ * @property {Store<any>} store
+ * @property {Consumer} client
+ * @property {Admin} admin
+ * @property {string} groupId
+ * @property {boolean} fromBeginning
+ * @property {Set<string>} hadOffset names the cursors for which the group has had an offset. It outlasts assignments
+ */
+/** @typedef {Settings & Membership} Member */
 
 const SHORTEST_PAUSE = 100;
 const LONGEST_PAUSE = 5000;
 const RESUME_INTERVAL = 5000;
 const COMMIT_INTERVAL = 1000;
+const VANISHED = "the group's offset has vanished, as it does when a topic is recreated";
 
 class Partition {
   isRevoked = false;
@@ -26,6 +36,7 @@ class Partition {
   #soughtOffset = "0";
   #resumeAt = 0;
   #commitAt = 0;
+  #checkAt = 0;
   #pause = SHORTEST_PAUSE;
   /** The checkpoint that Kafka has. @type {string | null} */
   #committed = null;
@@ -53,7 +64,7 @@ class Partition {
 
   /** Rejects only with an error of the heartbeat. @param {EachBatchPayload} payload @param {Handler<any>} handler */
   take(payload, handler) {
-    return this.#alone(() => this.#take(payload, handler).finally(() => this.#commit()));
+    return this.#alone(() => this.#take(payload, handler));
   }
 
   /** Waits for the running record, and commits. */
@@ -115,11 +126,18 @@ class Partition {
   }
 
   async #start() {
-    const { admin, groupId, fromBeginning } = this.#member;
-    const [found] = await admin.fetchOffsets({ groupId, topics: [this.#place.topic] });
-    const { offset, metadata } = this.#own(found?.partitions);
-    // Another program may have left metadata that the database cannot take as text.
-    if (BigInt(offset) >= 0) return this.#cursor.resume(offset, /^[!-~]+$/.test(metadata ?? "") ? metadata : null);
+    const [{ fromBeginning, hadOffset, log }, { name }] = [this.#member, this.#cursor];
+    const { offset, metadata } = await this.#groupOffset();
+    if (BigInt(offset) >= 0) {
+      hadOffset.add(name);
+      // Another program may have left metadata that the database cannot take as text.
+      return this.#cursor.resume(offset, /^[!-~]+$/.test(metadata ?? "") ? metadata : null);
+    }
+    if (hadOffset.has(name)) {
+      await this.#cursor.resume((await this.#range()).low);
+      if (!this.isRevoked) hadOffset.delete(name);
+      return log.warn(`${name} starts again at the earliest offset: ${VANISHED}`);
+    }
     if (!fromBeginning) await this.#cursor.resume();
     if (this.#cursor.offset === null) await this.#cursor.resume((await this.#range())[fromBeginning ? "low" : "high"]);
   }
@@ -139,6 +157,12 @@ class Partition {
       client.resume([{ topic, partitions: [partition] }]);
   }
 
+  async #groupOffset() {
+    const { admin, groupId } = this.#member;
+    const [found] = await admin.fetchOffsets({ groupId, topics: [this.#place.topic] });
+    return this.#own(found?.partitions);
+  }
+
   async #range() {
     return this.#own(await this.#member.admin.fetchTopicOffsets(this.#place.topic));
   }
@@ -152,14 +176,27 @@ class Partition {
 
   async #commit() {
     const { offset, checkpoint, name } = this.#cursor;
-    if (this.isRevoked || offset === null || checkpoint === this.#committed) return;
+    const { client, hadOffset, log } = this.#member;
+    const hasMoved = checkpoint !== this.#committed;
+    const isDue = hasMoved || (this.#isActive && performance.now() >= this.#checkAt);
+    if (this.isRevoked || offset === null || !isDue) return;
     try {
-      await this.#member.client.commitOffsets([{ ...this.#place, offset, metadata: checkpoint }]);
-      this.#committed = checkpoint;
+      // Kafka deletes a group's offsets with their topic. A commit would hide that, so this check precedes it.
+      if (hadOffset.has(name) && BigInt((await this.#groupOffset()).offset) < 0) return this.#dropCursor();
+      if (hasMoved && !this.isRevoked) {
+        await client.commitOffsets([{ ...this.#place, offset, metadata: checkpoint }]);
+        this.#committed = checkpoint;
+        hadOffset.add(name);
+      }
     } catch (error) {
-      this.#member.log.warn(`${name} cannot commit its offset now: ${describe(error)}`);
+      log.warn(`${name} cannot commit its offset now: ${describe(error)}`);
     }
-    this.#commitAt = performance.now() + COMMIT_INTERVAL;
+    [this.#commitAt, this.#checkAt] = [performance.now() + COMMIT_INTERVAL, performance.now() + RESUME_INTERVAL];
+  }
+
+  #dropCursor() {
+    this.#cursor = new Cursor(this.#member.store, this.#member, this.#place.topic, this.#place.partition);
+    [this.#isPositioned, this.#resumeAt] = [false, 0];
   }
 
   /** @param {unknown} error @param {string} step */

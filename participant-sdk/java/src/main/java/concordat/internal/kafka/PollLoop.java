@@ -23,6 +23,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -38,6 +39,9 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private static final long COMMIT_MS = 1000;
     private static final long RESUME_MS = 5000;
     private static final long TURN_MS = 5000; // then the loop polls, to stay in its group
+    private static final String STARTS_AGAIN =
+            " starts again at the earliest offset: the group's offset has vanished, as it does"
+                    + " when a topic is recreated";
 
     /** A partition that is not being read is paused, and seeks before it goes on. */
     private static final class Partition {
@@ -59,8 +63,11 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
     private final Function<TopicPartition, Cursor> cursors;
     private final InboxConsumer.Handler handler;
     private final Map<TopicPartition, Partition> partitions = new HashMap<>();
+    // Partitions in which the group has had an offset. The set outlasts assignments.
+    private final Set<TopicPartition> hadOffset = new HashSet<>();
     private final CountDownLatch running = new CountDownLatch(1);
     private long commitAt = now();
+    private long checkAt = now();
 
     public PollLoop(
             Map<String, Object> settings,
@@ -118,7 +125,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         } catch (OffsetOutOfRangeException e) {
             e.offsetOutOfRangePartitions().forEach(this::seekToEarliest);
         }
-        if (commitAt <= now()) {
+        if (commitAt <= now() && (checkAt <= now() || !moved().isEmpty())) {
             commit();
         }
     }
@@ -131,10 +138,10 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         Cursor cursor = partition.cursor;
         Position before = cursor.position();
         try {
-            cursor.resume(before != null ? before : startOf(partition.name));
-            if (cursor.position() == null) {
-                long end = kafka.endOffsets(Set.of(partition.name), REQUEST).get(partition.name);
-                cursor.resume(new Position(end, ""));
+            if (before == null) {
+                start(partition.name, cursor);
+            } else {
+                cursor.resume(before);
             }
         } catch (Exception e) {
             backOff(partition, e);
@@ -148,12 +155,21 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
         partition.resumeAt = now() + RESUME_MS;
     }
 
-    private Position startOf(TopicPartition name) {
+    private void start(TopicPartition name, Cursor cursor) throws Exception {
         OffsetAndMetadata committed = kafka.committed(Set.of(name), REQUEST).get(name);
         if (committed != null) {
-            return new Position(committed.offset(), committed.metadata());
+            hadOffset.add(name);
+            cursor.resume(new Position(committed.offset(), committed.metadata()));
+            return;
         }
-        return startsAtEnd ? null : new Position(earliestOf(name), "");
+        boolean isAtEnd = startsAtEnd && !hadOffset.contains(name);
+        cursor.resume(isAtEnd ? null : new Position(earliestOf(name), ""));
+        if (cursor.position() == null) {
+            cursor.resume(new Position(kafka.endOffsets(Set.of(name), REQUEST).get(name), ""));
+        }
+        if (hadOffset.remove(name)) {
+            Log.LOG.log(Level.WARNING, cursor + STARTS_AGAIN);
+        }
     }
 
     private long earliestOf(TopicPartition name) {
@@ -204,7 +220,7 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
                 Level.WARNING, partition.cursor + " tries again: " + Failure.of(thrown).reason());
     }
 
-    private void commit() {
+    private Map<TopicPartition, OffsetAndMetadata> moved() {
         Map<TopicPartition, OffsetAndMetadata> offsets = new HashMap<>();
         for (Partition partition : partitions.values()) {
             Position position = partition.cursor.position();
@@ -214,14 +230,34 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
                         new OffsetAndMetadata(position.offset(), position.checkpoint()));
             }
         }
+        return offsets;
+    }
+
+    /** Finds recreated topics: Kafka deletes a group's offsets with their topic. */
+    private void dropStaleCursors() {
+        Set<TopicPartition> names = new HashSet<>(partitions.keySet());
+        names.removeIf(
+                one -> !hadOffset.contains(one) || partitions.get(one).cursor.position() == null);
+        if (!names.isEmpty()) {
+            Map<TopicPartition, OffsetAndMetadata> found = kafka.committed(names, REQUEST);
+            names.removeIf(one -> found.get(one) != null);
+            onPartitionsAssigned(names);
+        }
+    }
+
+    private void commit() {
         try {
+            dropStaleCursors(); // the commit would hide that an offset has vanished
+            Map<TopicPartition, OffsetAndMetadata> offsets = moved();
             kafka.commitSync(offsets, REQUEST);
+            hadOffset.addAll(offsets.keySet());
             partitions.values().forEach(one -> one.committed = one.cursor.position());
         } catch (RuntimeException e) {
             Log.LOG.log(
                     Level.WARNING, "Kafka has not stored the offsets: " + Failure.of(e).reason());
         }
         commitAt = now() + COMMIT_MS;
+        checkAt = now() + RESUME_MS;
     }
 
     @Override
@@ -235,7 +271,9 @@ public final class PollLoop implements Runnable, ConsumerRebalanceListener {
 
     @Override
     public void onPartitionsRevoked(Collection<TopicPartition> names) {
-        commit();
+        if (!moved().isEmpty()) {
+            commit();
+        }
         onPartitionsLost(names);
     }
 
