@@ -1,4 +1,4 @@
-"""A @KafkaListener without an error handler loses no record in an outage, and repeats none after a retry topic."""
+"""A @KafkaListener without an error handler loses no record, and repeats none after a retry topic."""
 
 import pytest
 from confluent_kafka import Producer
@@ -15,16 +15,18 @@ PATIENCE = 300
 class Shop:
     """Runs tests/languages/java/src/listeners."""
 
-    def __init__(self, java, cluster, broker, log):
-        self.cluster, self.log = cluster, log
+    def __init__(self, java, cluster, broker, log, is_strict):
+        self.cluster, self.log, self.is_strict = cluster, log, is_strict
         self.producer = Producer({"bootstrap.servers": broker.bootstrap})
         cluster.create_database("shop")
         self.sql((SOURCE / "migrations/participant.sql").read_text())
-        self.sql("CREATE TABLE effect (consumer text, topic text, value text CHECK (value <> 'poison'))")
+        self.sql("CREATE TABLE effect (consumer text, topic text, value text)")
+        self.sql("ALTER TABLE effect ADD CONSTRAINT sound CHECK (value <> 'poison')")
         self.sql("ALTER TABLE effect ADD CONSTRAINT late CHECK (topic NOT IN ('payment', 'payment-retry-0'))")
         command = [
             *java.command("consumer")[:-1],
             "listeners.Listeners",
+            f"--concordat.strict={is_strict}",
             f"--KAFKA_BROKERS={broker.bootstrap}",
             f"--spring.datasource.url=jdbc:postgresql://127.0.0.1:{cluster.port}/shop?user={cluster.user}",
         ]
@@ -54,7 +56,7 @@ def shop(request, tmp_path_factory):
     properties = {"num.partitions": "1", "auto.create.topics.enable": "true"}
     properties |= {f"transaction.state.log.{name}": "1" for name in ("replication.factor", "min.isr", "num.partitions")}
     with PostgresCluster(settings=UNSYNCED) as cluster, KafkaBroker(properties) as broker:
-        made = Shop(java, cluster, broker, tmp_path_factory.mktemp("listeners") / "log")
+        made = Shop(java, cluster, broker, tmp_path_factory.mktemp("listeners") / "log", request.param == "current")
         try:
             made.program.start()
             yield made
@@ -63,7 +65,7 @@ def shop(request, tmp_path_factory):
             made.producer = None
 
 
-def test_a_listener_waits_for_the_database_and_still_drops_poison(shop):
+def test_a_listener_waits_for_the_database_and_drops_poison_only_without_strict(shop):
     def have_tried(count):
         return all(shop.printed(f"attempt of {name}") >= count for name in LISTENERS)
 
@@ -73,8 +75,14 @@ def test_a_listener_waits_for_the_database_and_still_drops_poison(shop):
     shop.cluster.reload(default_transaction_read_only="off")
     shop.wait(lambda: shop.applied("first") == len(LISTENERS), "all listeners apply the order")
 
+    earlier = max(shop.printed(f"attempt of {name}") for name in LISTENERS)
     shop.send("order", "poison")
-    shop.wait(lambda: shop.printed("Spring drops offset 1") == len(LISTENERS) - 1, "the error handlers drop it")
+    if shop.is_strict:
+        shop.wait(lambda: have_tried(earlier + SPRINGS_ATTEMPTS + 1), "all listeners repeat the poison")
+        shop.sql("ALTER TABLE effect DROP CONSTRAINT sound")
+        shop.wait(lambda: shop.applied("poison") == len(LISTENERS), "all listeners apply it after the repair")
+    else:
+        shop.wait(lambda: shop.printed("Spring drops offset 1") == len(LISTENERS) - 1, "the error handlers drop it")
     shop.send("order", "second")
     shop.wait(lambda: shop.applied("second") == len(LISTENERS), "all listeners go on")
 

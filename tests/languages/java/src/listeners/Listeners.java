@@ -114,10 +114,7 @@ public class Listeners {
 
     public static void main(String[] args) {
         new SpringApplicationBuilder(Listeners.class)
-                .properties(
-                        "spring.config.name=shipping",
-                        "spring.kafka.consumer.auto-offset-reset=earliest",
-                        "logging.level.root=warn")
+                .properties("spring.config.name=shipping", "logging.level.root=warn")
                 .run(args);
     }
 }

@@ -1,6 +1,7 @@
 package concordat;
 
 import concordat.internal.events.InboxRecord;
+import concordat.internal.events.Outages;
 import concordat.internal.events.OutboxRow;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
@@ -107,8 +108,15 @@ public final class Events {
                         inbox.transact(body);
                     }
                 };
-        return unchecked(
-                () -> inbox.once(scope, consumer, InboxRecord.of(record), isStrict, effect));
+        try {
+            return unchecked(
+                    () -> inbox.once(scope, consumer, InboxRecord.of(record), isStrict, effect));
+        } catch (RuntimeException e) {
+            if (isStrict) { // a listener cannot park the record, and Spring would drop it
+                Outages.mark(e);
+            }
+            throw e;
+        }
     }
 
     Inbox inbox() {

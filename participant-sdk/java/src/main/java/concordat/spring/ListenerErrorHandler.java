@@ -27,7 +27,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 
-/** Spring Kafka's default handling of errors, except that no record is dropped in an outage. */
+/**
+ * Spring Kafka's default handling of errors, except that no record is dropped in an outage, or
+ * after a strict once() has failed.
+ */
 final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final long PAUSE_MS = 1000;
 
@@ -93,14 +96,15 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         }
         Log.LOG.log(
                 Level.ERROR,
-                "the listener has failed, and Spring drops " + InboxRecord.of(record),
+                "the listener has failed, and Spring drops "
+                        + InboxRecord.of(record)
+                        + ". Rewind the group to process it, and set concordat.strict",
                 thrown);
     }
 
     /** The container commits the offsets unless its handler throws. */
     private static KafkaException notHandled(Exception thrown) {
-        return new KafkaException(
-                "the record waits for the database", KafkaException.Level.DEBUG, thrown);
+        return new KafkaException("the record waits", KafkaException.Level.DEBUG, thrown);
     }
 
     private static boolean rewindInOutage(
@@ -120,7 +124,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         String reason = Failure.of(Objects.requireNonNullElse(thrown.getCause(), thrown)).reason();
         Log.LOG.log(
                 Level.WARNING,
-                container.getGroupId() + " waits for the database at " + first + ": " + reason);
+                container.getGroupId() + " repeats the records from " + first + ": " + reason);
         try {
             ListenerUtils.stoppableSleep(container, PAUSE_MS);
         } catch (InterruptedException e) {

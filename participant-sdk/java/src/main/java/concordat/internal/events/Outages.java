@@ -23,11 +23,7 @@ public final class Outages {
         private static final long serialVersionUID = 1;
 
         Mark() {
-            super(
-                    "the inbox has failed, not the effect: process the record again",
-                    null,
-                    false,
-                    false);
+            super("the record must be processed again", null, false, false);
         }
     }
 
