@@ -87,6 +87,7 @@ ExitCode list_parked(const InboxSelection& selection) {
         columns += fmt::format(
             fmt::runtime(selection.choose(", encode({}, 'hex')", ", LOWER(HEX({}))")), name);
     }
+    columns += ", CASE WHEN payload IS NULL THEN 0 ELSE 1 END";
     Json records = Json::array();
     std::vector<Row> rows{{"CONSUMER", "TOPIC", "PARTITION", "OFFSET", "ID", "REASON"}};
     for (const Row& row : selection.run(
@@ -104,7 +105,7 @@ ExitCode list_parked(const InboxSelection& selection) {
                            {"reason", reason},
                            {"id_hex", row[6]},
                            {"key_hex", row[7]},
-                           {"payload_hex", row[8]}});
+                           {"payload_hex", row[9] == "1" ? Json(row[8]) : Json()}});
     }
     const std::size_t total = selection.count("concordat_inbox_parked");
     if (selection.settings.json) {

@@ -34,6 +34,7 @@ ExitCode unreadable_dead_rows() {
 std::expected<std::vector<DeadRow>, ExitCode>
 list_dead_rows(Session& relays, const std::optional<std::string>& topic) {
     std::vector<DeadRow> rows;
+    nlohmann::json other_topic;
     for (std::int64_t after = 0;;) {
         const auto answer = relays.send(
             {.target = fmt::format("/v1/outbox/dead?after={}&limit={}", after, replay_batch_rows)});
@@ -53,12 +54,22 @@ list_dead_rows(Session& relays, const std::optional<std::string>& topic) {
             if (!topic || row["topic"] == *topic) {
                 rows.push_back(
                     {id, integer_or_zero(row, "row_id"), integer_or_zero(row, "payload_bytes")});
+            } else {
+                other_topic = row["topic"];
             }
         }
         if (page["dead"].size() < replay_batch_rows) {
-            return rows;
+            break;
         }
     }
+    if (rows.empty() && !other_topic.is_null()) {
+        fmt::print(stderr,
+                   "concordat: no dead row has this topic; --topic takes the name in the rows, "
+                   "such as {}\n",
+                   other_topic.dump(-1, ' ', true));
+        return std::unexpected(ExitCode::not_found);
+    }
+    return rows;
 }
 
 } // namespace

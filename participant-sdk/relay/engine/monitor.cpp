@@ -123,6 +123,12 @@ OrError<> Monitor::measure() {
     return {};
 }
 
+// An old measurement would show an empty outbox while rows pile up.
+void Monitor::forget_backlog() {
+    telemetry_.pending_rows = -1;
+    telemetry_.oldest_pending_ms = -1;
+}
+
 void Monitor::measure_rate() {
     const auto now = std::chrono::steady_clock::now();
     const std::uint64_t published = telemetry_.rows_published;
@@ -238,6 +244,7 @@ void Monitor::run() {
             lock.unlock();
             if (const auto looked = look(); !looked) {
                 tables_.reset();
+                forget_backlog();
                 daemon::log_event(daemon::Severity::debug, "monitor_failed",
                                   {{"message", looked.error().detail}});
             }

@@ -49,6 +49,7 @@ private:
     [[nodiscard]] OrError<> read_parked();
     [[nodiscard]] OrError<> measure();
     [[nodiscard]] OrError<AdminAnswer> carry_out(const AdminRequest& request);
+    void forget_backlog();
     void measure_rate();
     [[nodiscard]] OrError<AdminAnswer> change(const AdminRequest& request);
     void answer(const AdminRequest& request, Callback callback);

@@ -188,12 +188,18 @@ bool Publisher::condemn_row(const Batch& batch, Row& row, const Topic& topic) {
     return true;
 }
 
+// The rows name another topic than Kafka does, and a wrong rule shows only in Kafka's name.
+void Publisher::show_refusal(const std::string& name, const std::string& detail) {
+    telemetry_.set_trouble("topic " + name, fmt::format("{} (envelope.topic_rule gives {})", detail,
+                                                        envelope_.topic(name)));
+}
+
 void Publisher::hold_refused_topic(const Batch& batch, Row& row, Topic& topic,
                                    const std::string& detail) {
     const std::string name(batch.topic(row));
     daemon::log_event(daemon::Severity::warning, "topic_refused",
                       {{"topic", topic.kafka_topic}, {"message", detail}});
-    telemetry_.set_trouble("topic " + name, detail);
+    show_refusal(name, detail);
     rows_.set_stalled(topic, false); // it is the cluster's answer that ends this
     holds_.hold_topic(name, row.id);
     rows_.drop(row);

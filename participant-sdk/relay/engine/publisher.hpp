@@ -103,6 +103,7 @@ private:
     static void make_ready(Topic& topic, const TopicState& state);
     void expect_topics(Batch& batch);
     [[nodiscard]] bool condemn_row(const Batch& batch, Row& row, const Topic& topic);
+    void show_refusal(const std::string& name, const std::string& detail);
     void hold_refused_topic(const Batch& batch, Row& row, Topic& topic, const std::string& detail);
     void refuse(const Batch& batch, const Row& row, rd_kafka_resp_err_t code);
     [[nodiscard]] Topic& topic_of(const Batch& batch, const Row& row);

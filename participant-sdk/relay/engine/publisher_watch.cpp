@@ -155,7 +155,7 @@ void Publisher::release_topics() {
         }
         const TopicState state = topics_->look_up(envelope_.topic(topic));
         if (state.kind != TopicState::Kind::ready) {
-            telemetry_.set_trouble("topic " + topic, state.detail);
+            show_refusal(topic, state.detail);
             continue;
         }
         telemetry_.set_trouble("topic " + topic, "");

@@ -18,11 +18,13 @@ def test_parked_records_are_listed_retried_and_discarded(inbox):
     for consumer in (name, "other"):
         checkpoints[consumer] = inbox.call("inbox_advance", consumer, "order", 0, 0, 9, None)
         for offset in (4, 7):
-            inbox.call("inbox_park", consumer, "order", 0, offset, 1, b"\xff", None, b"\0", "\x1b[2J北".encode())
+            payload = b"\0" if offset == 4 else None
+            inbox.call("inbox_park", consumer, "order", 0, offset, 1, b"\xff", None, payload, "\x1b[2J北".encode())
     assert "Parked records: 4" in concordat(inbox, "status", output="table").stdout
     assert concordat(inbox, "parked", output="table").stdout.splitlines()[1].split()[-2:] == [r"\xff", r"\x1b[2J北"]
     listed = json.loads(concordat(inbox, "parked", "--consumer", name, "--limit=1").stdout)
     assert ([one["payload_hex"] for one in listed["records"]], listed["total"]) == (["00"], 2)
+    assert json.loads(concordat(inbox, "parked").stdout)["records"][1]["payload_hex"] is None
 
     discard = ("discard", "--topic=order", "--partition=0", "--offset=4", "--consumer")
     assert [concordat(inbox, *discard, one).returncode == 0 for one in ("", name, name)] == [False, True, False]

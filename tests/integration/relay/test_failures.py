@@ -339,8 +339,10 @@ def test_database_restart_is_survived(outbox):
     with outbox.relay() as relay:
         outbox.publish_many(topic, 200)
         outbox.wait_empty()
+        wait_until(lambda: relay.get("/v1/outbox")[1]["pending_rows"] >= 0, relay.log)
         outbox.postgres.kill()
         wait_until(lambda: "database" in relay.reasons(), relay.log)
+        wait_until(lambda: relay.get("/v1/outbox")[1]["pending_rows"] == -1, "the backlog is unknown")
         outbox.postgres.start()
         outbox.publish_many(topic, 200, start=200)
         outbox.wait_empty()

@@ -57,7 +57,7 @@ def test_status_shows_backlog_lag_rate_leases_and_troubles(outbox):
         facts = {line[:16].strip(): line[17:] for line in table.stdout.splitlines() if line}
         assert facts["pending rows"] == "1"
         assert facts["lag"].endswith(" s")
-        assert "Unknown topic" in table.stdout and "missing" in table.stdout
+        assert "Unknown topic" in table.stdout and f"gives outbox.event.t{outbox.number}.missing" in table.stdout
 
 
 def test_status_shows_how_two_instances_share(outbox):
@@ -335,6 +335,8 @@ def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
         assert relay.post("/v1/outbox/dead/replay", {"ids": [1], "id": 2})[0] == 400
         assert relay.post("/v1/outbox/dead/drop", {"ids": [1]})[0] == 400
         assert concordat(*replay, "--dead", 1, relay=relay).returncode == USAGE
+        other = concordat(*replay, "--topic", f"outbox.event.{topic}", relay=relay)
+        assert other.returncode == NOT_FOUND and f'"{topic}"' in other.stderr
         assert concordat(*replay, "--topic", topic, relay=relay).stderr.endswith(": 1100\n")
         assert concordat(*replay, relay=relay).stderr.endswith(": 1\n")
         outbox.wait_empty()
