@@ -20,6 +20,7 @@ import os
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Self
 
@@ -147,6 +148,16 @@ class MysqlServer(Program):
             for statement in statements:
                 cursor.execute(statement)
             return list(cursor.fetchall())
+
+    @contextlib.contextmanager
+    def packets_of(self, size: int) -> Iterator[None]:
+        """Sessions that begin in the block keep this max_allowed_packet."""
+        [(usual,)] = self.execute(None, "SELECT @@GLOBAL.max_allowed_packet")
+        self.execute(None, f"SET GLOBAL max_allowed_packet = {size}")
+        try:
+            yield
+        finally:
+            self.execute(None, f"SET GLOBAL max_allowed_packet = {usual}")
 
     def end_sessions(self, sessions: list[int]) -> None:
         for session in sessions:

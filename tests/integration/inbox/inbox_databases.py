@@ -37,6 +37,9 @@ class Inbox:
         values = (*record.place, record.id, record.source, None, None, *origin, legacy_id, None)
         return self.call("receive", consumer, *values, on=on)
 
+    def settle(self, offset):
+        self.run("UPDATE concordat_inbox_legacy SET processed_from = %s, settled_ms = %s", offset, self.now)
+
 
 class OnPostgres(Inbox):
     def connect(self):

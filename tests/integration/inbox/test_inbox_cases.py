@@ -172,7 +172,7 @@ def test_a_settlement_leaves_a_parked_record_to_its_retry(inbox):
     inbox.set_clock(inbox.now + 20 * DAY)
     inbox.maintain()
     assert inbox.receive(parked) == UNKNOWN
-    inbox.run("UPDATE concordat_inbox_legacy SET processed_from = 0, settled_ms = %s", inbox.now)
+    inbox.settle(0)
     assert [inbox.receive(record) for record in (parked, skipped, parked)] == [NEW, REPEAT, REPEAT]
 
 

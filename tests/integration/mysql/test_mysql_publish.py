@@ -2,14 +2,18 @@
 
 import re
 
+import pytest
 from event_vectors import check_publish
 
 
-def test_the_shared_vectors(database, request):
+@pytest.fixture
+def large_packets(database):
+    with database.server.packets_of(4 << 20):
+        yield
+
+
+def test_the_shared_vectors(database, large_packets):
     database.server.apply_schema(database.name)
-    ((usual,),) = database.execute("SELECT @@GLOBAL.max_allowed_packet")
-    request.addfinalizer(lambda: database.execute(f"SET GLOBAL max_allowed_packet = {usual}"))
-    database.execute("SET GLOBAL max_allowed_packet = 4194304")
     service = database.service()
 
     def send(xid, event):

@@ -280,7 +280,9 @@ def test_a_consumer_acts_on_a_record_once(database: Database, calls: Calls) -> N
     assert [seen(10, now, "a", "other source"), seen(11, now), seen(11, now)] == [False, False, True]
     old = now - 100 * day
     assert [calls.call("seen", "late", "orders", 0, offset, old, "a") for offset in (5, 5)] == [False, True]
-    database.execute("DELETE FROM concordat_inbox")
+    database.execute("UPDATE concordat_inbox_id SET day = day - 100")
+    database.execute("SELECT concordat_inbox_maintain()")
+    assert database.execute("SELECT * FROM concordat_inbox_id") == []
     assert [calls.call("seen", "late", "orders", 0, offset, old, str(offset)) for offset in (5, 6)] == [True, False]
     assert database.execute("SELECT sum(skipped) FROM concordat_inbox_position") == [(5,)]
 

@@ -127,7 +127,9 @@ OF_OTHER_TESTS = {
         ("branch", "<> 'read committed' THEN", "= '' THEN"),
     ],
     functions.test_results_are_limited_and_passed_on_as_they_are: [("prepare", "> 16384", "> 99999")],
-    functions.test_a_consumer_acts_on_a_record_once: [("inbox", "IF FOUND THEN", "IF true THEN")],
+    functions.test_a_consumer_acts_on_a_record_once: [
+        ("inbox", "DO NOTHING;\n    IF FOUND THEN", "DO NOTHING;\n    IF true THEN")
+    ],
     guarded_work.test_a_claim_with_autocommit_fails_before_the_work: [
         ("prepare", "CURSOR WITH HOLD FOR", "CURSOR FOR")
     ],
