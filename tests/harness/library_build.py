@@ -29,8 +29,11 @@ def files_of_tree(paths):
 
 
 def files_of_commit(commit, paths):
+    """As files_of_tree(). An older commit lacks the inputs that were added later."""
     needs.history(commit)
-    archive = subprocess.check_output(["git", "-C", SOURCE, "archive", commit, *paths])
+    present = subprocess.check_output(["git", "-C", SOURCE, "ls-tree", "--name-only", commit, *paths], text=True)
+    assert present, f"{commit} has none of {paths}"
+    archive = subprocess.check_output(["git", "-C", SOURCE, "archive", commit, *present.splitlines()])
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         return {member.name: tar.extractfile(member).read() for member in tar if member.isfile()}
 

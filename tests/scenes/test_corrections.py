@@ -15,7 +15,7 @@ def test_a_running_service_calls_corrected_procedures(cast, tmp_path):
     sources = CorrectedSql(tmp_path)
     for kind in ("postgresql", "mysql"):
         sources.edit(f"{kind}/branch.sql", "'never done, and given up'", "'never done, and given up (corrected)'")
-    sources.edit("mysql/inbox.sql", "LEFT(the_id, 200)", "CONCAT('new ', LEFT(the_id, 196))")
+    sources.edit("mysql/inbox.sql", "0, LEFT(the_id, 200),", "0, CONCAT('new ', LEFT(the_id, 196)),")
     sources.edit("mysql/prepare.sql", "outcome = 'committed', reason = '',", "outcome = 'committed', reason = NULL,")
     for_postgresql, _, for_mysql, _ = sources.generate()
 
