@@ -128,8 +128,8 @@ Results run(OrError<MysqlConnection>& connection, const std::string& sql) {
 void empty_mysql(const std::string& url) {
     const Options::Database options{
         .conninfo = url, .password_file = {}, .schema = {}, .timeout = std::chrono::seconds(60)};
-    auto reader = MysqlConnection::open(options);
-    auto deleter = MysqlConnection::open(options);
+    auto reader = MysqlConnection::open(options, nullptr);
+    auto deleter = MysqlConnection::open(options, nullptr);
     std::jthread deleting;
     std::int64_t rows = 0;
     const auto started = Clock::now();

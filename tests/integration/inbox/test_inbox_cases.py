@@ -155,8 +155,9 @@ def test_partitions_that_load_what_a_released_consumer_left_out_do_not_wait_for_
     for partition in (0, 1):
         inbox.receive(Record(10, inbox.now, partition=partition))
     records = [Record(0, inbox.now, b"left out of %d" % partition, partition=partition) for partition in (0, 1)]
+    first = begin(inbox)
+    assert inbox.receive(records[0], on=first) == NEW
     with ThreadPoolExecutor() as pool:
-        assert inbox.receive(records[0], on=(first := begin(inbox))) == NEW
         second = pool.submit(inbox.receive, records[1], on=begin(inbox))
         wait_until(lambda: second.done() or inbox.is_waiting(), "the second handler has its answer, or waits")
         has_waited = not second.done()
