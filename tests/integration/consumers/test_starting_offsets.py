@@ -14,13 +14,21 @@ import asyncpg
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.kafka import AsyncConsumer
 
+class Unlucky(AsyncConsumer):
+    # The client's own lookup of the earliest offset can overrule a seek. Here it overrules each first one.
+    has_sought = set()
+
+    def _seek(self, partition, offset):
+        super()._seek(partition, offset if partition.key in self.has_sought else 0)
+        self.has_sought.add(partition.key)
+
 async def ship(tx, record):
     await tx.execute("INSERT INTO shipment VALUES ($1)", json.loads(record.value())["order"])
 
 async def main(url, brokers, topic):
     config = {"bootstrap.servers": brokers, "group.id": "late", "auto.offset.reset": "latest"}
     async with asyncpg.create_pool(url, min_size=1) as pool:
-        consumer = AsyncConsumer(AsyncpgStore(pool), config)
+        consumer = Unlucky(AsyncpgStore(pool), config)
         signal.signal(signal.SIGTERM, lambda *_: consumer.stop())
         await consumer.run([topic], ship)
 

@@ -142,10 +142,18 @@ class _Consumer:
             await self._ask(self._client.pause, [partition.at()])
         elif partition:
             try:
+                if await self._has_lost_seek(partition, message):
+                    partition.is_positioned, partition.resume_at = False, 0
+                    return
                 await partition.cursor.take(message, handler)
                 partition.pause = _SHORTEST_PAUSE
             except Exception as error:  # noqa: BLE001 - the cursor has counted the attempt
                 partition.back_off(error, f"at offset {message.offset()}")
+
+    async def _has_lost_seek(self, partition: _Partition, message: Message) -> bool:
+        """The client's own lookup of the earliest offset can overrule a seek. Only a shorter log explains it too."""
+        wanted = partition.cursor.offset or 0
+        return (message.offset() or 0) < wanted and wanted <= (await self._ask(self._range, partition))[1]
 
     async def _resume(self, partition: _Partition) -> None:
         cursor, before = partition.cursor, partition.cursor.offset
