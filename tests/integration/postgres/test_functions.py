@@ -278,13 +278,14 @@ def test_a_consumer_acts_on_a_record_once(database: Database, calls: Calls) -> N
 
     assert [seen(1, now, "a"), seen(2, now, "b"), seen(1, now, "a"), seen(9, now, "b")] == [False, False, True, True]
     assert [seen(10, now, "a", "other source"), seen(11, now), seen(11, now)] == [False, False, True]
+    assert seen(12, now + day, "a")
     old = now - 100 * day
     assert [calls.call("seen", "late", "orders", 0, offset, old, "a") for offset in (5, 5)] == [False, True]
     database.execute("UPDATE concordat_inbox_id SET day = day - 100")
     database.execute("SELECT concordat_inbox_maintain()")
     assert database.execute("SELECT * FROM concordat_inbox_id") == []
     assert [calls.call("seen", "late", "orders", 0, offset, old, str(offset)) for offset in (5, 6)] == [True, False]
-    assert database.execute("SELECT sum(skipped) FROM concordat_inbox_position") == [(5,)]
+    assert database.execute("SELECT sum(skipped) FROM concordat_inbox_position") == [(6,)]
 
 
 def test_the_page_runs_as_it_stands(database: Database) -> None:
