@@ -153,7 +153,7 @@ class _Consumer:
     async def _has_lost_seek(self, partition: _Partition, message: Message) -> bool:
         """The client's own lookup of the earliest offset can overrule a seek. Only a shorter log explains it too."""
         wanted = partition.cursor.offset or 0
-        return (message.offset() or 0) < wanted and wanted <= (await self._ask(self._range, partition))[1]
+        return (message.offset() or 0) < wanted <= (await self._ask(self._range, partition))[1]
 
     async def _resume(self, partition: _Partition) -> None:
         cursor, before = partition.cursor, partition.cursor.offset
