@@ -2,7 +2,7 @@
 -- docs/internals/joining.md has the order of the calls.
 --
 --   state     call                      next state
---   none      concordat_join()          at work; NULL if another request of the transaction writes or has written
+--   none      concordat_open_part()     at work; NULL if another request of the transaction writes or has written
 --   at work   concordat_claim_joined()  claimed, and then prepared by the service; NULL if the branch is aborted
 --   prepared  concordat_answer()        votes yes; before that the answer is "later"
 --
@@ -22,8 +22,39 @@ SQL SECURITY INVOKER BEGIN
     SET innodb_lock_wait_timeout = waits;
 END;
 
--- Call it outside a transaction. `access` is write, read or independent. Returns {"part", "id", "begin"}: the XA id,
--- and the statements that begin the part. NULL means that another request of the transaction writes or has written.
+-- Call it outside a transaction. `access` is write, read or independent. NULL means that another request of the
+-- transaction writes or has written. docs/internals/inner-transactions.md explains the members of the answer.
+-- The row of an independent request has a random second half, so that a range finds all of them.
+CREATE PROCEDURE concordat_open_part(
+    the_xid varchar(64) CHARSET utf8mb4, participant varchar(255) CHARSET utf8mb4, access varchar(16) CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    DECLARE the_digest char(64) CHARSET utf8mb4 DEFAULT SHA2(CONCAT(the_xid, ' ', participant), 256);
+    DECLARE random char(64) CHARSET utf8mb4 DEFAULT SHA2(UUID(), 256);
+    DECLARE part char(16) CHARSET utf8mb4 DEFAULT CONCAT('j', LEFT(random, 15));
+    DECLARE xa_id text CHARSET utf8mb4 DEFAULT CONCAT(QUOTE(the_xid), ',', QUOTE(part), ',1');
+    DECLARE lowest binary(32) DEFAULT UNHEX(RPAD(LEFT(the_digest, 32), 64, '0'));
+    DECLARE highest binary(32) DEFAULT UNHEX(RPAD(LEFT(the_digest, 32), 64, 'f'));
+    DECLARE locking text CHARSET utf8mb4 DEFAULT CONCAT('CALL concordat_lock_part(',
+        QUOTE(IF(access = 'independent', CONCAT(LEFT(the_digest, 32), RIGHT(random, 32)), the_digest)), ')');
+    DECLARE is_taken, misses_write boolean DEFAULT FALSE;
+    DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
+    IF (access IN ('write', 'read', 'independent') AND the_xid REGEXP '^[A-Za-z0-9._-]+$') IS NOT TRUE THEN
+        SIGNAL SQLSTATE '22023' SET MESSAGE_TEXT = 'the xid must be valid, and access write, read or independent';
+    END IF;
+    IF access <> 'independent' THEN
+        SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED;
+        START TRANSACTION;
+        SELECT COALESCE(MAX(digest = UNHEX(the_digest)), FALSE), COUNT(*) > 0 INTO is_taken, misses_write
+          FROM concordat_part WHERE digest BETWEEN lowest AND highest;
+        COMMIT;
+    END IF;
+    SELECT IF(is_taken, NULL, CONCAT('{"part": "', part, '", "id": "', xa_id, '", "begin": ["XA START ', xa_id, '", "',
+        IF(access = 'read', 'SAVEPOINT concordat', locking), '"], "lock": ',
+        IF(access = 'read', CONCAT('"', locking, '"'), 'null'), ', "misses_write": ', IF(misses_write, 'true', 'false'),
+        ', "level": "', /*!80000 LOWER(REPLACE(@@transaction_isolation, '-', ' ')), */ '"}')) AS answer;
+END;
+
+-- Libraries of 0.5.0 call this instead. Returns {"part", "id", "begin"}.
 CREATE PROCEDURE concordat_join(
     the_xid varchar(64) CHARSET utf8mb4, participant varchar(255) CHARSET utf8mb4, access varchar(16) CHARSET utf8mb4)
 SQL SECURITY INVOKER BEGIN
