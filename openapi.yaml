@@ -1115,7 +1115,9 @@ paths:
     post:
       operationId: runStep
       summary: Run one more step of an interactive saga
-      description: The role participant may only add steps with `joined` under its own name.
+      description: 'The role participant may only add steps with `joined` under its own name. With the preference
+        `carry-vote`, such a step may get its PREPARE in the answer instead of a call. The next request then
+        reports the vote, or makes the leader call.'
       tags:
       - transactions
       x-roles:
@@ -7078,6 +7080,25 @@ components:
           description: Of a saga; what the step gave, any JSON value.
         joined:
           $ref: '#/components/schemas/JoinedRequestView'
+        prepare:
+          $ref: '#/components/schemas/CarriedPrepare'
+    CarriedPrepare:
+      type: object
+      description: Only in the answer to a joined step with the preference `carry-vote`. No call brings this PREPARE.
+      required:
+      - database
+      - prefer
+      - body
+      properties:
+        database:
+          type: string
+          description: The id of the database that must answer.
+        prefer:
+          type: string
+          description: The preference that reports a yes, in the next request for this step.
+        body:
+          type: string
+          description: The body of the PREPARE, as JSON text.
     TimelineEvent:
       type: object
       required:

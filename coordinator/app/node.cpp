@@ -114,6 +114,7 @@ std::expected<void, StartError> Node::start() {
 
     http::ApiOptions api_options = configuration_.api;
     api_options.connections = [this] { return server_->statistics().connections_open; };
+    api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
     api_options.probe.changed = log_leader_probe;
     api_ = std::make_shared<http::Api>(*this, std::move(api_options), *threads_);
     credentials_ = std::make_unique<CredentialWatch>(

@@ -46,6 +46,7 @@ concordat_add_library(
         transactions/requests.cpp
         transactions/resolutions.cpp
         transactions/saga/answer_requests.cpp
+        transactions/saga/carried_votes.cpp
         transactions/saga/delays.cpp
         transactions/saga/driver.cpp
         transactions/saga/earlier_uses.cpp

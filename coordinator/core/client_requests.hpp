@@ -55,11 +55,19 @@ struct EnlistRequest {
     Xid xid;
     BranchSpec branch;
 };
+/// The yes that a participant has given to the PREPARE in TransactionReply::prepare.
+struct CarriedVote {
+    Epoch epoch;
+    BranchNumber branch;
+};
 /// A step of an interactive saga. One that has the name already gets what became of it.
 struct StepRequest {
     Xid xid;
     BranchSpec branch;
     std::optional<Duration> wait_limit;
+    /// Of a joined step: its participant takes the PREPARE along, and comes back with the vote.
+    bool carries_vote = false;
+    std::optional<CarriedVote> vote{};
 };
 struct DecideRequest { ///< interactive commit or abort; abort also for an undecided submitted one
     Xid xid;
@@ -368,12 +376,14 @@ struct Rejected {
     bool may_have_begun = false;
     Limit limit = Limit::log; ///< with overloaded
 };
+struct ParticipantCall;
 /// The transaction as it stands. `pending`: the wait limit passed before what was waited for.
 struct TransactionReply {
     TransactionView view;
     bool pending = false;
     bool created = false; ///< false: the recorded outcome of an earlier identical request
-    std::optional<std::uint16_t> step{}; ///< that was asked about
+    std::optional<std::uint16_t> step{};              ///< that was asked about
+    std::shared_ptr<const ParticipantCall> prepare{}; ///< see StepRequest::carries_vote
 };
 struct TransactionPage {
     std::vector<TransactionView> items; ///< without timelines

@@ -67,6 +67,7 @@ struct Exchange {
     core::Duration wait{};                  ///< how long the core may hold the answer
     bool awaits_outcome = false;            ///< submission: the answer is held for it
     core::ParticipantDefinition definition; ///< PUT of a participant
+    std::shared_ptr<const std::vector<std::string>> coordinators; ///< a step that carries its vote
     /// An earlier try may have had an effect: what the client hears when no later one is answered.
     std::optional<transport::Response> unsettled;
     /// Takes the answer, on any thread, if the node itself has made the request.

@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace concordat::http {
 
@@ -40,6 +41,8 @@ struct ApiOptions {
     std::size_t max_busy_transactions = 500;
     /// How many connections of clients there are; null: not known.
     std::function<std::size_t()> connections{};
+    /// The URLs that a PREPARE names; null: participants cannot carry their votes.
+    std::function<std::shared_ptr<const std::vector<std::string>>()> coordinators{};
     /// To the leader at once, each on a connection of its own: as many reads, which may wait for
     /// long, and as many changes.
     std::size_t max_forwards = 256;

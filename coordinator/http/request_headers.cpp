@@ -23,7 +23,22 @@ void complain(std::vector<Complaint>& complaints, Complaint::Place place, std::s
     complaints.push_back({place, std::string(where), std::move(detail)});
 }
 
+std::optional<core::CarriedVote> parse_vote(std::string_view text) {
+    const std::size_t dot = std::min(text.find('.'), text.size());
+    const auto epoch = parse_number<std::uint64_t>(text.substr(0, dot));
+    const auto branch = parse_number<std::uint16_t>(text.substr(std::min(dot + 1, text.size())));
+    if (!epoch || !branch) {
+        return std::nullopt;
+    }
+    return core::CarriedVote{core::Epoch{*epoch}, core::BranchNumber{*branch}};
+}
+
 } // namespace
+
+std::string preference_for(const core::CarriedVote& vote) {
+    return "voted=" + std::to_string(vote.epoch.value()) + '.' +
+           std::to_string(vote.branch.value());
+}
 
 Preferences parse_prefer(const transport::Headers& headers, std::vector<Complaint>& complaints) {
     Preferences preferences;
@@ -39,11 +54,16 @@ Preferences parse_prefer(const transport::Headers& headers, std::vector<Complain
             preference = trimmed(preference.substr(0, preference.find(';')));
             const std::size_t equals = std::min(preference.find('='), preference.size());
             const std::string_view name = trimmed(preference.substr(0, equals));
+            const std::string_view value =
+                trimmed(preference.substr(std::min(equals + 1, preference.size())));
             if (transport::equals_ignoring_case(name, "respond-async")) {
                 preferences.respond_async = true;
+            } else if (transport::equals_ignoring_case(name, "carry-vote")) {
+                preferences.carries_vote = true;
+            } else if (transport::equals_ignoring_case(name, "voted")) {
+                preferences.vote = parse_vote(value);
             } else if (transport::equals_ignoring_case(name, "wait") && !preferences.wait) {
-                const auto seconds = parse_number<std::uint32_t>(
-                    trimmed(preference.substr(std::min(equals + 1, preference.size()))));
+                const auto seconds = parse_number<std::uint32_t>(value);
                 if (seconds) {
                     preferences.wait = std::chrono::seconds{*seconds};
                 } else {

@@ -5,6 +5,7 @@
 // Threading: pure functions. Errors: complaints, added to the caller's list; nothing has happened.
 // Source: RFC 7240 (Prefer), RFC 9110 §8.8.3 and §13 (ETag).
 
+#include "coordinator/core/client_requests.hpp"
 #include "coordinator/core/ids.hpp"
 #include "coordinator/http/problem.hpp"
 #include "participant-sdk/base/transport/message.hpp"
@@ -21,7 +22,12 @@ inline constexpr std::size_t max_idempotency_key_bytes = 255;
 struct Preferences {
     bool respond_async = false;
     std::optional<core::Duration> wait;
+    bool carries_vote = false;
+    std::optional<core::CarriedVote> vote;
 };
+
+/// The preference with which a participant reports its yes to this call.
+[[nodiscard]] std::string preference_for(const core::CarriedVote& vote);
 
 /// Unknown preferences are ignored, as RFC 7240 demands; a malformed wait is a complaint.
 [[nodiscard]] Preferences parse_prefer(const transport::Headers& headers,

@@ -157,7 +157,10 @@ void World::proceed(const std::string& name) {
         break;
     case Order::Step::enlist:
         if (core::BranchSpec branch = order.to_enlist[order.enlisted]; branch.step) {
-            request = core::StepRequest{*order.xid, std::move(branch), std::nullopt};
+            const bool carries = order.carries_votes && !order.has_carried;
+            request = core::StepRequest{*order.xid, std::move(branch),
+                                        carries ? std::optional{core::Duration{}} : std::nullopt,
+                                        carries, order.vote};
         } else {
             branch.enlist_key = order.enlisted + 1;
             request = core::EnlistRequest{*order.xid, std::move(branch)};
@@ -360,6 +363,9 @@ void World::check_reply(const PendingRequest& pending, const core::Reply& reply)
     } else if (const auto* transaction = std::get_if<core::TransactionReply>(&reply)) {
         const std::string& xid = transaction->view.xid.value();
         ledger_.told_begun(xid);
+        if (transaction->prepare) {
+            ledger_.calling(*transaction->prepare);
+        }
         if (transaction->view.outcome) {
             ledger_.told(xid, *transaction->view.outcome);
         } else if (pending.wanted == core::Outcome::aborted) {
@@ -417,6 +423,10 @@ void World::answered(const PendingRequest& pending, const core::Reply& reply) {
 void World::answered_order(const PendingRequest& pending, const core::Reply& reply) {
     Order& order = orders_.at(pending.name);
     if (const auto* transaction = std::get_if<core::TransactionReply>(&reply)) {
+        if (transaction->prepare && order.step == Order::Step::enlist) {
+            carry(pending, *transaction->prepare);
+            return;
+        }
         answered_transaction(order, *transaction);
     } else if (const auto* no = std::get_if<core::Rejected>(&reply)) {
         rejected(order, pending, *no);
@@ -451,7 +461,12 @@ void World::answered_transaction(Order& order, const core::TransactionReply& rep
             order.step = Order::Step::decide;
             return;
         }
+        if (order.carries_votes && !std::exchange(order.has_carried, true)) {
+            return; // the leader calls the participant itself, and the part waits for that
+        }
         ++order.enlisted;
+        order.has_carried = false;
+        order.vote.reset();
         [[fallthrough]];
     case Order::Step::begin:
         if (order.begin.mode == core::Mode::submit) {

@@ -56,6 +56,7 @@ void World::make_saga(core::BeginRequest& begin) {
 void World::make_interactive(Order& order) {
     order.begin.mode = core::Mode::interactive;
     order.begin.joined = !plain_ && timeline_.chance(400);
+    order.carries_votes = order.begin.joined && timeline_.chance(700);
     order.to_enlist = std::exchange(order.begin.branches, {});
     order.wanted = timeline_.chance(150) ? core::Outcome::aborted : core::Outcome::committed;
     order.receipts.emplace();
@@ -73,6 +74,35 @@ void World::make_interactive(Order& order) {
         }
         branch.step = std::make_shared<const core::Step>(std::move(step));
     }
+}
+
+/// The part gives the PREPARE to its own database. It comes back with a yes, or without a vote.
+void World::carry(const PendingRequest& step, core::ParticipantCall call) {
+    orders_.at(step.name).has_carried = true;
+    const auto is_open = std::make_shared<bool>(true);
+    const auto come_back = [this, is_open,
+                            name = step.name](std::optional<core::CarriedVote> vote) {
+        if (std::exchange(*is_open, false) && orders_.contains(name)) {
+            orders_.at(name).vote = vote;
+            proceed(name);
+        }
+    };
+    timeline_.after(timeline_.between(100, 3'000), [come_back] { come_back(std::nullopt); });
+    const core::CarriedVote yes{call.epoch, call.key.branch};
+    call.joined = false; // see World::call
+    reach(call.participant.value())
+        .serve(call, [this, come_back, yes, leader = step.node](const core::CallResult& result) {
+            const auto* voted = std::get_if<core::CallResult::Voted>(&result.answer);
+            // A real part has claimed the branch itself, so no other use can own it.
+            const bool is_own = voted != nullptr && voted->vote == Vote::yes &&
+                                !ledger_.has_begun_again(result.key.xid.value());
+            if (is_own) {
+                ledger_.sagas().heard(leader, result, timeline_.now());
+            }
+            timeline_.after(delay(), [come_back, is_own, yes] {
+                come_back(is_own ? std::optional{yes} : std::nullopt);
+            });
+        });
 }
 
 /// Steps and undos that are refused after the decision: now and then somebody has them tried again

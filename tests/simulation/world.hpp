@@ -79,6 +79,9 @@ private:
         std::vector<core::BranchSpec> to_enlist;
         std::size_t enlisted = 0;
         std::optional<std::vector<std::string>> receipts; ///< the steps that its commit names
+        bool carries_votes = false;                       ///< its parts fetch their PREPARE
+        bool has_carried = false; ///< the PREPARE of the step that it enlists
+        std::optional<core::CarriedVote> vote;
         core::Outcome wanted = core::Outcome::committed;
         std::size_t reads_left = 0;
         log::Peer asked = 0; ///< the node that was asked last
@@ -175,6 +178,7 @@ private:
     void add_locks(core::BeginRequest& begin);
     void ask_for_locks();
     void make_interactive(Order& order);
+    void carry(const PendingRequest& step, core::ParticipantCall call);
     void help_sagas();
     void watch_deadlines();
     void use_plain_services();

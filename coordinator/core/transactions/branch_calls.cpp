@@ -100,6 +100,11 @@ void BranchCalls::start(VolatileBranch& branch, Operation operation, bool begins
     enqueue(branch);
 }
 
+void BranchCalls::expect(VolatileBranch& branch, Operation operation) {
+    start(branch, operation);
+    stop(branch);
+}
+
 void BranchCalls::stop(VolatileBranch& branch) {
     scheduler_.cancel(branch);
     timers_.cancel(branch.retry);
@@ -186,19 +191,23 @@ const Metadata& BranchCalls::metadata_of(const VolatileTransaction& transaction)
 }
 
 bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
-    const VolatileTransaction& transaction = *branch.transaction;
     const auto& participants = state_.registry().participants();
     const auto place = participants.find(branch.spec.participant);
     if (place == participants.end()) {
         return false;
     }
-    const SharedDefinition& definition = place->second;
     branch.attempt = (branch.attempt + 1) & attempt_mask;
     ++branch.tries;
     ++branch.outstanding;
     branch.in_flight = true;
     ++figures_.calls[static_cast<std::size_t>(branch.operation)];
+    describe(branch, place->second, call);
+    return true;
+}
 
+void BranchCalls::describe(VolatileBranch& branch, const SharedDefinition& definition,
+                           ParticipantCall& call) const {
+    const VolatileTransaction& transaction = *branch.transaction;
     call.key = {transaction.xid, transaction.driver->called_as(branch), branch.operation,
                 ((generation_ - 1) << generation_shift) | branch.attempt};
     call.participant = branch.spec.participant;
@@ -214,7 +223,6 @@ bool BranchCalls::fill(VolatileBranch& branch, ParticipantCall& call) {
         call.metadata = metadata_of(transaction);
     }
     transaction.driver->fill(branch, call);
-    return true;
 }
 
 VolatileBranch* BranchCalls::answered(const CallResult& result) {

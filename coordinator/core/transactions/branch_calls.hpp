@@ -44,6 +44,12 @@ public:
     /// The same, but nothing has failed.
     void pause(VolatileBranch& branch, Duration delay);
 
+    /// Like start(), but no call leaves: the participant fetches describe(), and answers unasked.
+    void expect(VolatileBranch& branch, Operation operation);
+    /// Writes the branch's present call, and does not count it as sent.
+    void describe(VolatileBranch& branch, const SharedDefinition& definition,
+                  ParticipantCall& call) const;
+
     /// Those that may leave now.
     [[nodiscard]] std::vector<ParticipantCall> take();
     /// The branch whose present call this answers; null: it comes too late.

@@ -72,6 +72,11 @@ public:
     }
     /// What the branch's operation says beside the names.
     virtual void fill(VolatileBranch& branch, ParticipantCall& call) = 0;
+    /// The call that the participant takes along instead of being called; null: none.
+    [[nodiscard]] virtual std::shared_ptr<const ParticipantCall>
+    call_to_carry(VolatileBranch& /*branch*/) const {
+        return nullptr;
+    }
     /// The answer to the branch's present call.
     virtual void answered(VolatileBranch& branch, CallResult& result) = 0;
     /// It has voted yes and waits for the decision.

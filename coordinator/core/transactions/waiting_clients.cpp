@@ -1,6 +1,7 @@
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
 #include "coordinator/core/assert.hpp"
+#include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 #include <algorithm>
@@ -168,14 +169,19 @@ void WaitingClients::answer(const Waiter& waiter, const TransactionRecord& recor
 
 void WaitingClients::reply(RequestToken token, const TransactionRecord& record, bool pending,
                            bool created, bool with_timeline, std::optional<std::uint16_t> step) {
-    TransactionView view = make_view(record, live_.find_known(record.begin.xid),
-                                     state_.locks().find(record.begin.xid), with_timeline);
+    VolatileTransaction* live = live_.find_known(record.begin.xid);
+    TransactionView view =
+        make_view(record, live, state_.locks().find(record.begin.xid), with_timeline);
     if (step) { // which is answered alike, however far the saga has come
         BranchPhase& phase = view.branches[*step].phase;
         const bool is_held = phase == BranchPhase::committing || phase == BranchPhase::committed;
         phase = is_held ? BranchPhase::prepared : phase;
     }
-    turn_.reply(token, TransactionReply{std::move(view), pending, created, step});
+    auto prepare = step && pending && live != nullptr
+                       ? live->driver->call_to_carry(live->branches[2UL * *step])
+                       : nullptr;
+    turn_.reply(token,
+                TransactionReply{std::move(view), pending, created, step, std::move(prepare)});
 }
 
 void WaitingClients::end_leadership() {

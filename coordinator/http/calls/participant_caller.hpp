@@ -97,6 +97,7 @@ public:
 
     /// Replaces CallerOptions::coordinators. Any thread.
     void name_coordinators(std::vector<std::string> urls);
+    [[nodiscard]] std::shared_ptr<const std::vector<std::string>> coordinators();
     /// All calls of one turn. Every call leads to exactly one result, unless stop() came first.
     void call(std::vector<core::ParticipantCall> calls);
     [[nodiscard]] CallerFigures figures() const;
@@ -136,7 +137,6 @@ private:
     };
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
-    [[nodiscard]] std::shared_ptr<const std::vector<std::string>> coordinators();
     void send_group(CallGroup group);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);

@@ -1,6 +1,7 @@
 #include "coordinator/http/transactions/transaction_replies.hpp"
 
 #include "coordinator/core/transactions/views.hpp"
+#include "coordinator/http/calls/call_requests.hpp"
 #include "coordinator/http/locks/lock_replies.hpp"
 #include "coordinator/http/reply_text.hpp"
 #include "coordinator/http/request_headers.hpp"
@@ -11,6 +12,15 @@
 
 namespace concordat::http {
 namespace {
+
+void append_prepare(std::string& out, const core::ParticipantCall& call,
+                    const std::vector<std::string>& coordinators) {
+    wire::ObjectWriter writer(out);
+    writer.text("database", core::to_text(call.database));
+    writer.text("prefer", preference_for({call.epoch, call.key.branch}));
+    writer.text("body", wire::encode(branch_request(call, coordinators)));
+    writer.end();
+}
 
 void append_joined(std::string& out, const core::JoinedRequest& request) {
     wire::ObjectWriter writer(out);
@@ -240,11 +250,18 @@ transport::Response render_enlisted(const core::TransactionReply& reply) {
     return response;
 }
 
-transport::Response render_step(const core::TransactionReply& reply) {
+transport::Response render_step(const core::TransactionReply& reply,
+                                const std::vector<std::string>* coordinators) {
     const std::size_t step = reply.step.value_or(0);
     transport::Response response;
     response.status = reply.pending ? 202 : 200;
     append_branch(response.body, reply.view.branches.at(step), step);
+    if (reply.prepare && coordinators != nullptr) {
+        response.body.back() = ',';
+        response.body += "\"prepare\":";
+        append_prepare(response.body, *reply.prepare, *coordinators);
+        response.body += '}';
+    }
     if (reply.pending) {
         response.headers.add("Retry-After", "1");
     }

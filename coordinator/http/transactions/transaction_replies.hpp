@@ -22,9 +22,11 @@ enum class Awaited : std::uint8_t { opening, decision, completion };
                                                   Awaited awaited);
 /// Answer to an enlistment: 201 and the transaction.
 [[nodiscard]] transport::Response render_enlisted(const core::TransactionReply& reply);
+/// What became of the step that was sent: 202 while it is not known. With `coordinators` it has the
+/// PREPARE that the participant carries.
+[[nodiscard]] transport::Response render_step(const core::TransactionReply& reply,
+                                              const std::vector<std::string>* coordinators);
 /// Answer to a read: the transaction with its timeline.
-/// What became of the step that was sent: 202 while it is not known.
-[[nodiscard]] transport::Response render_step(const core::TransactionReply& reply);
 [[nodiscard]] transport::Response render_transaction(const core::TransactionReply& reply);
 [[nodiscard]] transport::Response render_page(const core::TransactionPage& page);
 [[nodiscard]] transport::Response render_summary(const core::SummaryReply& reply);

@@ -46,6 +46,11 @@ transport::Response render_decided(const Exchange& exchange, const core::Transac
     return render_progress(reply, awaited_by(exchange));
 }
 
+transport::Response render_added_step(const Exchange& exchange,
+                                      const core::TransactionReply& reply) {
+    return render_step(reply, exchange.coordinators.get());
+}
+
 /// Of an unfinished transaction, phases, attempts and errors change without a new log index.
 bool may_have_news(const core::TransactionView& view) {
     return !core::is_finished(view.state) &&
@@ -303,8 +308,13 @@ void handle_step(Api& api, const ExchangePtr& exchange) {
                                          caller.name});
         return;
     }
-    api.ask<render_step>(exchange,
-                         core::StepRequest{std::move(*xid), std::move(*step), exchange->wait});
+    core::StepRequest request{std::move(*xid), std::move(*step), exchange->wait};
+    if ((is_own || caller.proof == Proof::none) && api.options.coordinators) { // nobody else votes
+        request.carries_vote = preferences.carries_vote;
+        request.vote = preferences.vote;
+        exchange->coordinators = request.carries_vote ? api.options.coordinators() : nullptr;
+    }
+    api.ask<render_added_step>(exchange, std::move(request));
 }
 
 void handle_settle(Api& api, const ExchangePtr& exchange) {

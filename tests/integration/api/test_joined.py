@@ -1,6 +1,7 @@
 """Joined transactions at the coordinator. The test plays the caller and the requests of the callees."""
 
 import hashlib
+import json
 import re
 import subprocess
 
@@ -12,6 +13,8 @@ from stack import Cluster, call, free_ports, program, register_participant, wait
 OPENING = {"protocol": "saga", "mode": "interactive", "joined": True, "timeout": "10m"}
 REQUEST = {"callers": ["shop", "orders"], "endpoint": "POST /debit"}
 AT_ONCE = {"Prefer": "wait=0"}
+CARRY = {"Prefer": "wait=0, carry-vote"}
+DATABASE = {"Concordat-Database": "0123456789abcdef"}
 
 
 def step(name, participant):
@@ -66,6 +69,46 @@ def test_a_step_that_no_call_has_reached_is_released(api, cluster, path, xid, ma
     assert second.of(xid, "abort")
 
 
+@pytest.fixture
+def carrier(api, make_participant):
+    """A participant that has registered with the id of its database."""
+    account = make_participant()
+    assert api("PUT", f"/v1/participants/{account.name}", {"base_url": account.url}, DATABASE).status == 200
+    return account
+
+
+def test_a_part_carries_its_vote(api, path, xid, carrier):
+    first, repeated = (api("POST", f"{path}/steps", step("a", carrier.name), CARRY).json["prepare"] for _ in range(2))
+    body = json.loads(first["body"])
+    assert (first, first["database"]) == (repeated, DATABASE["Concordat-Database"])
+    assert (body["operation"], body["joined"], body["attempt"], bool(body["coordinators"])) == ("prepare", True, 1, True)
+    voted = api("POST", f"{path}/steps", step("a", carrier.name), {"Prefer": f"wait=0, {first['prefer']}"})
+    assert (voted.status, voted.member("phase"), voted.member("prepare")) == (200, "prepared", None)
+    assert api("POST", f"{path}/commit", {"steps": ["a"], "wait_for": "completion"}).member("state") == "committed"
+    assert [one.operation for one in carrier.of(xid)] == ["commit"]
+
+
+@pytest.mark.parametrize("vote", ["", "voted=0.0", "voted={epoch}.1", "voted={epoch}", "voted={epoch}.0.0"])
+def test_without_its_own_vote_the_participant_is_called(api, path, carrier, vote):
+    carrier.script("prepare", answer(200, vote="no"))
+    epoch = json.loads(api("POST", f"{path}/steps", step("a", carrier.name), CARRY).json["prepare"]["body"])["epoch"]
+    told = api("POST", f"{path}/steps", step("a", carrier.name), {"Prefer": f"wait=60, {vote.format(epoch=epoch)}"})
+    assert told.member("phase") == "refused"
+
+
+def test_a_carried_prepare_without_a_vote_is_released(api, path, xid, carrier):
+    assert api("POST", f"{path}/steps", step("a", carrier.name), CARRY).member("prepare")
+    assert api("POST", f"{path}/commit", {"steps": ["a"], "wait_for": "completion"}).member("state") == "aborted"
+    assert [one.operation for one in carrier.of(xid)] == ["abort"]
+
+
+def test_only_a_known_database_carries_a_vote(api, path, xid, make_participant):
+    account = make_participant()
+    assert api("POST", f"{path}/steps", step("a", account.name), CARRY).member("prepare") is None
+    wait_until(lambda: account.of(xid, "prepare"), "the leader calls")
+    api("POST", f"{path}/abort", {})
+
+
 def test_a_new_leader_asks_for_the_votes_and_waits_for_no_unseen_step(tmp_path, specification, make_participant):
     with Cluster(1, tmp_path) as cluster:
         cluster.start()
@@ -109,9 +152,18 @@ def test_a_participant_adds_only_its_own_joined_steps(tmp_path, make_participant
         def status(caller, method, path, body):
             return call(method, f"{cluster.urls[0]}/v1/{path}", body, 60, {"Authorization": f"Bearer {caller}"}).status
 
-        assert status("account", "PUT", "participants/account", {"base_url": make_participant().url}) == 200
+        account = make_participant()
+        assert status("account", "PUT", "participants/account", {"base_url": account.url}) == 200
         assert status("shop", "PUT", "transactions/x", OPENING) == 201
         ordinary = {"name": "c", "participant": "account", "payload": 1, "hold": True}
         bodies = step("a", "account"), step("b", "stock"), ordinary
         assert [status("account", "POST", "transactions/x/steps", body) for body in bodies] == [200, 403, 403]
         assert status("account", "POST", "transactions/x/commit", {"steps": ["a"]}) == 403
+
+        def send(caller, method, path, body, headers):
+            headers = headers | {"Authorization": f"Bearer {caller}"}
+            return call(method, f"{cluster.urls[0]}/v1/{path}", body, 60, headers)
+
+        assert send("account", "PUT", "participants/account", {"base_url": account.url}, DATABASE).status == 200
+        added = [send(one, "POST", "transactions/x/steps", step(one, "account"), CARRY) for one in roles]
+        assert [one.member("prepare") is not None for one in added] == [False, True]

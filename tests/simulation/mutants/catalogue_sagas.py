@@ -62,6 +62,12 @@ SAGAS: list[Mutant] = [
         "world", ("S4: before s", "S4: it takes effect after"),
         (expression(RUNNER, "turn_.now() - branch.since >= options_.silence_holds_up", "true"),)),
     Mutant(
+        "carried_vote_assumed", "S2", "a part that comes back without a vote counts as prepared",
+        "world", ("S", "I"),
+        (expression("coordinator/core/transactions/saga/carried_votes.cpp", """
+            request.vote && request.vote->epoch == state_.epoch() &&
+            request.vote->branch == called_as(branch)""", "true"),)),
+    Mutant(
         "ended_before_hold_is", "S2", "a saga ends before what was on hold is confirmed",
         "world", ("S",),
         (expression("coordinator/core/transactions/saga/plan.cpp", "now.held == 0", "true"),)),

@@ -350,7 +350,11 @@ void SagaDriver::start(VolatileTransaction& transaction, StepSet steps) {
         }
         if (branch.spec.step->hold) {
             move_to(branch, StepState::reserving);
-            calls_.start(branch, Operation::prepare);
+            if ((transaction.saga->carried_votes & step_bit(step)) != 0) {
+                calls_.expect(branch, Operation::prepare);
+            } else {
+                calls_.start(branch, Operation::prepare);
+            }
         } else {
             move_to(branch, StepState::running);
             calls_.start(branch, Operation::commit_one_phase, true);

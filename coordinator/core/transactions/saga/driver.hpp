@@ -14,7 +14,8 @@
 // driver.cpp: what is called and decided; step_results.cpp: what follows from answers;
 // plain_calls.cpp: what plain services add to that; notes.cpp: what is logged of steps; delays.cpp:
 // when steps start; settling.cpp: what people say; requests.cpp: what clients ask;
-// earlier_uses.cpp: repetitions of a lost or forgotten saga.
+// earlier_uses.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined steps whose
+// participants vote without a call.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
@@ -70,6 +71,10 @@ public:
     /// The step is done, or undone, by hand. Why it cannot be; or nothing, and it will be logged.
     [[nodiscard]] std::optional<std::string> settle(VolatileTransaction& transaction,
                                                     std::uint16_t step, SettleRequest&& request);
+    /// A request for a joined step begins, continues or ends the exchange in carried_votes.cpp.
+    void follow_vote(VolatileBranch& branch, const StepRequest& request, bool is_new);
+    [[nodiscard]] std::shared_ptr<const ParticipantCall>
+    call_to_carry(VolatileBranch& branch) const override;
     /// A person says what became of a call of a plain service. Why that cannot be; or nothing.
     [[nodiscard]] std::optional<std::string> answer(VolatileBranch& branch,
                                                     AnswerRequest&& request);

@@ -188,11 +188,13 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
         !turn_.has_room(token, step.has_value())) {
         return;
     }
-    if (!step) {
+    const bool is_new = !step;
+    if (is_new) {
         step = static_cast<std::uint16_t>(transaction->saga->results.size());
         registry_.bind(request.branch);
         sagas_.enlist(*transaction, std::move(request.branch));
     }
+    sagas_.follow_vote(action_of(*transaction, *step), request, is_new);
     Waiter waiter;
     waiter.token = token;
     waiter.purpose = Waiter::Purpose::step;

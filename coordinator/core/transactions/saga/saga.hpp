@@ -61,6 +61,7 @@ struct Saga {
     StepSet may_be_undone = 0;
     StepSet sealed_by_undo = 0; ///< called, not known as done, and their undos seal
     StepSet in_doubt = 0;       ///< see PlainCalls
+    StepSet carried_votes = 0;  ///< joined steps that are not called: their participants vote
     /// Answers of plain services that the log has not committed: nothing may rest on them yet.
     std::size_t answers_on_their_way = 0;
     StepSet delayed = 0;           ///< their branches know `since` when they may start
