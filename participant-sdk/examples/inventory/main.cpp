@@ -82,8 +82,10 @@ int main(int argc, char** argv) {
         }
         return request.method == "PUT" ? put_stock(shelves, sku, request) : get_stock(shelves, sku);
     };
-    concordat::Service service(
-        {.name = "inventory", .tables = schema, .server = {.service = example::routes(route)}});
+    concordat::Service service({.name = "inventory",
+                                .tables = schema,
+                                .server = {.service = example::routes(route)},
+                                .strict = true});
     service.work(take_goods, put_goods_back);
     shelves = shelves_on_postgres(service);
     example::offer_mysql(service, shelves);

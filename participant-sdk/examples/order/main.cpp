@@ -182,7 +182,8 @@ int main(int argc, char** argv) {
          .postgres = {.after_commit = concordat::outbox::wake},
          .server = {.service = example::routes(
                         [&api](const HttpRequest& request) { return (*api)(request); })},
-         .client = {.reserve_retry_xids = true}});
+         .client = {.reserve_retry_xids = true},
+         .strict = true});
     api.emplace(service, inventory);
     service.work(place_order).setting("inventory", inventory, "participant that has the goods");
     return example::run(service, argc, argv);

@@ -102,7 +102,6 @@ inbox::Options inbox_options(const concordat::ServiceOptions& service, const Set
     }
     options.batch_records = number("--batch", settings.batch);
     options.on_event = report;
-    options.strict = true;
     if (!settings.dead_letter_topic.empty()) {
         options.dead_letter_topic = settings.dead_letter_topic;
         options.on_failure = inbox::OnFailure::dead_letter;
@@ -137,7 +136,7 @@ void consume(const inbox::Options& options, const std::stop_token& stop) {
 int main(int argc, char** argv) {
     Settings settings;
     inbox::Options options;
-    concordat::Service service({.name = "shipping", .tables = schema});
+    concordat::Service service({.name = "shipping", .tables = schema, .strict = true});
     service.setting("kafka", settings.kafka, "host:port of some brokers, by commas")
         .setting("topic", settings.topics, "Kafka topics of the events, by commas")
         .setting("dead-letter-topic", settings.dead_letter_topic,

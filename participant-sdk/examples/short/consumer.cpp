@@ -12,16 +12,16 @@ std::expected<void, inbox::HandlerError> ship(pqxx::transaction_base& transactio
 
 int main(int argc, char** argv) {
     std::string brokers = "localhost:9092";
-    concordat::Service service(
-        {.name = "shipping", .tables = "CREATE TABLE IF NOT EXISTS shipment (order_id text)"});
+    concordat::Service service({.name = "shipping",
+                                .tables = "CREATE TABLE IF NOT EXISTS shipment (order_id text)",
+                                .strict = true});
     service.setting("kafka", brokers, "host:port of the brokers")
         .beside([&](const std::stop_token& stop) {
             const auto consumer =
                 inbox::Consumer::create({.consumer = "shipping",
                                          .bootstrap_servers = brokers,
                                          .topics = {"outbox.event.order"},
-                                         .conninfo = service.options().postgres.url,
-                                         .strict = true},
+                                         .conninfo = service.options().postgres.url},
                                         ship);
             if (!consumer) {
                 throw std::runtime_error(consumer.error().detail);

@@ -6,6 +6,7 @@
 #include <concordat/client.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
+#include <concordat/strict.hpp>
 
 #include <unistd.h>
 
@@ -20,6 +21,7 @@ int main() {
     if (!resource) {
         return 1;
     }
+    concordat::set_strict(true);
     concordat::Participant participant(*resource, {});
     concordat::ParticipantServer server(participant, {.port = 8082});
     const auto ids = participant.database_ids();

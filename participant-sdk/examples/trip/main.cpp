@@ -162,7 +162,8 @@ int main(int argc, char** argv) {
     service.emplace(
         concordat::ServiceOptions{.name = "hotels",
                                   .tables = std::string(places_schema) + ";" + accounts_schema,
-                                  .server = {.service = example::routes(route)}});
+                                  .server = {.service = example::routes(route)},
+                                  .strict = true});
     service->work(
         [&service](concordat::PostgresBranch& branch) {
             return service->options().name == "payments" ? pay(branch) : book(branch);

@@ -31,6 +31,7 @@
 #pragma once
 
 #include <concordat/component.hpp>
+#include <concordat/strict.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -119,7 +120,7 @@ struct Options {
     std::string password_file{};
     // If the inbox cannot know whether a record was processed, its partition waits for `concordat
     // inbox settle`. The consumer also waits for migration 000027. False: it warns, and skips such
-    // a record.
+    // a record, unless set_strict() applies.
     bool strict = false;
 };
 

@@ -20,6 +20,7 @@
 #include <concordat/groups.hpp>
 #include <concordat/http_message.hpp>
 #include <concordat/postgres.hpp>
+#include <concordat/strict.hpp>
 #include <concordat/transaction.hpp>
 
 #include <chrono>
@@ -45,7 +46,7 @@ class Part;
 /// The joined transaction that a thread works for. A value, which may outlive the transaction.
 class TransactionContext {
 public:
-    /// No transaction. Outgoing calls other than GET and HEAD are refused.
+    /// No transaction. Outgoing calls are refused, GET and HEAD only after set_strict().
     TransactionContext() = default;
     /// The context of the calling thread.
     [[nodiscard]] static TransactionContext current();
@@ -74,7 +75,7 @@ private:
 };
 
 /// One request of the service's own HTTP client. Any thread may finish it. The transaction aborts
-/// unless each call other than GET and HEAD has got its receipt before the work returns.
+/// unless each call has got its receipt before the work returns. For GET and HEAD that is a doubt.
 class JoinedCall {
 public:
     /// The header of the response that has the receipts.

@@ -19,6 +19,7 @@
 #include <concordat/component.hpp>
 #include <concordat/outbox_message.hpp>
 #include <concordat/statement.hpp>
+#include <concordat/strict.hpp>
 
 #include <pqxx/pqxx> // connection_base is a class of its own in libpqxx 6, another name in 7
 
@@ -27,15 +28,11 @@
 
 namespace concordat::outbox {
 
-// Returns the event id. If the first pqxx::nontransaction that the process passes has sent no
-// BEGIN, it logs a warning, because the event then commits alone.
+// Returns the event id. A pqxx::nontransaction that has sent no BEGIN is a doubt, because the event
+// then commits alone. After set_strict() that is an `invalid_message`, and the check costs each
+// nontransaction a round trip. Otherwise only the first one of the process is checked.
 CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::string, PublishError>
 publish(pqxx::transaction_base& transaction, const Message& message);
-
-// The same, but refuses every such nontransaction as `invalid_message`. The check costs a round
-// trip, except for a branch and for libpqxx's other transactions.
-CONCORDAT_OF_OUTBOX [[nodiscard]] std::expected<std::string, PublishError>
-publish_strictly(pqxx::transaction_base& transaction, const Message& message);
 
 // The same as a statement, to travel with others: branch.add(*outbox::statement(message)). The
 // event id is the message's, or one that the database makes and nobody learns here.

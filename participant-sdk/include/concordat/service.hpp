@@ -51,6 +51,7 @@ struct ServiceOptions {
     /// All groups, in place of `client.coordinators`, for a service that takes part in several.
     /// client() then reaches no coordinator: give the list to Groups::open().
     std::vector<Group> groups{};
+    bool strict = false; ///< calls set_strict(), which makes each doubt of the process an error
 };
 
 class Service {

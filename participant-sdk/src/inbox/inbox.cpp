@@ -1,5 +1,6 @@
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/metric_text.hpp"
 #include "participant-sdk/src/inbox/dead_letter.hpp"
@@ -405,7 +406,8 @@ std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
         if (verdicts.at(i) != Verdict::unknown) {
             continue;
         }
-        if (options_.strict) {
+        wire::count_doubt(wire::Doubt::unknown_record);
+        if (options_.strict || is_strict()) {
             ++unknown_;
             throw std::runtime_error(doubt);
         }

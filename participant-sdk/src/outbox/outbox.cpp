@@ -1,6 +1,6 @@
 #include "participant-sdk/base/wire/branch_transaction.hpp"
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
-#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/src/outbox/message_checks.hpp"
 
 #include <concordat/outbox.hpp>
@@ -45,8 +45,10 @@ bool has_autocommit(pqxx::transaction_base& transaction) {
                 .empty();
 }
 
-std::expected<std::string, PublishError> insert_event(pqxx::transaction_base& transaction,
-                                                      const Message& message, bool is_strict) {
+} // namespace
+
+std::expected<std::string, PublishError> publish(pqxx::transaction_base& transaction,
+                                                 const Message& message) {
     if (auto checked = check(message); !checked) {
         return std::unexpected(checked.error());
     }
@@ -56,12 +58,12 @@ std::expected<std::string, PublishError> insert_event(pqxx::transaction_base& tr
     }
     try {
         static std::atomic<bool> has_asked{false}; // a warning is not worth a round trip each time
-        if (may_have_autocommit(transaction) && (is_strict || !has_asked.exchange(true)) &&
+        if (may_have_autocommit(transaction) && (is_strict() || !has_asked.exchange(true)) &&
             has_autocommit(transaction)) {
-            if (is_strict) {
-                return invalid(commits_alone);
+            if (auto passed = wire::raise_doubt(wire::Doubt::autocommit, {}, commits_alone);
+                !passed) {
+                return invalid(std::move(passed.error()));
             }
-            wire::log({.level = LogLevel::warning, .event = "autocommit", .detail = commits_alone});
         }
         const auto key = as_binary(message.key);
         const auto payload = as_binary(message.payload);
@@ -83,18 +85,6 @@ std::expected<std::string, PublishError> insert_event(pqxx::transaction_base& tr
         return std::unexpected(
             PublishError{.kind = PublishError::Kind::database_error, .detail = error.what()});
     }
-}
-
-} // namespace
-
-std::expected<std::string, PublishError> publish(pqxx::transaction_base& transaction,
-                                                 const Message& message) {
-    return insert_event(transaction, message, false);
-}
-
-std::expected<std::string, PublishError> publish_strictly(pqxx::transaction_base& transaction,
-                                                          const Message& message) {
-    return insert_event(transaction, message, true);
 }
 
 std::expected<Statement, PublishError> statement(const Message& message) {

@@ -1,3 +1,4 @@
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/metric_text.hpp"
 
 #include <concordat/participant.hpp>
@@ -35,6 +36,7 @@ std::string Participant::metrics() const {
                std::chrono::duration<double>(now.oldest_in_doubt).count());
     text.gauge("concordat_branch_calls_queued", "Calls that wait for a thread.",
                static_cast<double>(now.queued));
+    wire::add_doubts(text);
     return text.take();
 }
 

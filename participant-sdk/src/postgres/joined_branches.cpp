@@ -1,5 +1,6 @@
 #include "participant-sdk/src/postgres/joined_branches.hpp"
 
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/base/wire/json_value.hpp"
 #include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/libpq_connection.hpp"
@@ -71,6 +72,14 @@ PartResult JoinedWork::prepare(const Xid& xid, JoinAccess access, const Work& wo
         if (!*written && hooks.empty()) {
             return {};
         }
+        if (!*written && access == JoinAccess::read) { // without its lock, others may still write
+            connection.reset();
+            if (const auto begun =
+                    connection.execute(connection.guarded({resource_->store_.begin()}));
+                !begun) {
+                return failure(xid, begun.error());
+            }
+        }
         const auto branch = add_step();
         return branch ? claim(connection, {xid, *branch}, hooks) : std::unexpected(branch.error());
     });
@@ -98,14 +107,42 @@ PartResult JoinedWork::commit(const Work& work) {
     });
 }
 
+std::string JoinedWork::lock_name(const Xid& xid) const {
+    return resource_->options_.gid_prefix + " joined " + participant_ + ' ' + xid.value();
+}
+
+// The second column is true if no independent request can hold the neighbouring lock.
 Command JoinedWork::try_lock(const Xid& xid, JoinAccess access) const {
+    const std::string key = " FROM hashtextextended($1::text, 0) AS key";
     if (access == JoinAccess::independent) {
-        return {"SELECT true"};
+        return {"SELECT true, true, pg_advisory_xact_lock_shared(key # 1)" + key, {lock_name(xid)}};
     }
-    return {access == JoinAccess::read
-                ? "SELECT pg_try_advisory_xact_lock_shared(hashtextextended($1::text, 0))"
-                : "SELECT pg_try_advisory_xact_lock(hashtextextended($1::text, 0))",
-            {resource_->options_.gid_prefix + " joined " + participant_ + ' ' + xid.value()}};
+    return {
+        (access == JoinAccess::read ? "SELECT pg_try_advisory_xact_lock_shared(key), "
+                                    : "SELECT pg_try_advisory_xact_lock(key), ") +
+            ("CASE WHEN pg_try_advisory_lock(key # 1) THEN pg_advisory_unlock(key # 1) END" + key),
+        {lock_name(xid)}};
+}
+
+PartResult JoinedWork::check_unseen_write(Connection& connection, const Xid& xid) const {
+    const auto holders = connection.execute(
+        {{"SELECT EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory' AND mode = 'ShareLock' "
+          "AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = "
+          "hashtextextended($1::text, 0) # 1)",
+          {lock_name(xid)}}});
+    if (!holders) {
+        return failure(xid, holders.error());
+    }
+    if (!holders->back().is_true(0, 0)) {
+        return {};
+    }
+    auto passed = wire::raise_doubt(wire::Doubt::unseen_write, participant_,
+                                    "an independent request of this transaction has written, and "
+                                    "this request cannot see its rows: read before that request");
+    if (!passed) {
+        return part_failure(PartFailure::Kind::part_failed, std::move(passed.error()));
+    }
+    return {};
 }
 
 std::expected<ConnectionPool::Lease, PartFailure>
@@ -122,6 +159,11 @@ JoinedWork::begin(ConnectionPool& pool, const Xid& xid, JoinAccess access) const
         commands.push_back(try_lock(xid, access));
         const auto begun = (*lease)->execute(commands);
         if (begun && begun->back().is_true(0, 0)) {
+            if (auto seen =
+                    begun->back().is_true(0, 1) ? PartResult() : check_unseen_write(**lease, xid);
+                !seen) {
+                return std::unexpected(std::move(seen.error()));
+            }
             return std::move(*lease);
         }
         if (begun) {

@@ -84,6 +84,9 @@ private:
     has_written(Connection& connection, const Xid& xid, JoinAccess access) const;
     [[nodiscard]] PartResult claim(Connection& connection, const BranchKey& key,
                                    store::Hooks& hooks) const;
+    /// Raises the doubt if an independent request holds the lock that the probe has missed.
+    [[nodiscard]] PartResult check_unseen_write(Connection& connection, const Xid& xid) const;
+    [[nodiscard]] std::string lock_name(const Xid& xid) const;
     [[nodiscard]] Command try_lock(const Xid& xid, JoinAccess access) const;
     [[nodiscard]] std::unexpected<PartFailure> failure(const Xid& xid, const SqlError& error) const;
 

@@ -252,6 +252,7 @@ private:
         bool uses_database = true;
         JoinAccess access = JoinAccess::write;
         NameList callers{};
+        std::function<bool()> takes_step = [] { return true; }; ///< asked after the work
     };
 
     /// Of a random group.
@@ -287,24 +288,29 @@ private:
             return joining_problem({PartFailure::Kind::unavailable, is_stopping});
         }
         const auto callers = service::header_value(request.headers, service::callers_header);
+        HttpResponse response;
+        // Such an answer loses no write, so it gets a receipt unless the work has written.
+        const auto finds_nothing = [&] {
+            return response.status == 404 && service::only_reads(request.method);
+        };
         const PartOrder order{.endpoint = route.pattern,
                               .uses_database = takes_branch(route),
                               .access = access_of(route, request),
-                              .callers = service::read_callers(callers.value_or(""))};
-        HttpResponse response;
+                              .callers = service::read_callers(callers.value_or("")),
+                              .takes_step = [&] { return !finds_nothing(); }};
         const auto work = [&](PostgresBranch* branch) {
             response = ask_handler(route, request, branch);
             if (verdict_on(response) && response.body.size() > max_response_bytes) {
                 response = joining_problem(500, "response-too-large",
                                            "a response in a transaction has at most 1 MiB");
             }
-            return verdict_on(response);
+            return finds_nothing() ? PartResult() : verdict_on(response);
         };
         const auto receipts = run_part(saga_of(xid), order, work);
         if (!receipts) {
             return verdict_on(response) ? joining_problem(receipts.error()) : response;
         }
-        if (response.status >= 300 && receipts->empty()) {
+        if (finds_nothing() ? !receipts->empty() : response.status >= 300 && receipts->empty()) {
             return response; // a redirect to a login must not count as a success
         }
         service::remove_header(response.headers, "Cache-Control");
@@ -318,10 +324,13 @@ private:
                                                   const PartOrder& order, const Part::Work& work) {
         NameList chain = order.callers;
         chain.push_back(name_);
-        const auto part = std::make_shared<Part>(saga.xid(), std::move(chain));
+        const auto part = std::make_shared<Part>(saga.xid(), std::move(chain), order.endpoint);
         std::string receipt;
         std::string step;
         const auto add_step = [&]() -> std::expected<std::uint16_t, PartFailure> {
+            if (!order.takes_step()) {
+                return part_failure(PartFailure::Kind::part_failed, {});
+            }
             receipt = Xid::random().value();
             step = service::write_joined_step(receipt, name_, order.callers, order.endpoint);
             const auto branch = saga.add_step(step);

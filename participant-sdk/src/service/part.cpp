@@ -1,5 +1,6 @@
 #include "participant-sdk/src/service/part.hpp"
 
+#include "participant-sdk/base/wire/doubts.hpp"
 #include "participant-sdk/src/client/exchange.hpp"
 
 #include <algorithm>
@@ -39,12 +40,22 @@ PartResult Part::run(const Work& work, PostgresBranch* branch) {
 
 PartResult Part::end() {
     branch_ = nullptr;
-    const std::lock_guard lock(mutex_);
-    has_ended_ = true;
-    if (complaints_.empty()) {
-        return {};
+    {
+        const std::lock_guard lock(mutex_);
+        has_ended_ = true; // so nothing changes the complaints and doubts any more
     }
-    return part_failure(PartFailure::Kind::part_failed, complaints_.begin()->second);
+    if (!complaints_.empty()) {
+        return part_failure(PartFailure::Kind::part_failed, complaints_.begin()->second);
+    }
+    for (const auto& [number, doubt] : doubts_) {
+        if (auto passed =
+                wire::raise_doubt(wire::Doubt::no_receipt, place_,
+                                  doubt + ": make an optional read outside the transaction");
+            !passed) {
+            return part_failure(PartFailure::Kind::part_failed, std::move(passed.error()));
+        }
+    }
+    return {};
 }
 
 PartResult Part::run_inner(const Work& work, bool uses_database, const std::string& participant) {
@@ -81,15 +92,12 @@ HeaderList Part::headers() const {
     return headers;
 }
 
-std::optional<std::uint64_t> Part::expect(std::string complaint) {
+std::optional<std::uint64_t> Part::expect(std::string complaint, bool reads) {
     const std::lock_guard lock(mutex_);
     if (has_ended_) {
         return std::nullopt;
     }
-    ++last_number_;
-    if (!complaint.empty()) {
-        complaints_.emplace(last_number_, std::move(complaint));
-    }
+    (reads ? doubts_ : complaints_).emplace(++last_number_, std::move(complaint));
     return last_number_;
 }
 
@@ -99,6 +107,7 @@ void Part::settle(std::uint64_t number, const NameList& receipts) {
         return;
     }
     complaints_.erase(number);
+    doubts_.erase(number);
     for (const std::string& receipt : receipts) {
         if (std::ranges::find(receipts_, receipt) == receipts_.end()) {
             receipts_.push_back(receipt);
@@ -138,11 +147,11 @@ ClientResult<JoinedCall> JoinedCall::begin(std::string_view method, std::string_
         " has no receipt: it has failed or is still under way, or its endpoint does not join";
     JoinedCall call;
     if (const auto number =
-            context.part_ ? context.part_->expect(reads ? "" : complaint) : std::nullopt) {
+            context.part_ ? context.part_->expect(complaint, reads) : std::nullopt) {
         call.part_ = context.part_;
         call.number_ = *number;
         call.headers_ = context.part_->headers();
-    } else if (!reads && !context.is_outside_) {
+    } else if ((!reads || is_strict()) && !context.is_outside_) {
         const std::string detail =
             name + " is called without a running transaction: give this thread a TransactionScope "
                    "with the transaction's context, or with TransactionContext::outside()";

@@ -24,8 +24,9 @@ public:
     /// The branch is null for work without a database.
     using Work = std::function<postgres::PartResult(PostgresBranch*)>;
 
-    /// `callers` ends with this service.
-    Part(Xid xid, NameList callers) : xid_(std::move(xid)), callers_(std::move(callers)) {}
+    /// `callers` ends with this service. `place` names its endpoint or function.
+    Part(Xid xid, NameList callers, std::string_view place)
+        : xid_(std::move(xid)), callers_(std::move(callers)), place_(place) {}
     /// Null if the calling thread has none.
     [[nodiscard]] static std::shared_ptr<Part> current();
     [[nodiscard]] const Xid& xid() const noexcept { return xid_; }
@@ -40,8 +41,8 @@ public:
     /// For an outgoing call, with the trace of the calling thread or else that of the part.
     [[nodiscard]] HeaderList headers() const;
     /// Begins a call or an inner transaction. Unless settle() follows, the part fails with
-    /// `complaint`, if that is not empty. Nothing: the part has ended.
-    [[nodiscard]] std::optional<std::uint64_t> expect(std::string complaint);
+    /// `complaint`, or has it as a doubt if the call only reads. Nothing: the part has ended.
+    [[nodiscard]] std::optional<std::uint64_t> expect(std::string complaint, bool reads = false);
     void settle(std::uint64_t number, const NameList& receipts);
 
 private:
@@ -49,6 +50,7 @@ private:
 
     const Xid xid_;
     const NameList callers_;
+    const std::string place_;
     const TraceContext trace_ = current_trace();
     const std::thread::id thread_ = std::this_thread::get_id();
     PostgresBranch* branch_ = nullptr; ///< only for that thread
@@ -56,6 +58,7 @@ private:
     bool has_ended_ = false;
     std::uint64_t last_number_ = 0;
     std::map<std::uint64_t, std::string> complaints_;
+    std::map<std::uint64_t, std::string> doubts_;
     NameList receipts_;
 };
 

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
+#include "participant-sdk/src/service/joining_messages.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
 
@@ -206,6 +207,10 @@ void Service::Impl::set_up_routes() {
         if (auto joined = joins ? joining_->handle(request) : std::nullopt) {
             return std::move(*joined);
         }
+        const bool is_ordinary =
+            !service::header_value(request.headers, service::transaction_header);
+        const TransactionScope scope(is_ordinary ? TransactionContext::outside()
+                                                 : TransactionContext());
         HttpResponse answer = own ? own(request) : HttpResponse{.status = 404};
         if (answer.status == 404 && request.method == "GET" && request.target == "/metrics") {
             answer = {.status = 200,
@@ -315,6 +320,9 @@ void Service::Impl::stop() {
 // ----------------------------------------------------------------------------------------- Service
 
 Service::Service(ServiceOptions options) : impl_(std::make_unique<Impl>(std::move(options))) {
+    if (impl_->options.strict) {
+        set_strict(true);
+    }
     if (!impl_->options.joining.routes.empty()) {
         enable_joining();
     }

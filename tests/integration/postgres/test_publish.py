@@ -102,13 +102,14 @@ def test_the_shared_vectors(database):
     check_publish(send, lambda: database.execute("DELETE FROM concordat_outbox RETURNING event_id::text, key, payload"))
 
 
-def test_autocommit_is_refused_by_the_strict_form_and_reported_by_the_other(database):
+def test_autocommit_is_refused_under_strict_and_otherwise_reported(database):
     service = database.service()
     strict = {"topic": "t", "url": database.url, "strict": True}
     assert "autocommit" in service.prepare("x", publish(**strict)).reason
     assert service.prepare("y", publish(**strict, first="BEGIN"), publish(topic="t", strict=True)).vote == "yes"
     assert service.abort("y").status == 200
     assert outbox(database) == []
+    service = database.service()
     service.prepare("z", publish(topic="t", url=database.url), {"throw": "no"})
     assert len(outbox(database)) == 1
     os.set_blocking(service.process.stderr.fileno(), False)

@@ -84,7 +84,7 @@ public:
 
     std::unique_ptr<Tracker> examine(KafkaSource& source, bool has_tracker) override {
         const std::string lack = find_lack();
-        if (options_.strict && !lack.empty()) {
+        if ((options_.strict || is_strict()) && !lack.empty()) {
             throw std::runtime_error("a strict consumer waits, because " + lack);
         }
         if (!lack.empty() && lack != lack_) {

@@ -10,7 +10,7 @@
 // {"topic", "key", "payload", "type", "headers", "event_id"}} goes through the outbox; all but the
 // topic may be missing, a text may be
 // {"bytes": [numbers]}, {"size": N} or {"repeat": N, "of": text}, headers are pairs. "strict"
-// chooses publish_strictly(), and "url" a connection of its own, which runs the SQL in "first".
+// calls set_strict(), and "url" a connection of its own, which runs the SQL in "first".
 // It throws what publish() says. In the
 // reservation style `confirm` and `release` hold the steps of the second phase. `result` is what a
 // step of a saga gives; with --undo its undo has a function of its own, which notes it as an item.
@@ -76,8 +76,8 @@ void publish(const Json& step, concordat::PostgresBranch& branch) {
         message.headers.emplace_back(text_of(header.at(0)), text_of(header.at(1)));
     }
     message.event_id = step.value("event_id", "");
-    const auto send = step.value("strict", false) ? concordat::outbox::publish_strictly
-                                                  : concordat::outbox::publish;
+    concordat::set_strict(step.value("strict", false));
+    const auto send = concordat::outbox::publish;
     const auto send_apart = [&] {
         pqxx::connection connection(step["url"].get<std::string>());
         pqxx::nontransaction work(connection);

@@ -20,6 +20,7 @@ public:
 
     JoinedScenes(const Json& settings, const std::shared_ptr<Resource>& resource, Act act)
         : act_(std::move(act)) {
+        set_strict(settings.value("strict", false));
         const JoinedRoute::WithDatabase handler = std::bind_front(&JoinedScenes::answer, this);
         const JoiningOptions options{
             .routes = {{"POST /joined", handler},
@@ -39,7 +40,11 @@ public:
             detached_.clear();
             return HttpResponse{.body = "{}"};
         }
-        return joining_->handle(request);
+        auto response = joining_->handle(request);
+        if (!response && request.target == "/unlisted") {
+            response = serve_unlisted(request);
+        }
+        return response;
     }
     void drain() { joining_->drain(std::chrono::seconds(10)); }
 
@@ -58,6 +63,13 @@ private:
                          : Json::parse(request.body).at("do"));
         run.response.body = run.body.dump();
         return run.response;
+    }
+
+    /// The request has no transaction. Only Service gives a context to routes that are not listed.
+    HttpResponse serve_unlisted(const HttpRequest& request) {
+        HttpRequest listed = request;
+        listed.target = "/joined";
+        return joining_->handle(listed).value();
     }
 
     Json run_caller(const Json& call) {
