@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 var errNoBranch = errors.New("concordat: no function of a participant is running with this context")
@@ -45,7 +46,7 @@ type branchContextKey struct{}
 
 // CurrentBranch returns the branch in the context of work on the service's database. It returns nil otherwise.
 func CurrentBranch(ctx context.Context) *ActiveBranch {
-	branch, _ := ctx.Value(branchContextKey{}).(*ActiveBranch)
+	branch, _ := shared.Lookup(ctx, branchContextKey{}).(*ActiveBranch)
 	return branch
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"path"
 	"reflect"
@@ -18,7 +17,7 @@ import (
 
 // Transaction runs the work in a new distributed transaction. Its statements on tx commit together with the work of
 // the endpoints that it calls through a [Transport] with the given context. Inside a joined transaction, the work
-// becomes part of that one, and the options do not apply.
+// becomes part of that one, and of the options only Isolation applies.
 //
 // Transaction returns nil after the commit. If the work fails or panics, the transaction aborts, and the error or
 // panic passes unchanged. Other errors are a [*TransactionError] of the kind [ErrAborted], [ErrOutcomeUnknown] or
@@ -27,8 +26,8 @@ func (p *Participants[Tx]) Transaction(
 	ctx context.Context, options TransactionOptions, work func(ctx context.Context, tx Tx) error,
 ) error {
 	outer, hasLocal := joining.PartOf(ctx), p.protocol.localWorkOf(ctx) != nil
-	inPart := func(ctx context.Context) error { return p.WithTx(ctx, work) }
-	call := caller{p.groups, p.runPart, p.options.Log, nameOfFunction(work), inPart}
+	inPart := func(ctx context.Context) error { return p.WithIsolatedTx(ctx, options.Isolation, work) }
+	call := caller{p.groups, p.runPart, p.protocol.doubts, nameOfFunction(work), inPart}
 	switch problem := p.joiningProblem(); {
 	case problem != "":
 		return notBegun("", problem)
@@ -68,7 +67,7 @@ func nameOfFunction(function any) string {
 type caller struct {
 	groups   *Groups
 	runPart  joining.PartRunner
-	log      *slog.Logger
+	doubts   *shared.Doubts
 	function string
 	work     func(context.Context) error
 }
@@ -76,7 +75,7 @@ type caller struct {
 func (c caller) newPart(xid string, callers []string) *joining.Part {
 	return &joining.Part{
 		Nodes: c.groups.joinedOwner(xid).nodes, XID: xid, Endpoint: c.function,
-		Access: joining.WriteAccess, Callers: callers,
+		Access: joining.WriteAccess, Callers: callers, Doubts: c.doubts,
 	}
 }
 
@@ -88,7 +87,7 @@ func (c caller) join(ctx context.Context, outer *joining.Part) error {
 	if err == nil {
 		outer.Collect(inner.Collected()...)
 	}
-	shared.ResumePanic(ctx, c.log, err)
+	shared.ResumePanic(ctx, c.doubts.Log, err)
 	return err
 }
 
@@ -112,7 +111,7 @@ func (c caller) transact(ctx context.Context, options TransactionOptions) error 
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.CompletionWait)
 	defer cancel()
 	_, _ = part.Nodes.AbortSaga(limited, part.XID, reason) // no commit was sent, so the outcome is certain
-	shared.ResumePanic(ctx, c.log, err)
+	shared.ResumePanic(ctx, c.doubts.Log, err)
 	return cmp.Or(part.WorkErr, causedBy(ErrAborted, part.XID, err))
 }
 

@@ -33,12 +33,15 @@ type ClientOptions struct {
 	ReserveRetryXIDs bool
 	// RequireOutside makes a submission or saga inside joined work fail. By default the client warns once.
 	RequireOutside bool
+	// Strict is Options.Strict for joined work without a database. It includes RequireOutside.
+	Strict bool
 }
 
 // Client starts transactions. Any goroutine may use it.
 type Client struct {
 	options ClientOptions
 	nodes   *client.Nodes
+	doubts  *shared.Doubts
 }
 
 // NewClient creates a client for the base URLs of all nodes, separated by commas. It does not connect yet.
@@ -46,7 +49,8 @@ type Client struct {
 func NewClient(coordinators string, options ClientOptions) *Client {
 	joining.CheckName(options.Name)
 	options.Deadline = cmp.Or(options.Deadline, 30*time.Second)
-	return &Client{options: options, nodes: &client.Nodes{
+	doubts := &shared.Doubts{IsStrict: options.Strict, Log: slog.Default()}
+	return &Client{options: options, doubts: doubts, nodes: &client.Nodes{
 		Coordinators: shared.URLsOf(coordinators), HTTP: shared.NewHTTPClient(options.TLS),
 		Name: options.Name, Token: options.Token, Deadline: options.Deadline, Trace: options.Propagator.trace,
 	}}
@@ -122,7 +126,7 @@ var warnOfNested sync.Once
 // checkNew applies RequireOutside and ReserveRetryXIDs, or warns where they are missing.
 func (c *Client) checkNew(ctx context.Context, xid string, conflictRetries int) error {
 	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
-		if c.options.RequireOutside {
+		if c.options.RequireOutside || c.options.Strict {
 			return notBegun(xid, nested)
 		}
 		warnOfNested.Do(func() { slog.Warn("concordat: " + xid + ": " + nested) })

@@ -13,6 +13,10 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
+var autocommit = &shared.Doubt{
+	Kind: "autocommit", Text: "an event needs a transaction, but its handle has autocommit: use WithTx",
+}
+
 // Event is a message for the outbox. The relay sends it to Kafka after its transaction has committed.
 type Event struct {
 	// Topic is required.
@@ -80,14 +84,16 @@ func (p *protocol[Tx]) publish(ctx context.Context, tx Tx, event Event) error {
 	if _, isBytes := event.Payload.([]byte); isBytes {
 		flaws = append(flaws, "bare bytes become base64 in JSON: use concordat.Bytes or concordat.JSON")
 	}
-	if adapters.HasAutocommit(tx) {
-		flaws = append(flaws, "an event needs a transaction, but its handle has autocommit")
-	}
 	for _, flaw := range flaws {
 		if isExplicit || p.options.Strict {
 			return errors.New("concordat: " + flaw)
 		}
 		p.warnOnce(flaw, "concordat: "+flaw)
+	}
+	if adapters.HasAutocommit(tx) {
+		if err := p.doubts.Raise(autocommit); err != nil || isExplicit {
+			return fmt.Errorf("concordat: %w", autocommit)
+		}
 	}
 	return p.db.Publish(ctx, queryOf(p.store, &tx), row)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -25,14 +26,18 @@ func (b *ActiveBranch) Fence(ctx context.Context, lock string, token int64) erro
 }
 
 func (w *localWork[Tx]) fence(ctx context.Context, lock string, token int64) error {
-	db, query := w.protocol.db, queryOf(w.protocol.store, &w.handle)
+	handle := w.lend()
+	db, query := w.protocol.db, queryOf(w.protocol.store, &handle)
 	return w.nested.Run("the fence", func() error {
 		isRaised, err := db.IsFenceRaised(ctx, query, lock, token)
 		if err == nil && !isRaised {
-			err = w.protocol.raiseFence(ctx, lock, token)
+			err = w.protocol.raiseFence(Outside(ctx), lock, token)
 		}
 		if err == nil {
 			err = db.PassFence(ctx, query, lock, token)
+		}
+		if part := joining.PartOf(ctx); part != nil && err == nil {
+			part.NoteFence(lock)
 		}
 		if shared.SQLState(err) == lockLostState || shared.MySQLErrorOf(err).State == lockLostState {
 			return fmt.Errorf("%w: %w", ErrLockLost, err)

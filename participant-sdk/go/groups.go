@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net/http"
 	"slices"
 
@@ -130,12 +129,12 @@ func (g *Groups) Transaction(
 	if outer := joining.PartOf(ctx); outer != nil {
 		return outer.Blocks.Run("a nested transaction", func() error { return work(ctx) })
 	}
-	return caller{g, joining.RunWithoutDatabase, slog.Default(), nameOfFunction(work), work}.transact(ctx, options)
+	return caller{g, joining.RunWithoutDatabase, g.First().doubts, nameOfFunction(work), work}.transact(ctx, options)
 }
 
 // Join is [Client.Join] for transactions of any group.
 func (g *Groups) Join(endpoints Endpoints) func(http.Handler) http.Handler {
-	return g.middleware(endpoints, joining.RunWithoutDatabase, slog.Default()).Wrap
+	return g.middleware(endpoints, joining.RunWithoutDatabase, g.First().doubts).Wrap
 }
 
 func (g *Groups) in(group Group, xid string) Route {

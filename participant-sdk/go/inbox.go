@@ -129,12 +129,13 @@ func (d *delivery[Tx]) receive(ctx context.Context, tx adapters.QueryFunc) (isNe
 
 func (d *delivery[Tx]) reportUnknown() error {
 	d.isUnknown = true
+	d.metrics.Count(participant.DoubtsMetric, "unknown-record")
 	partition := fmt.Sprintf("%s[%d] for %s", d.record.Topic, d.record.Partition, d.consumer)
 	err := fmt.Errorf("%w (offset %d of %s): run concordat inbox settle", ErrUnknownRecord, d.record.Offset, partition)
 	if d.isStrict {
 		return err
 	}
-	d.warnOnce(partition, err.Error()+". Such records are skipped")
+	d.warnOnce(partition, "unknown-record: "+err.Error()+". Such records are skipped")
 	return nil
 }
 

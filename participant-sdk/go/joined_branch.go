@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
-	"example.org/concordat.git/participant-sdk/go/internal/postgres"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
@@ -20,10 +20,7 @@ const (
 	maxEndpointBytes = 200
 )
 
-var (
-	errNothingWritten = errors.New("the work needs no step") // makes the store roll back
-	errHookInRead     = errors.New("on MySQL a joined GET or HEAD cannot register hooks: use POST")
-)
+var errNothingWritten = errors.New("the work needs no step") // makes the store roll back
 
 // joinedBranch turns the work of a part into a prepared branch.
 type joinedBranch[Tx any] struct {
@@ -32,6 +29,7 @@ type joinedBranch[Tx any] struct {
 	key     participant.BranchKey
 	receipt string
 	step    []byte // the request that adds the step
+	added   *client.Document
 }
 
 // runPart is the PartRunner of a service with a database.
@@ -43,7 +41,7 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *joining.Part, work
 	}
 	switch err := p.withSlot(ctx, func() error { return joined.transact(ctx, work) }); err {
 	case errPrepared:
-		return joined.awaitVote(ctx)
+		return joined.awaitVote(ctx, joined.vote(ctx, p.identity))
 	case errNothingWritten:
 		return joined.checkUse()
 	default:
@@ -94,6 +92,7 @@ func (b *joinedBranch[Tx]) transact(ctx context.Context, work func(context.Conte
 	case nil:
 		return joining.PartUnavailable(fmt.Errorf("the database is not available: %w", err))
 	case errPrepared:
+		b.hooks.IsJoined = true
 		p.tracker.Keep(b.key, b.hooks)
 	default: // without a receipt, even a branch that was prepared in spite of the error cannot commit
 		p.tracker.Start(b.key, b.hooks, shared.Aborted)
@@ -105,21 +104,28 @@ func (b *joinedBranch[Tx]) runIn(
 	ctx context.Context, tx adapters.Transaction[Tx], work func(context.Context) error,
 ) error {
 	db, steady := b.protocol.db, context.WithoutCancel(ctx)
-	end, err := db.Join(steady, tx.TxAccess, b.key.XID, b.branch.Participant, b.part.Access)
+	session, err := db.Join(steady, tx.TxAccess, b.key.XID, b.branch.Participant, b.part.Access)
 	if err != nil {
 		return joining.PartUnavailable(err)
 	}
-	if end == nil {
+	if session == nil {
 		return joining.ErrAlreadyJoined
 	}
-	if err := b.call(ctx, tx, func(ctx context.Context, _ Tx) error { return b.part.Run(ctx, work) }); err != nil {
+	if b.joined, err = beginJoinedWork(steady, b.part, session, tx.Watch); err != nil {
 		return err
 	}
-	if err := end(steady); err != nil {
+	err = b.call(ctx, tx, func(ctx context.Context, _ Tx) error {
+		return b.part.Run(b.joined.contextOfWork(ctx), work)
+	})
+	if b.part.FindsNothing {
+		needsStep, err := session.End(steady, false, false)
+		b.part.FindsNothing = !needsStep && err == nil
+	}
+	if err != nil {
 		return err
 	}
-	if err := b.checkStep(steady, tx.Query); err != nil {
-		return err
+	if needsStep, err := session.End(steady, !b.hooks.IsEmpty(), b.part.IsRedirect); err != nil || !needsStep {
+		return cmp.Or(err, errNothingWritten)
 	}
 	if err := b.addStep(ctx); err != nil {
 		return err
@@ -129,27 +135,6 @@ func (b *joinedBranch[Tx]) runIn(
 		return cmp.Or(err, joining.TransactionClosed(errors.New(participant.AbortReason)))
 	}
 	return cmp.Or(prepareWork(steady), errPrepared)
-}
-
-// checkStep returns nil if the work must become a step. MySQL does not tell whether a transaction has written, so there
-// the access decides.
-func (b *joinedBranch[Tx]) checkStep(ctx context.Context, tx adapters.QueryFunc) error {
-	db, tellsWrites := b.protocol.db.(*postgres.Database)
-	switch hasHooks := !b.hooks.IsEmpty(); {
-	case tellsWrites:
-		if hasWritten, err := db.HasWritten(ctx, tx, b.key.XID); err != nil || !hasWritten && !hasHooks {
-			return cmp.Or(err, errNothingWritten)
-		}
-	case b.part.Access == joining.ReadAccess && hasHooks:
-		return errHookInRead
-	case b.part.Access == joining.ReadAccess:
-		return errNothingWritten
-	case b.part.IsRedirect:
-		return joining.ErrFailureStatus
-	case !hasHooks:
-		return b.checkUse()
-	}
-	return nil
 }
 
 // checkUse finds a handler that is listed, but still works on the application's pool.
@@ -172,16 +157,31 @@ func (b *joinedBranch[Tx]) addStep(ctx context.Context) error {
 	}))
 	ctx, cancel := context.WithTimeout(ctx, addStepTimeout)
 	defer cancel()
-	found, err := b.part.Nodes.SendStep(ctx, b.key.XID, b.step, 0)
+	found, err := b.part.Nodes.SendStep(ctx, b.key.XID, b.step, 0, "carry-vote")
 	if err := joining.StepFailure(found, err); err != nil {
 		return err
 	}
-	b.key.Branch = found.Branch
+	b.key.Branch, b.added = found.Branch, found
 	return nil
 }
 
-func (b *joinedBranch[Tx]) awaitVote(ctx context.Context) error {
-	found, err := b.part.Nodes.AwaitStep(ctx, b.key.XID, b.step)
+// vote answers the PREPARE that has come with the step, and returns the preference that reports a yes. Without that
+// the coordinator calls.
+func (b *joinedBranch[Tx]) vote(ctx context.Context, identity *participant.Identity) string {
+	prepare, c := b.added.Prepare, &participant.Call{BranchKey: b.key, Operation: shared.Prepare}
+	if prepare == nil || !identity.Has(prepare.Database) || participant.ParseBody(c, []byte(prepare.Body)) != nil ||
+		!c.IsJoined() {
+		return ""
+	}
+	answer, err := b.protocol.Answer(Outside(context.WithoutCancel(ctx)), c)
+	if summary := participant.Summarize(answer); err != nil || summary.Vote != "yes" {
+		return ""
+	}
+	return prepare.Prefer
+}
+
+func (b *joinedBranch[Tx]) awaitVote(ctx context.Context, prefer string) error {
+	found, err := b.part.Nodes.AwaitStep(ctx, b.key.XID, b.step, prefer)
 	if err = joining.StepFailure(found, err); err == nil && found.Phase != "prepared" {
 		err = joining.TransactionClosed(errors.New(cmp.Or(found.LastError, "the step is "+found.Phase)))
 	}

@@ -3,12 +3,13 @@ package concordat
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
-	"log/slog"
 	"net/http"
 
 	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 var errNoTransaction = errors.New("concordat: the request has no transaction, so its endpoint would commit by " +
@@ -21,6 +22,9 @@ type Endpoints struct {
 	Joining []string
 	// Independent endpoints may be called several times in a transaction. Each call must write other rows.
 	Independent []string
+	// Isolation has levels for some of these patterns. All the work of such a request is one transaction at that level
+	// if the request joins.
+	Isolation map[string]sql.IsolationLevel
 }
 
 // Join returns the middleware that runs the listed endpoints in the transaction of their caller. Their handlers use
@@ -33,7 +37,7 @@ func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Han
 	if problem := p.joiningProblem(); problem != "" {
 		panic("concordat: " + problem)
 	}
-	return p.groups.middleware(endpoints, p.runPart, p.options.Log).Wrap
+	return p.groups.middleware(endpoints, p.runPart, p.protocol.doubts).Wrap
 }
 
 // Join is [Participants.Join] for a service without a database, whose handlers only call other services.
@@ -41,13 +45,13 @@ func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
 	return c.asGroups().Join(endpoints)
 }
 
-func (g *Groups) middleware(endpoints Endpoints, runPart joining.PartRunner, log *slog.Logger) joining.Middleware {
+func (g *Groups) middleware(endpoints Endpoints, runPart joining.PartRunner, doubts *shared.Doubts) joining.Middleware {
 	return joining.Middleware{
 		OwnerOf: func(xid string) *client.Nodes { return g.joinedOwner(xid).nodes },
 		Extract: g.First().options.Propagator.extract,
 		RunPart: runPart,
-		Log:     log,
-		Listed:  joining.NewRouter(endpoints.Joining, endpoints.Independent),
+		Doubts:  doubts,
+		Listed:  joining.NewRouter(endpoints.Joining, endpoints.Independent, endpoints.Isolation),
 	}
 }
 
@@ -64,13 +68,15 @@ func CurrentXID(ctx context.Context) string {
 }
 
 // Transport is an [http.RoundTripper] that passes the transaction of a request's context on to the endpoint.
-// The transaction aborts unless each request other than GET and HEAD succeeds at an endpoint that joins.
+// The transaction aborts unless each request succeeds at an endpoint that joins. For GET and HEAD that is a doubt.
 //
-// Without a transaction, such requests need the context of a listed endpoint or of [Outside]. So a context that was
-// lost on the way gives an error, and no write outside the transaction.
+// Without a transaction, a request needs the context of one that has passed Join, or of [Outside]. So a context that
+// was lost on the way gives an error, and no write outside the transaction.
 type Transport struct {
 	// Base sends the requests. The default is [http.DefaultTransport].
 	Base http.RoundTripper
+	// Strict makes GET and HEAD need such a context too.
+	Strict bool
 }
 
 func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.DefaultTransport) }
@@ -79,11 +85,9 @@ func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.Defaul
 func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	part, onlyReads := joining.PartOf(request.Context()), joining.IsRead(request.Method)
 	switch {
-	case part != nil && !onlyReads:
-		return part.Write(t.base(), request)
-	case part != nil && !part.Blocks.HasEnded() && !joining.HasLeftOrigin(request):
-		return part.Send(t.base(), request)
-	case onlyReads || joining.IsOutside(request.Context()):
+	case part != nil && (!onlyReads || !part.Blocks.HasEnded()):
+		return part.Call(t.base(), request)
+	case onlyReads && !t.Strict || joining.IsOutside(request.Context()):
 		return t.base().RoundTrip(request)
 	}
 	return nil, joining.Unsent(request, errNoTransaction)

@@ -3,10 +3,12 @@ package concordat
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"errors"
 	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -14,27 +16,49 @@ import (
 
 const noBranchNumber = -1
 
-var errNotInTransaction = errors.New("concordat: this work would commit outside the running transaction: " +
-	"use the context that Transaction of this service passes, or concordat.Outside(ctx)")
+const outsideTransaction = "this work would commit outside the running transaction: " +
+	"use the context that Transaction of this service passes, or concordat.Outside(ctx)"
 
-// WithTx runs the work in the transaction of the context: that of an endpoint that has joined, of
-// [Participants.Transaction], of a participant's function, or of an outer WithTx. An error of the work then fails that
-// transaction, even if the caller ignores the error.
+var (
+	errNotInTransaction = errors.New("concordat: " + outsideTransaction)
+	besideTransaction   = &shared.Doubt{Kind: "bypass", Text: outsideTransaction}
+)
+
+// WithTx runs the work in a transaction, which commits unless the work fails. The error is that of the work or the
+// database. So a handler needs no second version for requests that have not joined.
 //
-// With any other context, WithTx runs the work in a new local transaction, and commits unless the work fails. So a
-// handler needs no second version for requests outside a transaction. The error is that of the work or the database.
+// In an endpoint that has joined, the commit waits for the caller's decision. Inside [Participants.Transaction], a
+// participant's function or an outer WithTx, the work is part of that transaction. In both cases an error fails all
+// the work, even if the caller ignores it.
 func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Context, tx Tx) error) error {
+	return p.WithIsolatedTx(ctx, sql.LevelDefault, work)
+}
+
+// WithIsolatedTx is [Participants.WithTx] at an isolation level. A stronger level than that of a transaction which the
+// work becomes part of is a doubt.
+func (p *Participants[Tx]) WithIsolatedTx(
+	ctx context.Context, level sql.IsolationLevel, work func(ctx context.Context, tx Tx) error,
+) error {
+	if err := shared.CheckLevel(level); err != nil {
+		return err
+	}
 	if local := p.protocol.localWorkOf(ctx); local != nil {
-		return local.nested.Run("a nested transaction", func() error { return work(ctx, local.take()) })
+		return local.nested.Run("a nested transaction", func() error { return local.runNested(ctx, level, work) })
 	}
-	if joining.PartOf(ctx) != nil || joining.OrdinaryOf(ctx).IsSuspended() {
+	switch request := joining.OrdinaryOf(ctx); {
+	case joining.PartOf(ctx) != nil, request.IsSuspended() && request.IsListed:
 		return errNotInTransaction
+	case request.IsSuspended():
+		if err := p.protocol.doubts.Raise(besideTransaction); err != nil {
+			return err
+		}
 	}
-	return p.protocol.runLocally(ctx, work)
+	return p.protocol.runLocally(ctx, level, work)
 }
 
 // Tx returns the transaction of the context, which [Participants.WithTx] would use. ok is false if there is none.
-// The transaction stops working when the handler or function that has begun it returns.
+// The transaction stops working when the handler or function that has begun it returns. If a handler calls Tx outside
+// WithTx, the rest of its work is one transaction.
 func (p *Participants[Tx]) Tx(ctx context.Context) (tx Tx, ok bool) {
 	if local := p.protocol.localWorkOf(ctx); local != nil {
 		return local.take(), true
@@ -48,8 +72,30 @@ type localWork[Tx any] struct {
 	branch   *ActiveBranch
 	handle   Tx
 	nested   *joining.Blocks
-	isTaken  atomic.Bool       // the application has taken the handle from the context
-	hooks    participant.Hooks // set when the work has returned
+	isTaken  atomic.Bool        // the application has taken the handle from the context
+	hooks    participant.Hooks  // set when the work has returned
+	level    sql.IsolationLevel // of a transaction that has not joined, if the application has named one
+	joined   *joinedWork        // nil unless the work is a joined part
+}
+
+// runNested runs a WithTx whose context has this work.
+func (w *localWork[Tx]) runNested(
+	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
+) error {
+	w.isTaken.Store(true)
+	var err error
+	switch joined := w.joined; {
+	case joined != nil && joined.isOutermost(ctx):
+		return joined.run(ctx, level, func(ctx context.Context) error { return work(ctx, w.handle) })
+	case joined != nil && level > joined.transactions.Level():
+		err = joined.part.Doubt(inner.StrongerLevel)
+	case joined == nil && level > max(w.level, sql.LevelReadCommitted):
+		err = w.protocol.doubts.Raise(inner.StrongerLevel)
+	}
+	if err != nil {
+		return err
+	}
+	return work(ctx, w.handle)
 }
 
 // newLocalWork comes before the transaction begins, because a store may bind its handle to the context.
@@ -61,7 +107,8 @@ func (p *protocol[Tx]) newLocalWork(ctx context.Context, branch *ActiveBranch) (
 
 // localWorkOf returns nil unless the context has a transaction of this service.
 func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
-	if local, exists := ctx.Value(joining.LocalWorkContextKey{}).(*localWork[Tx]); exists && local.protocol == p {
+	if local, exists := shared.Lookup(ctx, joining.LocalWorkContextKey{}).(*localWork[Tx]); exists &&
+		local.protocol == p {
 		return local
 	}
 	return nil
@@ -69,8 +116,21 @@ func (p *protocol[Tx]) localWorkOf(ctx context.Context) *localWork[Tx] {
 
 // runLocally runs the work in a transaction that no coordinator knows. The end of the context prevents the commit, but
 // interrupts neither commit nor rollback: the outcome would be unknown, and the driver would close the connection.
-func (p *protocol[Tx]) runLocally(ctx context.Context, work func(context.Context, Tx) error) error {
-	err := p.transactLocally(ctx, func(_ adapters.Transaction[Tx], run func() error) error { return run() }, work)
+func (p *protocol[Tx]) runLocally(
+	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
+) error {
+	isolate := func(tx adapters.Transaction[Tx], run func() error) error {
+		if level != sql.LevelDefault {
+			if err := p.db.Isolate(context.WithoutCancel(ctx), tx.Query, level); err != nil {
+				return err
+			}
+		}
+		return run()
+	}
+	err := p.transactLocally(ctx, isolate, func(ctx context.Context, tx Tx) error {
+		p.localWorkOf(ctx).level = level
+		return work(ctx, tx)
+	})
 	shared.ResumePanic(ctx, p.options.Log, err)
 	return err
 }
@@ -106,6 +166,9 @@ func (w *localWork[Tx]) call(
 	w.branch.begin(ctx, w)
 	err := shared.Recovering(func() error { return work(ctx, tx.Handle) })
 	err = cmp.Or(err, w.nested.Close())
+	if w.joined != nil {
+		err = cmp.Or(err, w.joined.close())
+	}
 	w.hooks = w.branch.end()
 	tx.CloseHandle()
 	return err
@@ -113,6 +176,13 @@ func (w *localWork[Tx]) call(
 
 func (w *localWork[Tx]) take() Tx {
 	w.isTaken.Store(true)
+	return w.lend()
+}
+
+func (w *localWork[Tx]) lend() Tx {
+	if w.joined != nil {
+		w.joined.lend()
+	}
 	return w.handle
 }
 

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/locks"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -20,7 +22,13 @@ type Hold struct {
 	outer   *Hold // that of the context with which this one was acquired
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
+
+	part     atomic.Pointer[joining.Part] // in which the locks were acquired, until they are judged
+	progress int                          // of that part at the time
 }
+
+var earlyUnlock = &shared.Doubt{Kind: "early-unlock", Text: "the lock ends before the joined writes under it commit: " +
+	"call Fence with its token before them"}
 
 type grantedLock struct {
 	Lock
@@ -37,6 +45,10 @@ func holdOf(ctx context.Context) *Hold {
 func newHold(ctx context.Context, session *locks.Session, claim claimRequest, granted []grantedLock) (*Hold, error) {
 	h := &Hold{session: session, claim: claim.Claim, first: claim.Locks[0].Name, granted: granted, outer: holdOf(ctx)}
 	h.ctx, h.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(ctx), holdContextKey{}, h))
+	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
+		h.progress = part.Progress()
+		h.part.Store(part)
+	}
 	if !session.Lease.Grant(h.claim, func() { h.cancel(ErrLockLost) }) {
 		h.Release()
 		return nil, locks.ErrSessionEnded
@@ -77,10 +89,23 @@ func (h *Hold) Slot() int {
 func (h *Hold) Claim() string { return h.session.ID + "/" + h.claim }
 
 // Release frees the locks, and waits up to three seconds for the coordinators. A request that fails is repeated in the
-// background. Further calls do nothing.
+// background. Further calls do nothing. It is a doubt if joined work has written under the locks without a fence.
 func (h *Hold) Release() {
+	if part := h.writingPart(); part != nil && !slices.ContainsFunc(h.granted, func(lock grantedLock) bool {
+		return part.HasFence(lock.Name)
+	}) {
+		_ = part.Doubt(earlyUnlock) // it fails the part
+	}
 	h.cancel(nil)
 	h.session.Release(h.claim)
+}
+
+// writingPart returns the joined part that has written under the locks, and is not decided. It does so only once.
+func (h *Hold) writingPart() *joining.Part {
+	if part := h.part.Swap(nil); part != nil && !part.Blocks.HasEnded() && part.Progress() != h.progress {
+		return part
+	}
+	return nil
 }
 
 func (h *Hold) find(name string) grantedLock {

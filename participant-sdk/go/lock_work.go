@@ -11,6 +11,9 @@ import (
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
+var uncommittedOnce = &shared.Doubt{Kind: "once", Text: "the key would count as done although the joined work can " +
+	"still abort: call Once around the whole transaction, or insert a unique key in it"}
+
 // LockedFunc is work under a lock. Its context ends when the lock is lost, or when the caller's context ends.
 // It must not release the hold.
 type LockedFunc func(ctx context.Context, hold *Hold) error
@@ -78,6 +81,11 @@ func (l *Locks) Once(ctx context.Context, name, key string, work LockedFunc) (ra
 	}
 	if err := hold.run(ctx, work); err != nil {
 		return false, err
+	}
+	if part := hold.writingPart(); part != nil {
+		if err := part.Doubt(uncommittedOnce); err != nil {
+			return false, err
+		}
 	}
 	request = l.nodes.NewRequest(http.MethodPost, path, []byte(shared.MustJSON(map[string]string{"name": key})))
 	_, err = locks.FetchAnswer[note](context.WithoutCancel(ctx), request, "done") // completed work must not run again

@@ -57,8 +57,9 @@ type Options struct {
 	// IgnoredTables lists the tables on MySQL that are not InnoDB and that no branch writes. Any other such table is a
 	// problem for readiness.
 	IgnoredTables []string
-	// Strict turns the warnings of [Participants.Publish] and [Participants.Once] into errors. Without it, Once skips a
-	// record that may have been processed or not.
+	// Strict turns each doubt into an error. Joined work then does what it does alone, or fails. Without it a doubt is
+	// logged once and counted, and [Participants.Once] skips a record that may have been processed or not.
+	// Strict joined work needs a pool that was opened with [Driver] or [WatchPgx].
 	Strict bool
 	// MaxPayloadBytes limits the payload of an event. The default is 900,000, which suits a default relay.
 	MaxPayloadBytes int

@@ -65,6 +65,9 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		tracker: participant.NewTracker(options.Log),
 		metrics: participant.NewMetrics(),
 	}
+	p.protocol.doubts = &shared.Doubts{IsStrict: options.Strict, Log: options.Log, Count: func(kind string) {
+		p.protocol.metrics.Count(participant.DoubtsMetric, kind)
+	}}
 	if pool := mysqlPoolOf(store); pool != nil {
 		p.mysqlDecisions = mysql.NewDecisions(pool)
 		p.protocol.db = &mysql.Database{
@@ -80,6 +83,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
 		Token: options.Token, TLS: options.TLS, Propagator: options.Propagator, Name: options.Name,
+		Strict: options.Strict,
 	})
 	if options.Name != "" {
 		p.addRegistration(options.Name)
@@ -141,7 +145,7 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 	p.mysqlDecisions.KeepIdle(adapters.DecisionConnections)
 	p.logWarnings()
 	branches, isFirst := p.newRecovery(), true
-	p.repeat(func(ctx context.Context) {
+	p.repeat(recovery.Interval, func(ctx context.Context) {
 		if isFirst {
 			isFirst = false
 			if p.lender != nil {
@@ -158,7 +162,10 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 		branches.RecoverPrepared(ctx)
 	})
 	if len(p.protocol.ReservationNames()) > 0 { // these wait for the application's pool, so they have their own loop
-		p.repeat(p.newRecovery().RecoverReservations)
+		p.repeat(recovery.Interval, p.newRecovery().RecoverReservations)
+	}
+	if p.options.Name != "" {
+		p.repeat(recovery.PartInterval, p.newRecovery().FetchDecisions)
 	}
 	return p
 }
@@ -170,12 +177,12 @@ func (p *Participants[Tx]) newRecovery() *recovery.Recovery {
 	})
 }
 
-// repeat calls the function at once, and then at each Interval until Stop.
-func (p *Participants[Tx]) repeat(round func(context.Context)) {
+// repeat calls the function at once, and then at each interval until Stop.
+func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Context)) {
 	p.loops.Add(1)
 	go func() {
 		defer p.loops.Done()
-		ticker := time.NewTicker(recovery.Interval)
+		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		for p.background.Err() == nil {
 			round(p.background)

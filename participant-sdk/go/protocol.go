@@ -28,6 +28,7 @@ type protocol[Tx any] struct {
 	tracker *participant.Tracker
 	metrics *participant.Metrics
 	entries participant.Entries
+	doubts  *shared.Doubts
 
 	warnings        sync.Map // the subjects of warnOnce
 	inboxOutdatedAt atomic.Pointer[time.Time]
@@ -96,6 +97,10 @@ func (p *protocol[Tx]) participantOf(c *participant.Call) (string, Func[Tx]) {
 }
 
 func (p *protocol[Tx]) ParticipantNames() []string { return p.names }
+
+func (p *protocol[Tx]) OwnParts(minAge time.Duration) []participant.BranchKey {
+	return p.tracker.Parts(minAge)
+}
 
 // beforeWork turns the error of an unavailable database into a 503. No work has begun at that point.
 func (p *protocol[Tx]) beforeWork(c *participant.Call, err error) error {

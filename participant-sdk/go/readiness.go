@@ -57,7 +57,7 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 		return errors.New("reservations need the SQL functions of version 0.5.0: " + participant.InstallAdvice)
 	}
 	if !p.protocol.db.IsCurrent() && p.options.Name != "" {
-		return postgres.ErrCannotJoin
+		return participant.ErrOldJoin
 	}
 	return p.problemOfStore(ctx)
 }

@@ -3,6 +3,7 @@ package concordat
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -146,7 +147,7 @@ func (s *Saga) perform(ctx context.Context, step SagaStep, result any) error {
 	if err != nil {
 		return s.stopped(fmt.Errorf("%s cannot be encoded: %w", subject, err))
 	}
-	found, err := s.client.nodes.AwaitStep(ctx, s.XID, body)
+	found, err := s.client.nodes.AwaitStep(ctx, s.XID, body, "")
 	switch {
 	case err != nil:
 		return s.stopped(fmt.Errorf("%s has not ended: %w", subject, err))
@@ -219,12 +220,14 @@ func (s *Saga) abortedOrStopped(ctx context.Context, answer string) error {
 	return s.stopped(errors.New(answer))
 }
 
-// TransactionOptions configures a transaction that runs as a function. Both fields are optional.
+// TransactionOptions configures a transaction that runs as a function. Every field is optional.
 type TransactionOptions struct {
 	// Timeout is the time after which the coordinators abort. The default is their setting.
 	Timeout time.Duration
 	// Metadata is stored with the transaction.
 	Metadata map[string]string
+	// Isolation is the level of the caller's own work in [Participants.Transaction]. The default is the connection's.
+	Isolation sql.IsolationLevel
 }
 
 func (c *Client) openSaga(

@@ -55,9 +55,10 @@ func transact[Tx any](
 		err = builtin.Transact(ctx, run)
 	} else {
 		err = store.Transaction(ctx, func(tx Tx) error {
-			return run(adapters.Transaction[Tx]{
-				Handle: tx, TxAccess: adapters.TxAccess{Query: queryOf(store, &tx)}, CloseHandle: func() {},
-			})
+			query := queryOf(store, &tx)
+			// Nothing can watch the pool beneath the application's own store, so that is no doubt.
+			access := adapters.TxAccess{Query: query, Between: query, Watch: &adapters.Watch{SeesPool: true}}
+			return run(adapters.Transaction[Tx]{Handle: tx, TxAccess: access, CloseHandle: func() {}})
 		})
 	}
 	if workErr != nil && (hasBegun || err == nil || context.Cause(ctx) == shared.ErrPoolTimeout) {

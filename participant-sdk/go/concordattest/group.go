@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -62,7 +63,8 @@ func (g *Group) Register(name string, service Service) {
 
 func (g *Group) handler(serve func(groupRequest) (int, members)) http.HandlerFunc {
 	return func(response http.ResponseWriter, request *http.Request) {
-		parsed := groupRequest{xid: request.PathValue("xid"), waits: request.Header.Get("Prefer") != "wait=0"}
+		prefer := request.Header.Get("Prefer")
+		parsed := groupRequest{xid: request.PathValue("xid"), waits: !strings.HasPrefix(prefer, "wait=0")}
 		if err := json.NewDecoder(request.Body).Decode(&parsed); err != nil {
 			http.Error(response, err.Error(), http.StatusBadRequest)
 			return

@@ -179,16 +179,15 @@ func postJoined(service *concordat.Participants[*sql.Tx], handler http.HandlerFu
 	return response
 }
 
-func TestServersARedirectOrABypassTakesNoStep(t *testing.T) {
+func TestServersARedirectAfterAReadOrABypassTakesNoStep(t *testing.T) {
 	db := emptySeats(t)
 	service := onMySQL(t, db, concordat.Options{Name: "hall", Coordinators: concordattest.NewGroup(t).URL})
 	redirect := postJoined(service, func(response http.ResponseWriter, request *http.Request) {
 		tx, _ := service.Tx(request.Context())
-		must(t, takeSeat(request.Context(), tx, 1))
+		must(t, errorOf(tx.Exec("SELECT 1")))
 		response.WriteHeader(http.StatusFound)
 	})
 	equal(t, []any{redirect.Code, redirect.Header().Get("Concordat-Steps")}, []any{http.StatusFound, ""})
-	equal(t, column(t, db, takenSeats), nil)
 	bypass := postJoined(service, func(http.ResponseWriter, *http.Request) {})
 	contains(t, errors.New(bypass.Body.String()), "has not taken its transaction")
 }

@@ -45,7 +45,7 @@ func (s Stock) routes() http.Handler {
 	return join(router)
 }
 
-var services = &http.Client{Transport: &concordat.Transport{}, Timeout: 15 * time.Second}
+var services = &http.Client{Transport: &concordat.Transport{Strict: true}, Timeout: 15 * time.Second}
 
 func purchase(ctx context.Context, shop *concordat.Participants[*sql.Tx], stockURL, id string) error {
 	options := concordat.TransactionOptions{Timeout: 30 * time.Second}

@@ -50,11 +50,16 @@ func take(service *concordat.Participants[pgx.Tx]) http.HandlerFunc {
 }
 
 func serve(ctx context.Context, address string) error {
-	pool, err := pgxpool.New(ctx, "pool_max_conns=10") // also reads PGHOST, PGPORT, PGUSER and PGDATABASE
+	config, err := pgxpool.ParseConfig("pool_max_conns=10") // also reads PGHOST, PGPORT, PGUSER and PGDATABASE
+	if err != nil {
+		return err
+	}
+	pool, err := pgxpool.NewWithConfig(ctx, concordat.WatchPgx(config))
 	if err != nil {
 		return err
 	}
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{
+		Strict:       true,
 		Name:         "stock",
 		URL:          "http://" + address,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),

@@ -52,6 +52,7 @@ func run(ctx context.Context, address string) error {
 	pool.SetMaxIdleConns(10)
 
 	service := concordat.New(concordat.GORM(db), concordat.Options{
+		Strict:       true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),

@@ -40,6 +40,7 @@ func main() {
 		log.Fatal(err)
 	}
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{
+		Strict:       true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),

@@ -42,6 +42,7 @@ func open(connections int) *sql.DB {
 func main() {
 	db, address := open(10), "127.0.0.1:"+os.Getenv("PORT")
 	service := concordat.New(concordat.SQL(db), concordat.Options{
+		Strict:       true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),

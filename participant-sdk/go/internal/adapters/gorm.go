@@ -32,7 +32,10 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 	handleOf := func(ctx context.Context, tx *sqlTransaction) DB {
 		handle := db.WithContext(context.WithoutCancel(ctx)) // has its own copy of the statement
 		markHooks := func() func() { return mark(ctx) }
-		connPool := &gormTransaction{tx.tx, &tx.Guard, tx.isMySQL, markHooks, map[string]func(){}}
+		connPool := &gormTransaction{tx.tx, &tx.Guard, tx.isMySQL, markHooks, map[string]func(){}, &Watch{}}
+		if !tx.watch.SeesStatements {
+			tx.watch.SeesStatements, connPool.seer = true, &tx.watch
+		}
 		connPoolOf(handle).Set(reflect.ValueOf(connPool))
 		return handle
 	}
@@ -73,6 +76,7 @@ type gormTransaction struct {
 	isMySQL   bool
 	markHooks func() (drop func())
 	dropHooks map[string]func() // by the name of the savepoint
+	seer      *Watch            // is never on if the driver shows the statements
 }
 
 func (t *gormTransaction) GetDBConn() (*sql.DB, error) { return nil, errOtherConnection }
@@ -82,7 +86,7 @@ func (t *gormTransaction) Commit() error { return t.guard.abandon() }
 func (t *gormTransaction) Rollback() error { return t.guard.abandon() }
 
 func (t *gormTransaction) ExecContext(ctx context.Context, statement string, values ...any) (sql.Result, error) {
-	t.lockFor(statement)
+	t.lockFor(ctx, statement, values)
 	defer t.guard.unlock()
 	result, err := t.tx.ExecContext(ctx, statement, values...)
 	if err == nil {
@@ -92,8 +96,9 @@ func (t *gormTransaction) ExecContext(ctx context.Context, statement string, val
 }
 
 // lockFor takes the guard. It keeps a statement that ends the transaction from MySQL, which only XA would reject.
-func (t *gormTransaction) lockFor(statement string) {
+func (t *gormTransaction) lockFor(ctx context.Context, statement string, values []any) {
 	t.guard.lock()
+	t.seer.see(ctx, statement, values, peekSQL(t.tx))
 	if t.isMySQL && endingStatement.MatchString(statement) {
 		t.guard.end()
 	}
@@ -121,14 +126,14 @@ func (t *gormTransaction) followSavepoints(statement string) {
 }
 
 func (t *gormTransaction) QueryContext(ctx context.Context, statement string, values ...any) (*sql.Rows, error) {
-	t.lockFor(statement)
+	t.lockFor(ctx, statement, values)
 	defer t.guard.unlock()
 	rows, err := t.tx.QueryContext(ctx, statement, values...)
 	return rows, t.watch(err)
 }
 
 func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row {
-	t.lockFor(statement)
+	t.lockFor(ctx, statement, values)
 	defer t.guard.unlock()
 	row := t.tx.QueryRowContext(ctx, statement, values...)
 	_ = t.watch(row.Err()) // the row keeps its error
@@ -136,7 +141,7 @@ func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string,
 }
 
 func (t *gormTransaction) PrepareContext(ctx context.Context, statement string) (*sql.Stmt, error) {
-	t.lockFor(statement)
+	t.lockFor(ctx, statement, nil)
 	defer t.guard.unlock()
 	return t.tx.PrepareContext(ctx, statement)
 }

@@ -2,6 +2,7 @@ package adapters
 
 import (
 	"cmp"
+	"context"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -99,6 +100,15 @@ func (g *guard) check() error {
 		return g.Refuse(RowsOpenReason)
 	}
 	return nil
+}
+
+// between makes a query wait for the statements of the open handle.
+func (g *guard) between(query QueryFunc) QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		g.lock()
+		defer g.unlock()
+		return query(ctx, to, statement, values...)
+	}
 }
 
 // commit closes the handle, and commits with the given function if the transaction is intact.

@@ -10,7 +10,11 @@ import (
 )
 
 func HasMySQLDriver(db *sql.DB) bool {
-	driver := shared.Indirect(reflect.ValueOf(db.Driver()))
+	own := db.Driver()
+	if wrapper, isWatched := own.(WatchedDriver); isWatched {
+		own = wrapper.Driver
+	}
+	driver := shared.Indirect(reflect.ValueOf(own))
 	return driver.IsValid() && driver.Type().Name() == "MySQLDriver"
 }
 
@@ -27,7 +31,8 @@ func NewMySQLStore[Tx any](
 	store.MySQL, store.Lender, store.queryPool = pool, nil, pool.query
 	store.Transact = func(ctx context.Context, work func(Transaction[Tx]) error) error {
 		return pool.transact(ctx, refuse, func(tx *MySQLTransaction) error {
-			return work(Transaction[Tx]{handleOf(ctx, tx.sqlTransaction), TxAccess{tx.query, tx}, tx.closeHandle})
+			access := TxAccess{Query: tx.query, MySQL: tx, Watch: &tx.watch}
+			return work(Transaction[Tx]{handleOf(ctx, tx.sqlTransaction), access, tx.closeHandle})
 		})
 	}
 	return store
@@ -58,6 +63,9 @@ func (p *MySQLPool) transact(ctx context.Context, refuse refuseFunc, work func(*
 		defer cancel()
 		detach := context.AfterFunc(ctx, cancel)
 		begun, err := beginSQL(steady, conn, refuse)
+		if err == nil {
+			defer begun.unwatch()
+		}
 		if !detach() {
 			err = ctx.Err()
 		}
@@ -84,7 +92,7 @@ func QueryMySQL(querier sqlQuerier) QueryFunc {
 }
 
 // QueryLines returns one text for each row, with spaces between the columns.
-func QueryLines(ctx context.Context, conn *sql.Conn, statement string) ([]string, error) {
+func QueryLines(ctx context.Context, conn rowsQuerier, statement string) ([]string, error) {
 	rows, err := conn.QueryContext(ctx, statement)
 	if err != nil {
 		return nil, err

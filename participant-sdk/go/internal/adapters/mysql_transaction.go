@@ -56,6 +56,28 @@ func (t *MySQLTransaction) Begin(ctx context.Context, statements ...string) erro
 	return nil
 }
 
+// SendTogether lets no statement of the handle between these. After an error the handle takes none.
+func (t *MySQLTransaction) SendTogether(ctx context.Context, statements []string) error {
+	t.Guard.lock()
+	defer t.Guard.unlock()
+	err := t.Check(ctx)
+	t.withDriver(func(driverConn any) {
+		for i := 0; i < len(statements) && err == nil; i++ {
+			_, err = driverConn.(driver.ExecerContext).ExecContext(ctx, statements[i], nil)
+		}
+	})
+	if err = t.judge(err); err != nil {
+		t.Guard.fail(err)
+	}
+	return err
+}
+
+// Peek is a PeekFunc for the time between the statements of the handle.
+func (t *MySQLTransaction) Peek(ctx context.Context, statement string) (string, error) {
+	text, err := peekSQL(t.conn)(ctx, statement)
+	return text, t.judge(err)
+}
+
 // SuspendAutocommit guards work without XA. Statements after an ignored deadlock would commit by themselves.
 func (t *MySQLTransaction) SuspendAutocommit(ctx context.Context) error {
 	t.isAutocommitOff = true

@@ -42,7 +42,11 @@ func NewPgxStore[
 ](pool Pool, refuse refuseFunc, mark savepointMarker) *Store[Tx] {
 	queryIn := func(tx Tx) QueryFunc { return queryPgx[Row, Tag](tx) }
 	transact := func(ctx context.Context, work func(Transaction[Tx]) error) error {
-		tx, err := pool.Begin(ctx)
+		watch := &Watch{SeesStatements: true}
+		tx, err := pool.Begin(context.WithValue(ctx, PoolUserKey{}, PoolUser(func() error {
+			watch.SeesPool = true
+			return nil
+		})))
 		if err != nil {
 			return err
 		}
@@ -60,9 +64,10 @@ func NewPgxStore[
 			return queryIn(tx)(ctx, to, statement, values...)
 		}
 		handle := pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
-			tx: tx, guard: guard, markHooks: func() func() { return mark(ctx) },
+			tx: tx, guard: guard, watch: watch, markHooks: func() func() { return mark(ctx) },
 		}
-		if err := work(Transaction[Tx]{any(&handle).(Tx), TxAccess{Query: query}, guard.closeHandle}); err != nil {
+		access := TxAccess{Query: query, Watch: watch, Between: guard.between(query)}
+		if err := work(Transaction[Tx]{any(&handle).(Tx), access, guard.closeHandle}); err != nil {
 			if guard.closeHandle(); shared.IsReadOnlyServer(err) && !guard.hasEnded {
 				if conn, canClose := any(tx.Conn()).(interface{ Close(context.Context) error }); canClose {
 					_ = conn.Close(ctx)
@@ -106,6 +111,7 @@ func guardPgx(state connectionState, refuse refuseFunc, rollback func()) *guard 
 type pgxHandle[Tx any, Row PgxRow, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any] struct {
 	tx        PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]
 	guard     *guard
+	watch     *Watch
 	markHooks func() (drop func())
 	dropHooks func() // nil unless the handle is a savepoint
 }
@@ -123,6 +129,14 @@ func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, 
 	savepoint.tx = any(tx).(PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn])
 	savepoint.dropHooks = h.markHooks()
 	return any(&savepoint).(Tx), nil
+}
+
+// see runs under the guard.
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) see(ctx context.Context, statement string, values []any) {
+	h.watch.see(ctx, statement, values, func(ctx context.Context, statement string) (text string, err error) {
+		err = h.tx.QueryRow(ctx, statement).Scan(&text)
+		return text, err
+	})
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Commit(ctx context.Context) error {
@@ -151,6 +165,7 @@ func (h *pgxHandle[_, _, Tag, _, _, _, _, _, _, _, _]) Exec(
 ) (Tag, error) {
 	h.guard.lock()
 	defer h.guard.unlock()
+	h.see(ctx, statement, values)
 	return h.tx.Exec(ctx, statement, values...)
 }
 
@@ -159,6 +174,7 @@ func (h *pgxHandle[_, _, _, Rows, _, _, _, _, _, _, _]) Query(
 ) (Rows, error) {
 	h.guard.lock()
 	defer h.guard.unlock()
+	h.see(ctx, statement, values)
 	return h.tx.Query(ctx, statement, values...)
 }
 
@@ -177,6 +193,7 @@ func (h *pgxHandle[_, Row, _, _, _, _, _, _, _, _, _]) QueryRow(
 		h.guard.lock()
 		defer h.guard.unlock()
 		scanned()
+		h.see(ctx, statement, values)
 		return h.tx.QueryRow(ctx, statement, values...).Scan(to...)
 	})).(Row)
 }
@@ -184,6 +201,12 @@ func (h *pgxHandle[_, Row, _, _, _, _, _, _, _, _, _]) QueryRow(
 func (h *pgxHandle[_, _, _, _, Batch, Results, _, _, _, _, _]) SendBatch(ctx context.Context, batch Batch) Results {
 	h.guard.lock()
 	defer h.guard.unlock()
+	if queued := shared.Field(reflect.ValueOf(batch), "QueuedQueries"); queued.Kind() == reflect.Slice {
+		for _, query := range queued.Seq2() {
+			values, _ := shared.As[[]any](shared.Field(query, "Arguments"))
+			h.see(ctx, shared.TextOf(shared.Field(query, "SQL")), values)
+		}
+	}
 	return h.tx.SendBatch(ctx, batch)
 }
 
@@ -200,6 +223,7 @@ func (h *pgxHandle[_, _, _, _, _, _, _, _, Prepared, _, _]) Prepare(
 ) (Prepared, error) {
 	h.guard.lock()
 	defer h.guard.unlock()
+	h.see(ctx, statement, nil)
 	return h.tx.Prepare(ctx, name, statement)
 }
 

@@ -32,8 +32,10 @@ func NewSQLStore[Tx any](
 		if err != nil {
 			return err
 		}
+		defer tx.unwatch()
 		defer tx.Guard.release()
-		open := Transaction[Tx]{handleOf(ctx, tx), TxAccess{Query: tx.query}, tx.Guard.closeHandle}
+		access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
+		open := Transaction[Tx]{handleOf(ctx, tx), access, tx.Guard.closeHandle}
 		if err := work(open); err != nil {
 			return err
 		}
@@ -87,11 +89,17 @@ type sqlTransaction struct {
 	state   connectionState // nil unless the driver is pgx
 	Guard   guard
 	isMySQL bool
+	watch   Watch
+	watched *watchedConn // nil unless the pool has a WatchedDriver
 }
 
 func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTransaction, error) {
 	t := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}}
 	var err error
+	_ = conn.Raw(func(driverConn any) error {
+		t.watched, _ = driverConn.(*watchedConn)
+		return nil
+	})
 	t.withDriver(func(driverConn any) {
 		if _, canExecute := driverConn.(driver.ExecerContext); canExecute {
 			t.state = stateOfPgx(shared.CallGetter(reflect.ValueOf(driverConn).MethodByName("Conn")))
@@ -103,15 +111,28 @@ func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTrans
 	if err != nil {
 		return nil, err
 	}
-	t.tx, err = conn.BeginTx(ctx, nil)
+	if t.watched != nil {
+		t.watch.SeesStatements, t.watch.SeesPool = true, true
+		t.watched.owner.Store(&t.watch)
+	}
+	if t.tx, err = conn.BeginTx(ctx, nil); err != nil {
+		t.unwatch()
+	}
 	t.Guard.inspect, t.Guard.rollback = t.inspect, func() { _ = t.tx.Rollback() }
 	return t, err
+}
+
+// unwatch precedes the return of the connection to its pool.
+func (t *sqlTransaction) unwatch() {
+	if t.watched != nil {
+		t.watched.owner.Store(nil)
+	}
 }
 
 // withDriver calls the function while no other goroutine can use the connection. It does nothing if that is closed.
 func (t *sqlTransaction) withDriver(use func(driverConn any)) {
 	_ = t.conn.Raw(func(driverConn any) error {
-		use(driverConn)
+		use(unwrapped(driverConn))
 		return nil
 	})
 }

@@ -22,6 +22,9 @@ type savepointMarker func(ctx context.Context) (drop func())
 type TxAccess struct {
 	Query QueryFunc
 	MySQL *MySQLTransaction // nil on PostgreSQL
+	Watch *Watch
+	// Between is Query for the time in which the handle is open. It waits for the handle's statements.
+	Between QueryFunc
 }
 
 // Transaction is an open transaction of a store.

@@ -31,6 +31,7 @@ type Document struct {
 	Phase     string
 	LastError string `json:"last_error"`
 	Result    json.RawMessage
+	Prepare   *struct{ Database, Prefer, Body string } // of a joined step whose part carries its vote
 
 	Code, Effect string
 	Retryable    bool

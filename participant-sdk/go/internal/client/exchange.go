@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,7 @@ type Exchange struct {
 	method, path string
 	body         []byte
 	Wait         time.Duration // for which a node may hold its answer back
+	Prefer       string        // a further preference
 	Attempt      time.Duration // after which the next node is tried
 	node         int
 	Failure      failure // the result if no answer is enough
@@ -153,7 +155,7 @@ func (e *Exchange) Send(ctx context.Context, wait, timeout time.Duration) (share
 	defer cancel()
 	header := shared.Bearer(e.Nodes.Token)
 	if e.body != nil || wait > 0 {
-		header.Set("Prefer", fmt.Sprintf("wait=%d", wait/time.Second))
+		header.Set("Prefer", strings.TrimSuffix(fmt.Sprintf("wait=%d, %s", wait/time.Second, e.Prefer), ", "))
 	}
 	for name, value := range e.Nodes.Trace(ctx) {
 		header.Set(name, value)

@@ -16,16 +16,18 @@ const (
 )
 
 // SendStep adds a step unless the saga has it. It returns the step, or a rejection.
-func (c *Nodes) SendStep(ctx context.Context, xid string, step []byte, wait time.Duration) (*Document, error) {
+func (c *Nodes) SendStep(
+	ctx context.Context, xid string, step []byte, wait time.Duration, prefer string,
+) (*Document, error) {
 	exchange := c.NewExchange(http.MethodPost, xid, "/steps", step)
-	exchange.Wait = wait
+	exchange.Wait, exchange.Prefer = wait, prefer
 	return exchange.Fetch(ctx, func(found *Document) bool { return found.Phase != "" })
 }
 
 // AwaitStep repeats SendStep while the step is under way. The saga's timeout ends that.
-func (c *Nodes) AwaitStep(ctx context.Context, xid string, step []byte) (*Document, error) {
+func (c *Nodes) AwaitStep(ctx context.Context, xid string, step []byte, prefer string) (*Document, error) {
 	for {
-		found, err := c.SendStep(ctx, xid, step, usualWait)
+		found, err := c.SendStep(ctx, xid, step, usualWait, prefer)
 		if err != nil || found.HTTPStatus != http.StatusAccepted {
 			return found, err
 		}

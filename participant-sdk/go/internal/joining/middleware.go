@@ -2,9 +2,9 @@ package joining
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -25,9 +25,17 @@ var (
 type listing struct {
 	http.Handler
 	route, access string
+	level         sql.IsolationLevel
 }
 
-func NewRouter(joining, independent []string) *http.ServeMux {
+func NewRouter(joining, independent []string, levels map[string]sql.IsolationLevel) *http.ServeMux {
+	for pattern, level := range levels {
+		if !slices.Contains(joining, pattern) && !slices.Contains(independent, pattern) {
+			panic("concordat: " + pattern + " has an Isolation, but is listed neither as Joining nor as Independent")
+		} else if err := shared.CheckLevel(level); err != nil {
+			panic(err.Error())
+		}
+	}
 	router := http.NewServeMux()
 	for access, patterns := range map[string][]string{WriteAccess: joining, independentAccess: independent} {
 		for _, pattern := range patterns {
@@ -35,7 +43,7 @@ func NewRouter(joining, independent []string) *http.ServeMux {
 				panic("concordat: " + pattern + " is no pattern of net/http: write {id} for :id, and {rest...} for *")
 			}
 			_, route, _ := strings.Cut(pattern, "/")
-			router.Handle(pattern, listing{route: "/" + route, access: access})
+			router.Handle(pattern, listing{route: "/" + route, access: access, level: levels[pattern]})
 		}
 	}
 	return router
@@ -45,7 +53,7 @@ type Middleware struct {
 	OwnerOf func(xid string) *client.Nodes
 	Extract func(context.Context, http.Header) context.Context
 	RunPart PartRunner
-	Log     *slog.Logger
+	Doubts  *shared.Doubts
 	Listed  *http.ServeMux
 }
 
@@ -55,10 +63,11 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 		endpoint, isListed := matched.(listing)
 		switch xids := request.Header.Values(transactionHeader); {
 		case len(xids) == 0 && isListed:
-			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{})
+			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{IsListed: true})
 			next.ServeHTTP(response, request.WithContext(ctx))
 		case len(xids) == 0:
-			next.ServeHTTP(response, request)
+			ctx := context.WithValue(request.Context(), scopeContextKey{}, &ordinaryRequest{})
+			next.ServeHTTP(response, request.WithContext(ctx))
 		case len(xids) > 1 || !shared.ValidXID.MatchString(xids[0]) || xids[0] == "." || xids[0] == "..":
 			writeProblem(response, errInvalidHeader)
 		case !isListed:
@@ -82,7 +91,8 @@ func (m Middleware) newPart(request *http.Request, endpoint listing) *Part {
 	xid := request.Header.Get(transactionHeader)
 	return &Part{
 		Nodes: m.OwnerOf(xid), XID: xid, Callers: callers[:min(len(callers), maxCallers)],
-		Endpoint: request.Method + " " + endpoint.route, Access: endpoint.access,
+		Endpoint: request.Method + " " + endpoint.route, Access: endpoint.access, Level: endpoint.level,
+		Doubts: m.Doubts,
 	}
 }
 
@@ -91,13 +101,18 @@ func (m Middleware) serve(response http.ResponseWriter, request *http.Request, p
 	err := m.RunPart(ctx, part, func(ctx context.Context) error {
 		next.ServeHTTP(held, request.WithContext(ctx))
 		part.IsRedirect = held.status >= http.StatusMultipleChoices
+		part.FindsNothing = held.status == http.StatusNotFound && IsRead(request.Method)
 		return held.failure()
 	})
-	shared.ResumePanic(ctx, m.Log, err)
+	shared.ResumePanic(ctx, m.Doubts.Log, err)
 	receipts := part.Collected()
 	// A redirect without any step may lead to a login page, so it must not count as a success.
 	onlyRedirects := part.IsRedirect && len(receipts) == 0
 	switch {
+	case part.Refusal() != nil: // logged once
+		writeProblem(response, part.Refusal())
+	case err == ErrFailureStatus && part.FindsNothing:
+		held.releaseWith(nil)
 	case err == ErrFailureStatus, onlyRedirects && (err == nil || err == ErrBypassed):
 		held.releaseFailure()
 	case err == nil:
@@ -105,7 +120,7 @@ func (m Middleware) serve(response http.ResponseWriter, request *http.Request, p
 	case errors.Is(err, ErrCannotPrepare): // logged once
 		writeProblem(response, err)
 	default:
-		m.Log.WarnContext(ctx, "concordat: the request cannot take part in its transaction",
+		m.Doubts.Log.WarnContext(ctx, "concordat: the request cannot take part in its transaction",
 			"xid", part.XID, "endpoint", part.Endpoint, "error", err)
 		writeProblem(response, err)
 	}

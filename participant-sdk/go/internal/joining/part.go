@@ -4,11 +4,13 @@ package joining
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -41,11 +43,20 @@ type Part struct {
 	Callers               []string
 	Blocks                Blocks
 	HasCalled             atomic.Bool
-	IsRedirect            bool  // the handler has answered with 3xx
-	WorkErr               error // what the application's own function has returned
+	IsRedirect            bool               // the handler has answered with 3xx
+	WorkErr               error              // what the application's own function has returned
+	Level                 sql.IsolationLevel // that the endpoint declares
+	Doubts                *shared.Doubts
+	// FindsNothing says that a reader has answered with 404. A PartRunner resets it if the work has written.
+	FindsNothing bool
+	// Writers is inner.Transactions.Writers, or nil without a database.
+	Writers func() int
 
+	reads    atomic.Int32 // GET and HEAD under way
 	mutex    sync.Mutex
 	receipts []string
+	doubt    error
+	fences   map[string]bool
 }
 
 // PartRunner runs the work as a part, with or without a database. If it returns nil, the part has all its receipts.
@@ -58,7 +69,52 @@ func RunWithoutDatabase(ctx context.Context, part *Part, work func(context.Conte
 // Run calls the application's function, and then refuses further calls.
 func (p *Part) Run(ctx context.Context, work func(context.Context) error) error {
 	p.WorkErr = shared.Recovering(func() error { return work(ctx) })
-	return cmp.Or(p.WorkErr, p.Blocks.Close(), context.Cause(ctx))
+	if p.reads.Load() > 0 {
+		_ = p.Doubt(noReceipt("a GET or HEAD was still under way when the work ended"))
+	}
+	failure := cmp.Or(p.Blocks.Close(), p.Refusal(), context.Cause(ctx))
+	p.FindsNothing = p.FindsNothing && failure == nil && len(p.Collected()) == 0
+	return cmp.Or(p.WorkErr, failure)
+}
+
+// Doubt raises a doubt. If it returns an error, the part fails.
+func (p *Part) Doubt(doubt *shared.Doubt) error {
+	err := p.Doubts.Raise(doubt)
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.doubt = cmp.Or(p.doubt, err)
+	return err
+}
+
+// Refusal returns the doubt that has failed the part, or nil.
+func (p *Part) Refusal() error {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.doubt
+}
+
+// Progress grows with each write that the part commits, and with each receipt.
+func (p *Part) Progress() int {
+	if p.Writers == nil {
+		return len(p.Collected())
+	}
+	return len(p.Collected()) + p.Writers()
+}
+
+// NoteFence records that the part keeps the fence of this lock until the decision.
+func (p *Part) NoteFence(lock string) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if p.fences == nil {
+		p.fences = map[string]bool{}
+	}
+	p.fences[lock] = true
+}
+
+func (p *Part) HasFence(lock string) bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.fences[lock]
 }
 
 func (p *Part) Collect(receipts ...string) {
@@ -87,21 +143,25 @@ type (
 	Outside         struct{}
 )
 
-// WithScope also hides the local transaction of the scope before.
+// WithScope also hides the local transaction and the pool's user of the scope before.
 func WithScope(ctx context.Context, scope any) context.Context {
-	return context.WithValue(context.WithValue(ctx, LocalWorkContextKey{}, nil), scopeContextKey{}, scope)
+	ctx = context.WithValue(context.WithValue(ctx, LocalWorkContextKey{}, Outside{}), adapters.PoolUserKey{}, Outside{})
+	return context.WithValue(ctx, scopeContextKey{}, scope)
 }
 
 func PartOf(ctx context.Context) *Part {
-	found, _ := ctx.Value(scopeContextKey{}).(*Part)
+	found, _ := shared.Lookup(ctx, scopeContextKey{}).(*Part)
 	return found
 }
 
-// ordinaryRequest is a request to a listed endpoint that belongs to no transaction.
-type ordinaryRequest struct{ Transactions atomic.Int32 }
+// ordinaryRequest is a request that belongs to no transaction.
+type ordinaryRequest struct {
+	Transactions atomic.Int32
+	IsListed     bool
+}
 
 func OrdinaryOf(ctx context.Context) *ordinaryRequest {
-	found, _ := ctx.Value(scopeContextKey{}).(*ordinaryRequest)
+	found, _ := shared.Lookup(ctx, scopeContextKey{}).(*ordinaryRequest)
 	return found
 }
 
@@ -112,7 +172,7 @@ func (r *ordinaryRequest) IsSuspended() bool { return r != nil && r.Transactions
 // IsOutside is true if the context is known to belong to no transaction. A context that was lost is not.
 func IsOutside(ctx context.Context) bool {
 	request := OrdinaryOf(ctx)
-	return ctx.Value(scopeContextKey{}) == Outside{} || request != nil && !request.IsSuspended()
+	return shared.Lookup(ctx, scopeContextKey{}) == Outside{} || request != nil && !request.IsSuspended()
 }
 
 type LocalWorkContextKey struct{}

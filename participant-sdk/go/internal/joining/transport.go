@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 var (
@@ -14,28 +16,48 @@ var (
 	errForeignRedirect = errors.New("concordat: a transaction follows no redirect to another server: call it directly")
 )
 
-// Write sends a request without whose receipt the part fails.
-func (p *Part) Write(base http.RoundTripper, request *http.Request) (response *http.Response, err error) {
-	isSent := false
-	failure := p.Blocks.Run(request.Method+" "+request.URL.Path, func() error {
+// Call sends a request that needs a receipt.
+func (p *Part) Call(base http.RoundTripper, request *http.Request) (response *http.Response, err error) {
+	isSent, onlyReads, name := false, IsRead(request.Method), request.Method+" "+request.URL.Path
+	attempt := func() error {
 		if HasLeftOrigin(request) {
 			return errForeignRedirect
 		}
 		isSent = true
-		p.HasCalled.Store(true)
-		if response, err = p.Send(base, request); err != nil {
+		if response, err = p.send(base, request); err != nil {
 			return fmt.Errorf("there is no receipt: %w", err)
 		}
 		_, missing := receiptsOf(response)
 		return missing
-	})
+	}
+	var failure error
+	if !onlyReads {
+		p.HasCalled.Store(true)
+		failure = p.Blocks.Run(name, attempt)
+	} else if failure = p.read(name, attempt); failure == nil && !isSent {
+		return base.RoundTrip(request) // another server must not see the transaction
+	}
 	if !isSent {
 		return nil, Unsent(request, failure)
 	}
 	return response, err
 }
 
-func (p *Part) Send(base http.RoundTripper, request *http.Request) (*http.Response, error) {
+// read turns a missing receipt into a doubt.
+func (p *Part) read(name string, attempt func() error) error {
+	p.reads.Add(1)
+	defer p.reads.Add(-1)
+	if err := attempt(); err != nil {
+		return p.Doubt(noReceipt(name + " has failed: " + err.Error()))
+	}
+	return nil
+}
+
+func noReceipt(cause string) *shared.Doubt {
+	return &shared.Doubt{Kind: "no-receipt", Text: cause + ": give an optional read concordat.Outside(ctx)"}
+}
+
+func (p *Part) send(base http.RoundTripper, request *http.Request) (*http.Response, error) {
 	request = request.Clone(request.Context())
 	if request.Header == nil {
 		request.Header = http.Header{}
@@ -60,8 +82,9 @@ func (p *Part) Send(base http.RoundTripper, request *http.Request) (*http.Respon
 func receiptsOf(response *http.Response) ([]string, error) {
 	receipts := listOf(response.Header, stepsHeader)
 	isInvalid := func(receipt string) bool { return !validReceipt.MatchString(receipt) }
+	isHarmless := response.StatusCode == http.StatusNotFound && slices.Equal(receipts, []string{noReceipts})
 	switch {
-	case response.StatusCode >= http.StatusBadRequest:
+	case response.StatusCode >= http.StatusBadRequest && !isHarmless:
 		return nil, fmt.Errorf("the answer %d has no receipt", response.StatusCode)
 	case slices.ContainsFunc(receipts, isInvalid):
 		return nil, fmt.Errorf("the answer %d has no receipt, so the endpoint may have committed by itself: "+

@@ -133,36 +133,6 @@ func (db *Database) LeaveReservation(
 	return err
 }
 
-func (db *Database) Join(
-	ctx context.Context, tx adapters.TxAccess, xid, name, access string,
-) (participant.WorkEnding, error) {
-	type joinedPart struct {
-		Part  string
-		Begin []string
-	}
-	if err := tx.Query(ctx, nil, "ROLLBACK"); err != nil {
-		return nil, err
-	}
-	part, err := decoded[*joinedPart](db.call(ctx, tx.Query, "join", xid, name, access))
-	if part == nil || err != nil {
-		return nil, err
-	}
-	tx.MySQL.Part = part.Part
-	if err = tx.MySQL.Begin(ctx, part.Begin...); shared.MySQLErrorOf(err).Number == shared.MySQLDuplicateKey {
-		return nil, nil
-	}
-	return tx.MySQL.Check, err
-}
-
-func (db *Database) ClaimJoined(
-	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
-) (participant.WorkEnding, error) {
-	if claim, err := db.call(ctx, tx.Query, "claim_joined", key.XID, key.Branch, tx.MySQL.Part); claim == "" {
-		return nil, err
-	}
-	return tx.MySQL.Prepare, nil
-}
-
 func (db *Database) answerWith(
 	ctx context.Context, operation string, c *participant.Call, reason, number any,
 ) (string, error) {

@@ -2,18 +2,26 @@ package participant
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"math"
 	"sync/atomic"
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/events"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
 )
 
 const (
 	InstallAdvice = "call Install, or run: concordat schema apply --database URL"
 	AbortReason   = "the transaction was aborted"
 	ForgetBatch   = 1000
+)
+
+var (
+	ErrOldJoin         = errors.New("joined transactions need the SQL of version 0.6.0: " + InstallAdvice)
+	ErrJoinedMeanwhile = errors.New("a GET request has written, and so has another request of its transaction")
 )
 
 // Database is the protocol as it runs in PostgreSQL or in MySQL. Methods without a TxAccess or a QueryFunc use the
@@ -53,7 +61,8 @@ type branchCalls interface {
 	// ClaimReservation also returns the stored payload, unless the operation is a prepare.
 	ClaimReservation(ctx context.Context, tx adapters.TxAccess, operation string, c *Call) (WorkEnding, string, error)
 	LeaveReservation(ctx context.Context, tx adapters.QueryFunc, operation string, key BranchKey, payload *string) error
-	Join(ctx context.Context, tx adapters.TxAccess, xid, participant, access string) (WorkEnding, error)
+	// Join returns nil if the service already takes part.
+	Join(ctx context.Context, tx adapters.TxAccess, xid, participant, access string) (inner.Session, error)
 	ClaimJoined(ctx context.Context, tx adapters.TxAccess, key BranchKey) (WorkEnding, error)
 }
 
@@ -84,8 +93,9 @@ type recoveryCalls interface {
 	Tally(ctx context.Context, key BranchKey, ballot string, votes []Vote) (BallotStep, error)
 }
 
-// applicationCalls serve the outbox, the inbox and fences.
+// applicationCalls serve local transactions, the outbox, the inbox and fences.
 type applicationCalls interface {
+	Isolate(ctx context.Context, tx adapters.QueryFunc, level sql.IsolationLevel) error
 	Publish(ctx context.Context, tx adapters.QueryFunc, event events.Event) error
 	Receive(ctx context.Context, tx adapters.QueryFunc, consumer string, r events.Record) (events.Verdict, error)
 	// CallInbox calls a function that is as new as concordat_receive(). NULL becomes "".

@@ -15,6 +15,7 @@ const MaxTrackedBranches = 10_000
 // Hooks are those that one run of a function has registered.
 type Hooks struct {
 	Ctx                     context.Context
+	IsJoined                bool // they are those of a joined part
 	AfterCommit, AfterAbort []func(context.Context) error
 }
 
@@ -64,6 +65,18 @@ func (t *Tracker) Due(minAge time.Duration, withHooks bool) (keys []BranchKey) {
 	defer t.mutex.Unlock()
 	for key, branch := range t.prepared {
 		if time.Since(branch.preparedAt) >= minAge || withHooks && !branch.IsEmpty() {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// Parts lists the joined parts of this age.
+func (t *Tracker) Parts(minAge time.Duration) (keys []BranchKey) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	for key, branch := range t.prepared {
+		if branch.IsJoined && time.Since(branch.preparedAt) >= minAge {
 			keys = append(keys, key)
 		}
 	}

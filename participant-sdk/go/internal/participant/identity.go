@@ -58,10 +58,13 @@ func (i *Identity) Poll(ctx context.Context) error {
 	return i.refresh(ctx, idsLifetime)
 }
 
+// Has tells whether the id is known as one of this database.
+func (i *Identity) Has(id string) bool { return slices.Contains(i.cached(), id) }
+
 // Check returns an HTTPError unless the request names this database, or none.
 func (i *Identity) Check(response http.ResponseWriter, request *http.Request) error {
 	wanted := request.Header.Get(DatabaseHeader)
-	if wanted == "" || slices.Contains(i.cached(), wanted) {
+	if wanted == "" || i.Has(wanted) {
 		return nil
 	}
 	theirs, own := "database "+wanted, "this database has no id"
@@ -74,7 +77,7 @@ func (i *Identity) Check(response http.ResponseWriter, request *http.Request) er
 	switch {
 	case !isKnown:
 		return Later(UnavailableDelay, "the database is not available")
-	case slices.Contains(i.cached(), wanted):
+	case i.Has(wanted):
 		return nil
 	case ids != "":
 		own = "this is database " + ids

@@ -32,9 +32,11 @@ var (
 	RecordsMetric   = &counter{"concordat_inbox_records_total", "Kafka records.", []string{"consumer", "result"}, nil}
 	RewindsMetric   = &counter{"concordat_inbox_rewinds_total", "Rewinds after the database has lost commits.",
 		[]string{"consumer"}, nil}
+	DoubtsMetric = &counter{"concordat_doubts_total", "Doubts that work does what it would do alone.",
+		[]string{"kind"}, nil}
 
 	counters = []*counter{VotesMetric, OutcomesMetric, NotDoneMetric, RecoveredMetric, InquiriesMetric, BallotsMetric,
-		AlarmsMetric, RecordsMetric, RewindsMetric}
+		AlarmsMetric, RecordsMetric, RewindsMetric, DoubtsMetric}
 )
 
 // The kinds of branches in doubt.

@@ -30,9 +30,6 @@ const (
 // The prepared transaction does not exist, belongs to another database, or another replica is ending it.
 var notPreparedStates = []string{"42704", "0A000", "55000"}
 
-var ErrCannotJoin = errors.New("joined transactions need the SQL functions of version 0.5.0: " +
-	participant.InstallAdvice)
-
 // Database is the database on PostgreSQL. docs/reference/contract.md describes the functions that it calls.
 type Database struct {
 	participant.LastCheck
@@ -42,6 +39,7 @@ type Database struct {
 	Log         *slog.Logger
 	warnOnce    sync.Once
 	mayReceive  atomic.Bool
+	catalog     keptCatalog
 }
 
 func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error {
@@ -219,28 +217,6 @@ func (db *Database) Leave(
 	}
 	leave := fmt.Sprintf("SELECT %s('%s', %d, %s, %s)", db.qualified("leave"), c.XID, c.Branch, step, text)
 	return tx(ctx, nil, c.Claim.Ending+"; "+leave)
-}
-
-func (db *Database) Join(
-	ctx context.Context, tx adapters.TxAccess, xid, name, access string,
-) (participant.WorkEnding, error) {
-	ending, err := db.text(ctx, tx.Query, "join", xid, name, access)
-	if shared.SQLState(err) == "42883" {
-		return nil, ErrCannotJoin
-	}
-	return endingOf(tx, ending), err
-}
-
-func (db *Database) HasWritten(ctx context.Context, tx adapters.QueryFunc, xid string) (hasWritten bool, err error) {
-	err = db.call(ctx, tx, &hasWritten, "has_written", xid)
-	return hasWritten, err
-}
-
-func (db *Database) ClaimJoined(
-	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
-) (participant.WorkEnding, error) {
-	ending, err := db.text(ctx, tx.Query, "claim_joined", key.XID, key.Branch)
-	return endingOf(tx, ending), err
 }
 
 func (db *Database) Vote(ctx context.Context, c *participant.Call) (string, error) {

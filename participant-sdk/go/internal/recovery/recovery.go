@@ -24,6 +24,7 @@ import (
 
 const (
 	Interval            = time.Second
+	PartInterval        = 250 * time.Millisecond
 	requestTimeout      = 3 * time.Second
 	registrationTimeout = 5 * time.Second // the node may first ask the holder of the name for 3 s
 	reportAfter         = time.Minute
@@ -47,6 +48,7 @@ const (
 type service interface {
 	Answer(ctx context.Context, c *participant.Call) (string, error)
 	SettleEnded(ctx context.Context, minAge time.Duration) error
+	OwnParts(minAge time.Duration) []participant.BranchKey
 	ParticipantNames() []string
 	ReservationNames() []string
 }
@@ -111,6 +113,22 @@ func (r *Recovery) RecoverPrepared(ctx context.Context) {
 		r.metrics.SetInDoubt(participant.PreparedKind, branches)
 		r.endAll(ctx, branches)
 		r.logOnce(ctx, "old records", r.forget(ctx))
+	}
+}
+
+// FetchDecisions ends the joined parts of this process. Requests that wait for their rows can keep the coordinator's
+// call from getting through. RecoverPrepared reports the errors, and takes the parts that are older than Grace.
+func (r *Recovery) FetchDecisions(ctx context.Context) {
+	defer clear(r.silentHosts)
+	if len(r.OwnParts(PartInterval)) == 0 || r.SettleEnded(ctx, PartInterval) != nil {
+		return
+	}
+	own := r.OwnParts(PartInterval)
+	branches, _ := r.db.InDoubt(ctx, 0, DoubtsPerRound)
+	for _, branch := range branches {
+		if branch.Age() < r.options.Grace && slices.Contains(own, branch.BranchKey) {
+			_ = r.end(ctx, branch)
+		}
 	}
 }
 

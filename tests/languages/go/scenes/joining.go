@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,10 +17,11 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-var (
-	endpoints = concordat.Endpoints{Joining: []string{"/joined"}, Independent: []string{"POST /independent"}}
-	services  = &http.Client{Transport: &concordat.Transport{}, Timeout: 30 * time.Second}
-)
+var endpoints = concordat.Endpoints{
+	Joining:     []string{"/joined", "/handler", "/serializable"},
+	Independent: []string{"POST /independent"},
+	Isolation:   map[string]sql.IsolationLevel{"/serializable": sql.LevelSerializable},
+}
 
 // framework serves the endpoint behind the middleware, under every path of one segment.
 type framework func(join func(http.Handler) http.Handler, endpoint http.Handler) http.Handler
@@ -50,7 +52,9 @@ func (s *service[Tx]) endpoint(response http.ResponseWriter, request *http.Reque
 	if request.Method == http.MethodGet {
 		err = json.Unmarshal([]byte(request.URL.Query().Get("do")), &body.Do)
 	}
-	if err == nil {
+	if path := request.URL.Path; err == nil && (path == "/handler" || path == "/serializable") {
+		value, err = (&handlerRun[Tx]{service: s}).all(request.Context(), body.Do)
+	} else if err == nil {
 		err = s.participants.WithTx(request.Context(), s.running(body.Do, &value))
 	}
 	if err != nil {
@@ -105,7 +109,7 @@ func (s *service[Tx]) transaction(ctx context.Context, body transactionRequest) 
 func (s *service[Tx]) evaluate(ctx context.Context, tx Tx, a action) (value any, err error) {
 	switch a[0] {
 	case "call":
-		return callEndpoint(ctx, a[1].(string), a[2].(string), a[3])
+		return s.callEndpoint(ctx, a[1].(string), a[2].(string), a[3])
 	case "echo":
 		return a[1], nil
 	case "answer":
@@ -115,24 +119,20 @@ func (s *service[Tx]) evaluate(ctx context.Context, tx Tx, a action) (value any,
 	case "outside":
 		return s.evaluate(concordat.Outside(ctx), tx, a[1].([]any))
 	case "transaction":
-		var actions []action
-		for _, one := range a[1:] {
-			actions = append(actions, one.([]any))
-		}
-		err = s.participants.Transaction(ctx, concordat.TransactionOptions{}, s.running(actions, &value))
+		err = s.participants.Transaction(ctx, concordat.TransactionOptions{}, s.running(a.from(1), &value))
 		return value, err
 	}
 	return nil, s.perform(ctx, tx, a)
 }
 
-func callEndpoint(ctx context.Context, method, address string, actions any) (any, error) {
+func (s *service[Tx]) callEndpoint(ctx context.Context, method, address string, actions any) (any, error) {
 	body := must(json.Marshal(map[string]any{"do": actions}))
 	if method == http.MethodGet {
 		address, body = address+"?do="+url.QueryEscape(string(must(json.Marshal(actions)))), nil
 	}
 	request := must(http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body)))
 	request.Header.Set("Content-Type", "application/json")
-	response, err := services.Do(request)
+	response, err := s.http.Do(request)
 	if err != nil {
 		return nil, err
 	}

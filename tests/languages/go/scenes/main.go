@@ -32,6 +32,7 @@ type settings struct {
 	Database, Participant string
 	Coordinators          []string
 	Groups                groupList
+	Strict                bool
 }
 
 func (s settings) isPostgres() bool { return strings.HasPrefix(s.Database, "postgres") }
@@ -52,11 +53,14 @@ func (s settings) bind(statement string) string {
 
 // library says how an application uses one store.
 type library[Tx any] struct {
-	store            concordat.Store[Tx]
-	decisions        concordat.Store[Tx] // may be nil
-	migrate          func() error
-	execPool         func(ctx context.Context, statement string, values ...any) error
-	exec             func(ctx context.Context, tx Tx, statement string, values ...any) error
+	store     concordat.Store[Tx]
+	decisions concordat.Store[Tx] // may be nil
+	migrate   func() error
+	execPool  func(ctx context.Context, statement string, values ...any) error
+	exec      func(ctx context.Context, tx Tx, statement string, values ...any) error
+	read      func(ctx context.Context, tx Tx, query string) (string, error)
+	// savepoint runs the work in a nested transaction.
+	savepoint        func(ctx context.Context, tx Tx, work func(Tx) error) error
 	insert           func(ctx context.Context, tx Tx, id string) error
 	commit, rollback func(ctx context.Context, tx Tx) error
 }
@@ -76,7 +80,7 @@ func must[Value any](value Value, err error) Value {
 func errorOf[Value any](_ Value, err error) error { return err }
 
 func openMySQL(store settings) library[*sql.Tx] {
-	db := must(sql.Open("mysql", store.dsn()))
+	db := must(sql.Open(concordat.Driver("mysql"), store.dsn()))
 	opened := openSQL(db, store)
 	if strings.HasPrefix(store.Database, "mysql") {
 		opened.decisions = concordat.SQL(must(sql.Open("mysql", store.dsn())))
@@ -102,6 +106,18 @@ func openSQL(db *sql.DB, store settings) library[*sql.Tx] {
 		exec: func(ctx context.Context, tx *sql.Tx, statement string, values ...any) error {
 			return errorOf(tx.ExecContext(ctx, statement, values...))
 		},
+		read: func(ctx context.Context, tx *sql.Tx, query string) (text string, err error) {
+			err = tx.QueryRowContext(ctx, query).Scan(&text)
+			return text, err
+		},
+		savepoint: func(ctx context.Context, tx *sql.Tx, work func(*sql.Tx) error) error {
+			if _, err := tx.ExecContext(ctx, "SAVEPOINT own"); err != nil {
+				return err
+			} else if err = work(tx); err != nil {
+				return errors.Join(err, errorOf(tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT own")))
+			}
+			return nil
+		},
 		insert: func(ctx context.Context, tx *sql.Tx, id string) error {
 			return errorOf(tx.ExecContext(ctx, store.bind(insertItem), id))
 		},
@@ -113,7 +129,7 @@ func openSQL(db *sql.DB, store settings) library[*sql.Tx] {
 func openPgx(url string) library[pgx.Tx] {
 	config := must(pgxpool.ParseConfig(url))
 	config.MaxConns = poolSize
-	pool := must(pgxpool.NewWithConfig(context.Background(), config))
+	pool := must(pgxpool.NewWithConfig(context.Background(), concordat.WatchPgx(config)))
 	return library[pgx.Tx]{
 		store:   concordat.Pgx(pool),
 		migrate: func() error { return errorOf(pool.Exec(context.Background(), addLabel)) },
@@ -122,6 +138,13 @@ func openPgx(url string) library[pgx.Tx] {
 		},
 		exec: func(ctx context.Context, tx pgx.Tx, statement string, values ...any) error {
 			return errorOf(tx.Exec(ctx, statement, values...))
+		},
+		read: func(ctx context.Context, tx pgx.Tx, query string) (text string, err error) {
+			err = tx.QueryRow(ctx, query).Scan(&text)
+			return text, err
+		},
+		savepoint: func(ctx context.Context, tx pgx.Tx, work func(pgx.Tx) error) error {
+			return pgx.BeginFunc(ctx, tx, work)
 		},
 		insert: func(ctx context.Context, tx pgx.Tx, id string) error {
 			return errorOf(tx.Exec(ctx, insertItem, id))
@@ -149,27 +172,34 @@ func openGORM(dialect gorm.Dialector, prepareStmt bool) library[*gorm.DB] {
 		store:   concordat.GORM(db),
 		migrate: func() error { return db.AutoMigrate(&Item{}) },
 		execPool: func(ctx context.Context, statement string, values ...any) error {
-			return exec(ctx, db, statement, values...)
+			return exec(ctx, db.WithContext(ctx), statement, values...)
 		},
-		exec:     exec,
-		insert:   func(_ context.Context, tx *gorm.DB, id string) error { return tx.Create(&Item{ID: id}).Error },
-		commit:   func(_ context.Context, tx *gorm.DB) error { return tx.Commit().Error },
-		rollback: func(_ context.Context, tx *gorm.DB) error { return tx.Rollback().Error },
+		read: func(_ context.Context, tx *gorm.DB, query string) (text string, err error) {
+			err = tx.Raw(query).Scan(&text).Error
+			return text, err
+		},
+		savepoint: func(_ context.Context, tx *gorm.DB, work func(*gorm.DB) error) error { return tx.Transaction(work) },
+		exec:      exec,
+		insert:    func(_ context.Context, tx *gorm.DB, id string) error { return tx.Create(&Item{ID: id}).Error },
+		commit:    func(_ context.Context, tx *gorm.DB) error { return tx.Commit().Error },
+		rollback:  func(_ context.Context, tx *gorm.DB) error { return tx.Rollback().Error },
 	}
 }
 
 func serveStore(name string, store settings) error {
 	switch name {
 	case "sql":
-		return serve(openSQL(must(sql.Open("pgx", store.Database)), store), store, withServeMux)
+		return serve(openSQL(must(sql.Open(concordat.Driver("pgx"), store.Database)), store), store, withServeMux)
 	case "pgx":
 		return serve(openPgx(store.Database), store, withChi)
 	case "gorm", "gorm-prepared":
-		return serve(openGORM(postgres.Open(store.Database), name == "gorm-prepared"), store, withEcho)
+		dialect := postgres.New(postgres.Config{DriverName: concordat.Driver("pgx"), DSN: store.Database})
+		return serve(openGORM(dialect, name == "gorm-prepared"), store, withEcho)
 	case "sql-mysql", "sql-mariadb":
 		return serve(openMySQL(store), store, withServeMux)
 	case "gorm-mysql", "gorm-mariadb":
-		return serve(openGORM(gormmysql.Open(store.dsn()+"?interpolateParams=true"), true), store, withChi)
+		config := gormmysql.Config{DriverName: concordat.Driver("mysql"), DSN: store.dsn() + "?interpolateParams=true"}
+		return serve(openGORM(gormmysql.New(config), true), store, withChi)
 	}
 	return fmt.Errorf("there is no store %s", name)
 }

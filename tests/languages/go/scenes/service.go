@@ -20,6 +20,8 @@ type service[Tx any] struct {
 	insertNote   string
 	participants *concordat.Participants[Tx]
 	client       *concordat.Client
+	locks        *concordat.Locks
+	http         *http.Client
 	kept         atomic.Pointer[Tx]
 	detached     sync.WaitGroup
 }
@@ -34,9 +36,11 @@ type script struct {
 func serve[Tx any](library library[Tx], settings settings, framework framework) error {
 	s := &service[Tx]{library: library, insertNote: settings.bind("INSERT INTO note VALUES ($1)")}
 	options := concordat.Options{Grace: 300 * time.Millisecond, PoolTimeout: 8 * time.Second, StopTimeout: time.Minute}
-	options.Batches = true
+	options.Batches, options.Strict = true, settings.Strict
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
-	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{})
+	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{Strict: settings.Strict})
+	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
+	s.http = &http.Client{Transport: &concordat.Transport{Strict: settings.Strict}, Timeout: 30 * time.Second}
 	if settings.Groups != nil {
 		options.Groups, options.Coordinators = settings.Groups.groups(), ""
 		options.URL = fmt.Sprintf("http://127.0.0.1:%d", settings.Port)

@@ -1,0 +1,217 @@
+package adapters
+
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+)
+
+// database/sql hands out a *sql.Tx, which nothing can wrap. So these types wrap the driver beneath it.
+
+var errOldDriver = errors.New("concordat: this driver lacks the methods with a context: open it without Driver")
+
+// WatchedDriver shows the statements of a joined transaction, and each use of the pool beside it.
+type WatchedDriver struct{ driver.Driver }
+
+func (d WatchedDriver) Open(name string) (driver.Conn, error) { return watched(d.Driver.Open(name)) }
+
+func (d WatchedDriver) OpenConnector(name string) (driver.Connector, error) {
+	withContext, hasConnector := d.Driver.(driver.DriverContext)
+	if !hasConnector {
+		return WatchedConnector{namedConnector{d.Driver, name}}, nil
+	}
+	connector, err := withContext.OpenConnector(name)
+	return WatchedConnector{connector}, err
+}
+
+type namedConnector struct {
+	driver driver.Driver
+	name   string
+}
+
+func (c namedConnector) Connect(context.Context) (driver.Conn, error) { return c.driver.Open(c.name) }
+
+func (c namedConnector) Driver() driver.Driver { return c.driver }
+
+// WatchedConnector opens the connections of a WatchedDriver.
+type WatchedConnector struct{ driver.Connector }
+
+func (c WatchedConnector) Connect(ctx context.Context) (driver.Conn, error) {
+	return watched(c.Connector.Connect(ctx))
+}
+
+func (c WatchedConnector) Driver() driver.Driver { return WatchedDriver{c.Connector.Driver()} }
+
+func (c WatchedConnector) Close() error {
+	if closer, canClose := c.Connector.(io.Closer); canClose {
+		return closer.Close()
+	}
+	return nil
+}
+
+type contextConn interface {
+	driver.Conn
+	driver.ConnBeginTx
+	driver.ConnPrepareContext
+	driver.ExecerContext
+	driver.QueryerContext
+}
+
+type watchedConn struct {
+	contextConn
+	owner atomic.Pointer[Watch] // nil unless a store's transaction has the connection
+}
+
+func watched(conn driver.Conn, err error) (driver.Conn, error) {
+	if err != nil {
+		return nil, err
+	}
+	modern, isModern := conn.(contextConn)
+	if !isModern {
+		return nil, errors.Join(errOldDriver, conn.Close())
+	}
+	return &watchedConn{contextConn: modern}, nil
+}
+
+// Unwrap returns the driver's own connection, for sql.Conn.Raw.
+func (c *watchedConn) Unwrap() driver.Conn { return c.contextConn }
+
+func unwrapped(driverConn any) any {
+	if conn, isWatched := driverConn.(*watchedConn); isWatched {
+		return conn.contextConn
+	}
+	return driverConn
+}
+
+func (c *watchedConn) see(ctx context.Context, statement string, named []driver.NamedValue) error {
+	owner := c.owner.Load()
+	if owner == nil {
+		return tellPoolUser(ctx)
+	}
+	if owner.isOn() {
+		values := make([]any, len(named))
+		for i, one := range named {
+			values[i] = one.Value
+		}
+		owner.see(ctx, statement, values, c.peek)
+	}
+	return nil
+}
+
+func (c *watchedConn) peek(ctx context.Context, statement string) (string, error) {
+	rows, err := c.contextConn.QueryContext(ctx, statement, nil)
+	if err != nil {
+		return "", err
+	}
+	defer rows.Close()
+	var cells []string
+	row := make([]driver.Value, len(rows.Columns()))
+	for err = rows.Next(row); err == nil; err = rows.Next(row) {
+		for _, cell := range row {
+			if bytes, isBytes := cell.([]byte); isBytes {
+				cell = string(bytes)
+			}
+			cells = append(cells, fmt.Sprint(cell))
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return strings.Join(cells, " "), err
+}
+
+func (c *watchedConn) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
+	if err := c.see(ctx, text, values); err != nil {
+		return nil, err
+	}
+	return c.contextConn.ExecContext(ctx, text, values)
+}
+
+func (c *watchedConn) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
+	if err := c.see(ctx, text, values); err != nil {
+		return nil, err
+	}
+	return c.contextConn.QueryContext(ctx, text, values)
+}
+
+func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if c.owner.Load() == nil {
+		if err := tellPoolUser(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return c.contextConn.BeginTx(ctx, options)
+}
+
+func (c *watchedConn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
+	prepared, err := c.contextConn.PrepareContext(ctx, text)
+	if modern, isModern := prepared.(contextStmt); isModern && err == nil {
+		return &watchedStmt{modern, c, text}, nil
+	} else if err == nil {
+		err = c.see(ctx, text, nil) // lib/pq's COPY runs only on the connection that has prepared it
+	}
+	return prepared, err
+}
+
+func (c *watchedConn) Ping(ctx context.Context) error {
+	if pinger, canPing := c.contextConn.(driver.Pinger); canPing {
+		return pinger.Ping(ctx)
+	}
+	return nil
+}
+
+func (c *watchedConn) ResetSession(ctx context.Context) error {
+	if resetter, canReset := c.contextConn.(driver.SessionResetter); canReset {
+		return resetter.ResetSession(ctx)
+	}
+	return nil
+}
+
+func (c *watchedConn) IsValid() bool {
+	validator, canTell := c.contextConn.(driver.Validator)
+	return !canTell || validator.IsValid()
+}
+
+func (c *watchedConn) CheckNamedValue(value *driver.NamedValue) error {
+	if checker, canCheck := c.contextConn.(driver.NamedValueChecker); canCheck {
+		return checker.CheckNamedValue(value)
+	}
+	return driver.ErrSkip
+}
+
+type contextStmt interface {
+	driver.Stmt
+	driver.StmtExecContext
+	driver.StmtQueryContext
+}
+
+type watchedStmt struct {
+	contextStmt
+	conn *watchedConn
+	text string
+}
+
+func (s *watchedStmt) ExecContext(ctx context.Context, values []driver.NamedValue) (driver.Result, error) {
+	if err := s.conn.see(ctx, s.text, values); err != nil {
+		return nil, err
+	}
+	return s.contextStmt.ExecContext(ctx, values)
+}
+
+func (s *watchedStmt) QueryContext(ctx context.Context, values []driver.NamedValue) (driver.Rows, error) {
+	if err := s.conn.see(ctx, s.text, values); err != nil {
+		return nil, err
+	}
+	return s.contextStmt.QueryContext(ctx, values)
+}
+
+func (s *watchedStmt) CheckNamedValue(value *driver.NamedValue) error {
+	if checker, canCheck := s.contextStmt.(driver.NamedValueChecker); canCheck {
+		return checker.CheckNamedValue(value)
+	}
+	return s.conn.CheckNamedValue(value)
+}

@@ -1,0 +1,202 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	catalogLifetime = 10 * time.Second
+
+	runDeferred = "SET CONSTRAINTS ALL IMMEDIATE"
+	changed     = " FROM json_array_elements($1::text::json) AS pair" +
+		" WHERE coalesce(current_setting(pair ->> 0, true), '') <> pair ->> 1"
+	restoreSettings = "SELECT count(set_config(pair ->> 0, pair ->> 1, true))" + changed
+	compareSettings = "SELECT count(*)" + changed
+)
+
+// catalog is the result of concordat_catalog().
+type catalog struct {
+	Settings, Unclear []string
+	Defer             string
+}
+
+type keptCatalog struct {
+	mutex  sync.Mutex
+	last   catalog
+	readAt time.Time
+}
+
+func (db *Database) readCatalog(ctx context.Context) (catalog, error) {
+	kept := &db.catalog
+	kept.mutex.Lock()
+	defer kept.mutex.Unlock()
+	if time.Since(kept.readAt) >= catalogLifetime {
+		var read catalog
+		if err := db.decode(ctx, db.Decide, &read, "catalog"); err != nil {
+			return read, err
+		}
+		kept.last, kept.readAt = read, time.Now()
+	}
+	return kept.last, nil
+}
+
+func (db *Database) dropCatalog() {
+	db.catalog.mutex.Lock()
+	defer db.catalog.mutex.Unlock()
+	db.catalog.readAt = time.Time{}
+}
+
+// session is the real transaction of a joined part.
+type session struct {
+	opened struct {
+		inner.Opening
+		Closing, Commit, Rejoin string
+		RejoinUnlocked          string `json:"rejoin_unlocked"`
+	}
+	db       *Database
+	tx       adapters.TxAccess
+	xid      string
+	isReader bool
+
+	catalog catalog
+	before  map[string]string // the values that a commit restores
+	unclear map[string]string // the values that it only compares
+}
+
+func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, access string) (inner.Session, error) {
+	s := &session{db: db, tx: tx, xid: xid, isReader: access == "read"}
+	err := db.decode(ctx, tx.Query, &s.opened, "open_part", xid, name, access)
+	if shared.SQLState(err) == "42883" {
+		return nil, participant.ErrOldJoin
+	} else if err != nil || s.opened.Closing == "" {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *session) Opening() inner.Opening { return s.opened.Opening }
+
+func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
+	return s.tx.Between(ctx, nil, s.opened.Commit+"; BEGIN ISOLATION LEVEL "+level.String()+"; "+s.opened.Rejoin)
+}
+
+func (s *session) Begin(ctx context.Context, _ bool) (err error) {
+	s.before, s.unclear = map[string]string{}, map[string]string{}
+	if s.catalog, err = s.db.readCatalog(ctx); err != nil {
+		return err
+	}
+	peek := func(ctx context.Context, statement string) (text string, err error) {
+		err = s.tx.Between(ctx, &text, statement)
+		return text, err
+	}
+	if err := remember(ctx, s.before, s.catalog.Settings, peek); err != nil {
+		return err
+	}
+	return remember(ctx, s.unclear, s.catalog.Unclear, peek)
+}
+
+func (s *session) Observe(ctx context.Context, statement inner.Statement, peek adapters.PeekFunc) error {
+	for _, name := range statement.Session {
+		delete(s.before, name)
+		delete(s.unclear, name)
+	}
+	for _, name := range statement.Local {
+		delete(s.unclear, name)
+	}
+	return remember(ctx, s.before, statement.Local, peek)
+}
+
+// remember adds the present values of the names that it lacks. The names have no quotes.
+func remember(ctx context.Context, values map[string]string, names []string, peek adapters.PeekFunc) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, has := values[name]; return has })
+	if len(names) == 0 {
+		return nil
+	}
+	text, err := peek(ctx, "SELECT json_object_agg(name, coalesce(current_setting(name, true), ''))::text "+
+		"FROM unnest(ARRAY['"+strings.Join(names, "', '")+"']) AS name")
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), &values)
+}
+
+func (s *session) Commit(ctx context.Context, isStrict bool) (hasUnclearSetting bool, err error) {
+	if err := s.runDeferred(ctx, isStrict); err != nil {
+		return false, err
+	}
+	differing, err := s.countChanged(ctx, compareSettings, s.unclear)
+	if err == nil {
+		_, err = s.countChanged(ctx, restoreSettings, s.before)
+	}
+	if err == nil && s.catalog.Defer != "" {
+		if err = s.tx.Between(ctx, nil, s.catalog.Defer); err != nil {
+			s.db.dropCatalog() // a migration may have dropped a constraint
+		}
+	}
+	return differing > 0, err
+}
+
+// runDeferred leaves a violation to the prepare, unless the service is strict.
+func (s *session) runDeferred(ctx context.Context, isStrict bool) error {
+	switch {
+	case s.catalog.Defer == "":
+		return nil
+	case isStrict:
+		return s.tx.Between(ctx, nil, runDeferred)
+	case s.tx.Between(ctx, nil, "SAVEPOINT concordat_check; "+runDeferred+"; RELEASE concordat_check") == nil:
+		return nil
+	}
+	return s.tx.Between(ctx, nil, "ROLLBACK TO concordat_check; RELEASE concordat_check")
+}
+
+// countChanged lists the user and the role first, because they decide which settings may change.
+func (s *session) countChanged(ctx context.Context, statement string, values map[string]string) (count int, err error) {
+	var pairs [][2]string
+	for name, value := range values {
+		pairs = append(pairs, [2]string{name, value})
+	}
+	rank := func(pair [2]string) int { return slices.Index([]string{"role", "session_authorization"}, pair[0]) }
+	slices.SortFunc(pairs, func(a, b [2]string) int { return rank(b) - rank(a) })
+	if len(pairs) > 0 {
+		err = s.tx.Between(ctx, &count, statement, shared.MustJSON(pairs))
+	}
+	return count, err
+}
+
+func (s *session) HasWritten(ctx context.Context) (hasWritten bool, err error) {
+	err = s.tx.Between(ctx, &hasWritten, "SELECT pg_current_xact_id_if_assigned() IS NOT NULL")
+	return hasWritten, err
+}
+
+func (s *session) End(ctx context.Context, hasHooks, _ bool) (hasWritten bool, err error) {
+	if err = s.tx.Query(ctx, nil, s.opened.Closing); err == nil {
+		err = s.db.call(ctx, s.tx.Query, &hasWritten, "has_written", s.xid)
+	}
+	if err == nil && !hasWritten && hasHooks && s.isReader {
+		err = s.tx.Query(ctx, nil, "ROLLBACK; BEGIN; "+s.opened.RejoinUnlocked+"; "+s.opened.Closing)
+	}
+	return hasWritten || hasHooks, err
+}
+
+func (db *Database) ClaimJoined(
+	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
+) (participant.WorkEnding, error) {
+	ending, err := db.text(ctx, tx.Query, "claim_joined", key.XID, key.Branch)
+	return endingOf(tx, ending), err
+}
+
+// Isolate gives a level to a transaction that has run no statement.
+func (db *Database) Isolate(ctx context.Context, tx adapters.QueryFunc, level sql.IsolationLevel) error {
+	return tx(ctx, nil, "SET TRANSACTION ISOLATION LEVEL "+level.String())
+}

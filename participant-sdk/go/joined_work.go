@@ -1,0 +1,95 @@
+package concordat
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"sync"
+
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+var (
+	unseenWrite = &shared.Doubt{Kind: "unseen-write", Text: "an independent request of this transaction has " +
+		"written, and this request cannot see its rows: read before that request"}
+	unwatchedPool = &shared.Doubt{Kind: "bypass", Text: "statements on the pool would commit by themselves, and " +
+		"nothing would notice them: open the pool with concordat.Driver or concordat.WatchPgx"}
+	usedPool = &shared.Doubt{Kind: "bypass", Text: "a statement on the pool commits by itself, and does not see the " +
+		"writes of the request: use WithTx, or give it concordat.Outside(ctx)"}
+)
+
+// joinedWork applies the rules for inner transactions to the work of one part. Any goroutine may use it.
+type joinedWork struct {
+	ctx          context.Context // for the library's own statements, which nothing interrupts
+	part         *joining.Part
+	transactions *inner.Transactions
+
+	mutex   sync.Mutex
+	failure error // of a statement whose caller takes no error
+}
+
+func beginJoinedWork(
+	ctx context.Context, part *joining.Part, session inner.Session, watch *adapters.Watch,
+) (w *joinedWork, err error) {
+	transactions := inner.New(session, !watch.SeesStatements, part.Doubts.IsStrict, part.Doubt)
+	w = &joinedWork{ctx: ctx, part: part, transactions: transactions}
+	watch.Set(transactions.Watch)
+	part.Writers = w.writers
+	if !watch.SeesPool {
+		err = part.Doubt(unwatchedPool)
+	}
+	if err == nil && session.Opening().MissesWrite {
+		err = part.Doubt(unseenWrite)
+	}
+	if err == nil && part.Level != sql.LevelDefault {
+		err = transactions.Declare(ctx, part.Level)
+	}
+	return w, err
+}
+
+// outermostKey marks the context in which a WithTx is a transaction of its own.
+type outermostKey struct{}
+
+// contextOfWork returns the context for the application's work.
+func (w *joinedWork) contextOfWork(ctx context.Context) context.Context {
+	ctx = context.WithValue(ctx, outermostKey{}, true)
+	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func() error {
+		if w.part.Blocks.HasEnded() {
+			return nil
+		}
+		return w.part.Doubt(usedPool)
+	}))
+}
+
+func (w *joinedWork) isOutermost(ctx context.Context) bool {
+	return shared.Lookup(ctx, outermostKey{}) == true
+}
+
+func (w *joinedWork) run(ctx context.Context, level sql.IsolationLevel, work func(context.Context) error) error {
+	return w.transactions.Run(w.ctx, level, func() error { return work(context.WithValue(ctx, outermostKey{}, false)) })
+}
+
+func (w *joinedWork) lend() { w.fail(w.transactions.Lend(w.ctx)) }
+
+func (w *joinedWork) writers() int {
+	count, err := w.transactions.Writers(w.ctx)
+	w.fail(err)
+	return count
+}
+
+func (w *joinedWork) fail(err error) {
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	w.failure = cmp.Or(w.failure, err)
+}
+
+// close follows the application's work, and returns nil if that can be prepared.
+func (w *joinedWork) close() error {
+	w.transactions.Close()
+	w.mutex.Lock()
+	defer w.mutex.Unlock()
+	return cmp.Or(w.failure, w.transactions.Failure(), w.part.Refusal())
+}
