@@ -18,6 +18,7 @@ service = AsyncParticipants(
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=os.environ.get("SERVICE_URL"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+    strict=True,
 )
 
 
@@ -39,7 +40,7 @@ async def place(order: str, quantity: int) -> None:
         await connection.execute("INSERT INTO orders VALUES ($1, $2)", order, quantity)
 
 
-stock = instrument(httpx.AsyncClient(base_url=os.environ["STOCK_URL"], timeout=15))
+stock = instrument(httpx.AsyncClient(base_url=os.environ["STOCK_URL"], timeout=15), strict=True)
 
 
 @app.post("/purchases/{order}")

@@ -13,9 +13,9 @@ from pydantic import BaseModel, PositiveInt
 
 coordinators = os.environ["CONCORDAT_COORDINATORS"].split(",")
 service = AsyncParticipants(
-    AsyncpgStore(lambda: app.state.pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL")
+    AsyncpgStore(lambda: app.state.pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL"), strict=True
 )
-transactions = AsyncClient(coordinators, reserve_retry_xids=True, require_outside=True)
+transactions = AsyncClient(coordinators, reserve_retry_xids=True, strict=True)
 
 
 class Order(BaseModel):
@@ -27,7 +27,7 @@ class Order(BaseModel):
 @service.on("orders")
 async def place(connection: asyncpg.Connection, order: Order) -> None:
     await connection.execute("INSERT INTO orders VALUES ($1, $2)", order.order, order.quantity)
-    await current_branch().publish("orders", order, key=order.order, type="order.placed", strict=True)
+    await current_branch().publish("orders", order, key=order.order, type="order.placed")
 
 
 @asynccontextmanager

@@ -16,7 +16,7 @@ from werkzeug.middleware.dispatcher import DispatcherMiddleware
 
 
 def connect() -> pymysql.Connection:
-    return pymysql.connect(
+    connection = pymysql.connect(
         host=os.environ.get("MYSQL_HOST", "127.0.0.1"),
         port=int(os.environ.get("MYSQL_TCP_PORT", "3306")),
         user="shop",
@@ -25,6 +25,8 @@ def connect() -> pymysql.Connection:
         charset="utf8mb4",
         init_command="SET innodb_lock_wait_timeout = 5",
     )
+    connection.query("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+    return connection
 
 
 port = int(os.environ["PORT"])
@@ -33,6 +35,7 @@ service = Participants(
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=f"http://127.0.0.1:{port}",
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
+    strict=True,
 )
 
 

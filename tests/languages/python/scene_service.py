@@ -24,6 +24,7 @@ import pydantic
 import uvicorn
 from concordat_sdk.errors import error_code
 from concordat_sdk.store import resolved, run
+from scene_blocks import ACTIONS, Blocks
 from scene_cuts import run_cut
 from scene_groups import call_groups, entered, run_node
 from scene_locks import call_locks
@@ -72,7 +73,7 @@ def fail(kind, detail=None):
 
 
 class Scenes:
-    def __init__(self, application, name, coordinators, http, **several):
+    def __init__(self, application, name, coordinators, http, strict, **several):
         self.application, self.kept, self.detached = application, None, []
         is_async = application.is_async
         self.service = (sdk.AsyncParticipants if is_async else sdk.Participants)(
@@ -81,10 +82,12 @@ class Scenes:
             stop_timeout=60,
             batches=True,
             name=name,
+            strict=strict,
             **several or {"coordinators": coordinators},
         )
-        self.client, self.http = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name), http
-        self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store)
+        self.client = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name, strict=strict)
+        self.http, self.blocks = http, Blocks(self, name, coordinators)
+        self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store, strict=strict)
         self.service.on(name)(self.function(lambda payload: payload.get("payload", payload)["do"]))
         self.service.undo(name)(self.function(lambda payload: payload["do"]))
         self.service.on(f"{name}-typed")(receipt_async if is_async else receipt)
@@ -158,6 +161,8 @@ class Scenes:
             case "transaction", _:
                 async with entered(self.service.transaction()) as inner:
                     return await self.perform_all(inner, arguments)
+            case _ if action in ACTIONS:
+                return await getattr(self.blocks, action)(tx, *arguments)
             case _:
                 await resolved(getattr(self.application, action.replace("-", "_"))(tx, *arguments))
         return None
@@ -217,6 +222,8 @@ class Scenes:
                     return 503 if problem else 200, problem or "ready"
                 case "/metrics":
                     return 200, self.service.metrics()
+                case "/handler" | "/serializable":
+                    return 200, json.dumps({"value": await self.perform_all(None, body["do"])})
                 case "/client":
                     return 200, json.dumps(await self.call_client(**body))
                 case "/transaction":
@@ -277,11 +284,12 @@ def serve_wsgi(scenes, app, port):
     make_server("127.0.0.1", port, app, Server, Quiet).serve_forever()
 
 
-async def serve(name, port, database, participant, coordinators, groups=()):
+async def serve(name, port, database, participant, coordinators, groups=(), strict=False):
     kind = kind_of(name)
     application = APPLICATIONS[kind](name, database)
     several = {"groups": [sdk.Group(**one) for one in groups], "url": f"http://127.0.0.1:{port}"} if groups else {}
-    scenes = Scenes(application, participant, coordinators, http_client(kind, application.is_async), **several)
+    http = http_client(kind, application.is_async, strict)
+    scenes = Scenes(application, participant, coordinators, http, strict, **several)
     if kind in WSGI:
         threading.Thread(target=serve_wsgi, args=(scenes, WSGI[kind](scenes), port), daemon=True).start()
         await asyncio.Event().wait()

@@ -6,6 +6,7 @@ import asyncpg
 import django
 import pymysql
 import sqlalchemy as sa
+from concordat_sdk import current_branch
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.django import DjangoStore
 from concordat_sdk.mysql import MySQLStore
@@ -31,6 +32,15 @@ def kind_of(name):
 def with_driver(url, **drivers):
     server, _, rest = url.partition(":")
     return f"{server}+{drivers[server]}:{rest}"
+
+
+def first_value(cursor):
+    row = cursor.fetchone() if cursor.description else [None]
+    return next(iter(row.values() if isinstance(row, dict) else row))
+
+
+def at_level(level):
+    return {"isolation_level": level.upper()} if level else {}
 
 
 class Base(DeclarativeBase):
@@ -63,6 +73,16 @@ class Application:
     def note(self, text):
         return self.request(f"INSERT INTO note VALUES ('{text}')")
 
+    def block(self, service, tx, level):
+        """`tx` is the handle of a participant's function, or None."""
+        return current_branch().transaction(isolation=level) if tx else service.local_transaction(isolation=level)
+
+    def autocommit(self, service):
+        return service.local_transaction()
+
+    def savepoint(self, tx):
+        return tx.transaction()
+
 
 class Psycopg(Application):
     def __init__(self, _name, url):
@@ -75,11 +95,32 @@ class Psycopg(Application):
         with self.pool.connection() as connection:
             connection.execute(text)
 
+    def block(self, service, tx, level):
+        return self.nested(tx, level) if tx else super().block(service, tx, level)
+
+    @contextlib.contextmanager
+    def nested(self, tx, level):
+        with tx.transaction():
+            if level:
+                tx.execute(f"SET TRANSACTION ISOLATION LEVEL {level}")
+            yield tx
+
+    def apart(self):
+        return self.pool.connection()
+
+    def value(self, tx, text):
+        return first_value(tx.execute(text))
+
 
 class WithCursors(Application):
     def sql(self, tx, text):
         with tx.cursor() as cursor:
             cursor.execute(text)
+
+    def value(self, tx, text):
+        with tx.cursor() as cursor:
+            cursor.execute(text)
+            return first_value(cursor)
 
 
 class PyMySQL(WithCursors):
@@ -91,6 +132,19 @@ class PyMySQL(WithCursors):
         with self.store.transaction() as connection:
             self.sql(connection, text)
 
+    def apart(self):
+        return self.store.transaction()
+
+    @contextlib.contextmanager
+    def savepoint(self, tx):
+        self.sql(tx, "SAVEPOINT nested")
+        try:
+            yield
+        except Exception:
+            self.sql(tx, "ROLLBACK TO SAVEPOINT nested")
+            raise
+        self.sql(tx, "RELEASE SAVEPOINT nested")
+
 
 class SQLAlchemy(Application):
     def __init__(self, _name, url):
@@ -98,6 +152,29 @@ class SQLAlchemy(Application):
         self.engine = sa.create_engine(url, pool_size=POOL, max_overflow=0, pool_timeout=POOL_TIMEOUT)
         self.store = SQLAlchemyStore(self.engine)
         self.begin = sessionmaker(self.engine).begin
+        self.other_engine = sa.create_engine(url, poolclass=sa.NullPool)
+
+    def block(self, service, tx, level):
+        return super().block(service, tx, level) if tx else self.session(level)
+
+    @contextlib.contextmanager
+    def session(self, level):
+        with self.begin() as session:
+            session.connection(execution_options=at_level(level))
+            yield session
+
+    def autocommit(self, _service):
+        return self.engine.execution_options(isolation_level="AUTOCOMMIT").connect()
+
+    def apart(self):
+        return self.other_engine.begin()
+
+    def savepoint(self, tx):
+        return tx.begin_nested()
+
+    def value(self, tx, text):
+        result = SQLAlchemy.sql(self, tx, text)
+        return result.scalar() if result.returns_rows else None
 
     def request(self, text):
         with self.engine.begin() as connection:
@@ -130,6 +207,16 @@ class AsyncSQLAlchemy(SQLAlchemy):
         self.engine = create_async_engine(url, pool_size=POOL, max_overflow=0, pool_timeout=POOL_TIMEOUT)
         self.store = AsyncSQLAlchemyStore(self.engine)
         self.begin = async_sessionmaker(self.engine).begin
+        self.other_engine = create_async_engine(url, poolclass=sa.NullPool)
+
+    @contextlib.asynccontextmanager
+    async def session(self, level):
+        async with self.begin() as session:
+            await session.connection(execution_options=at_level(level))
+            yield session
+
+    def value(self, tx, text):
+        return tx.run_sync(super().value, text)
 
     async def request(self, text):
         async with self.engine.begin() as connection:
@@ -163,6 +250,20 @@ class Asyncpg(Application):
     def rollback(self, tx):
         return tx.execute("ROLLBACK")
 
+    def block(self, service, tx, level):
+        return self.nested(tx, level) if tx else super().block(service, tx, level)
+
+    @contextlib.asynccontextmanager
+    async def nested(self, tx, level):
+        async with tx.transaction(isolation=level and level.replace(" ", "_")):
+            yield tx
+
+    def apart(self):
+        return self.pool.acquire(timeout=POOL_TIMEOUT)
+
+    def value(self, tx, text):
+        return tx.fetchval(text)
+
 
 class Django(WithCursors):
     def __init__(self, name, _url):
@@ -179,6 +280,22 @@ class Django(WithCursors):
         with contextlib.closing(connections[self.alias]) as connection:
             self.sql(connection, text)
 
+    @contextlib.contextmanager
+    def block(self, _service, _tx, level):
+        with transaction.atomic(self.alias):
+            if level:
+                self.sql(connections[self.alias], f"SET TRANSACTION ISOLATION LEVEL {level}")
+            yield connections[self.alias]
+
+    def autocommit(self, _service):
+        return self.begin()
+
+    def apart(self):
+        return contextlib.closing(connections[f"{self.alias}-other"])
+
+    def savepoint(self, _tx):
+        return transaction.atomic(self.alias)
+
     def insert(self, tx, item):
         self.items.using(tx.alias).create(id=item)
 
@@ -194,6 +311,7 @@ def django_databases(stores):
         place = {"HOST": url.host, "PORT": url.port, "USER": url.username, "NAME": url.database}
         backend = f"django.db.backends.{url.drivername.replace('mariadb', 'mysql')}"
         databases[name] = {"ENGINE": backend, "PASSWORD": url.password or "", "OPTIONS": pool, **place}
+        databases[f"{name}-other"] = databases[name] | {"OPTIONS": {}}
     return databases
 
 

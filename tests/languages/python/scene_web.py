@@ -19,7 +19,11 @@ from django.core.handlers.wsgi import WSGIHandler
 from django.http import HttpResponse
 from django.urls import re_path
 
-LISTS = {"joins": ["/joined"], "independent": ["POST /independent"]}
+LISTS = {
+    "joins": ["/joined", "POST /handler"],
+    "independent": ["POST /independent"],
+    "isolation": {"POST /serializable": "serializable"},
+}
 METHODS = ["GET", "POST"]
 NO_TLS = {"verify": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "trust_env": False}  # loading certificates is slow
 
@@ -47,7 +51,7 @@ def with_django(scenes):
     """All Django stores share the settings, so each handler gets its service while it loads its middleware."""
     globals()["middleware"] = functools.partial(concordat_sdk.django.JoiningMiddleware, service=scenes.service)
     settings.MIDDLEWARE, settings.ROOT_URLCONF = [f"{__name__}.middleware"], __name__
-    settings.CONCORDAT_JOINS, settings.CONCORDAT_INDEPENDENT = LISTS.values()
+    settings.CONCORDAT_JOINS, settings.CONCORDAT_INDEPENDENT, settings.CONCORDAT_ISOLATION = LISTS.values()
     handler = WSGIHandler()
     return lambda environ, start_response: handler(environ | {"scenes": scenes}, start_response)
 
@@ -75,12 +79,12 @@ def body_of(text, query):
     return {"do": json.loads(query["do"])} if "do" in query else json.loads(text or "{}")
 
 
-def http_client(name, is_async):
+def http_client(name, is_async, strict):
     if name in ("sqlalchemy", "django"):
         session = requests.Session()
         session.trust_env = False
-        return concordat_sdk.requests.instrument(session)
-    return concordat_sdk.httpx.instrument((httpx.AsyncClient if is_async else httpx.Client)(**NO_TLS))
+        return concordat_sdk.requests.instrument(session, strict=strict)
+    return concordat_sdk.httpx.instrument((httpx.AsyncClient if is_async else httpx.Client)(**NO_TLS), strict=strict)
 
 
 WSGI = {"sqlalchemy": with_flask, "django": with_django, "django-unpooled": with_django}

@@ -36,11 +36,11 @@ def test_an_ordinary_transaction_publishes(url, database):
 
 
 def test_a_function_publishes_with_its_commit(url, database):
-    service = Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)))
+    service = Participants(SQLAlchemyStore(engine_of(url, poolclass=sa.NullPool)), strict=True)
 
     @service.on("orders")
     def place(_session, order):
-        current_branch().publish("orders", order, key=order["order"], type="order.placed", strict=True)
+        current_branch().publish("orders", order, key=order["order"], type="order.placed")
 
     with Rehearsal(service) as orders:
         orders.prepare("orders", ORDER).abort()

@@ -12,6 +12,7 @@ import pytest
 import scene_stores
 import sqlalchemy as sa
 from concordat_sdk import AsyncEvents, Events, Participants, Payload, UnknownRecord, current_branch
+from concordat_sdk._internal import doubts
 from concordat_sdk._internal.events import checks
 from concordat_sdk._internal.events.cursor import Cursor
 from concordat_sdk.concurrency import run
@@ -61,6 +62,7 @@ class Shop:
         )
         self.sql("DELETE FROM item")
         checks.warned.clear()
+        doubts.logged.clear()
 
     def close(self):
         if hasattr(self.app, "pool"):

@@ -60,6 +60,16 @@ def test_a_holder_fences_its_transaction(coordinators, url, database):
     assert database.execute("SELECT token FROM concordat_fence WHERE name = 'invoices'").fetchone() == (lock.token,)
 
 
+def test_a_request_that_has_not_joined_can_fence(coordinators, url, database):
+    service = orders_on(url)
+    locks = Locks(coordinators, owner="billing-2", ttl=60)
+    with locks.hold("invoices", wait=30) as lock, service.local_transaction() as tx:
+        service.fence(tx, "invoices", lock.token)
+    locks.close()
+    with pytest.raises(Exception, match="has been lost"), service.local_transaction() as tx:
+        service.fence(tx, "invoices", lock.token - 1)
+
+
 def test_a_fence_that_is_not_awaited_still_refuses(url, database):
     async def main():
         async with asyncpg.create_pool(url, min_size=1) as pool:

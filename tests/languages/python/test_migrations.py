@@ -98,7 +98,7 @@ def manage(environment, *arguments):
 
 def test_the_tests_of_a_django_project_pass_and_drop_their_database(environment, node):
     node.answers = [(200, {"state": "committed", "outcome": "committed"})]
-    assert "Ran 17 tests" in manage(environment, "test", "--noinput", "--settings=joining_settings")
+    assert "Ran 18 tests" in manage(environment, "test", "--noinput", "--settings=joining_settings")
 
 
 @contextlib.contextmanager

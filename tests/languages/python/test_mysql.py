@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import flask
 import MySQLdb
@@ -28,9 +29,11 @@ from concordat_sdk import (
     TryLater,
     WorkEnded,
 )
+from concordat_sdk._internal import django_bystanders
 from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
+from concordat_sdk.mysql.driver import DriverLink
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, AsyncRehearsal, JoinedRehearsal, Rehearsal
@@ -155,15 +158,19 @@ def test_work_without_xa_cannot_commit(store, lamps):
     assert lamps() == 9
 
 
-def ignore_a_deadlock(server, tx, _payload):
-    """The rival has written more, so the server rolls the work back."""
-    execute(tx, TAKE)
+def lose_a_deadlock(server, tx):
+    """`tx` has locked the lamp. The rival has written more, so the server rolls `tx` back."""
     with server.connect("stock") as rival, ThreadPoolExecutor(1) as thread:
         rival.begin()
         execute(rival, "REPLACE INTO stock VALUES ('desk', 0)" + "".join(f", ('{one}', 0)" for one in range(100)))
         thread.submit(execute, rival, TAKE)
-        with contextlib.suppress(Exception):
-            execute(tx, "UPDATE stock SET quantity = 1 WHERE sku = 'desk'")
+        execute(tx, "UPDATE stock SET quantity = 1 WHERE sku = 'desk'")
+
+
+def ignore_a_deadlock(server, tx, _payload):
+    execute(tx, TAKE)
+    with contextlib.suppress(Exception):
+        lose_a_deadlock(server, tx)
     with contextlib.suppress(Exception):
         execute(tx, TAKE)
 
@@ -272,14 +279,24 @@ def endpoint_of(service):
     return app.test_client()
 
 
-def test_a_redirect_fails_the_part(store, lamps):
+def test_a_redirect_after_a_write_has_a_receipt(store, lamps):
     service = Participants(store, name="shop")
     client = endpoint_of(service)
     with JoinedRehearsal(service) as caller:
-        answers = [client.post(path, headers=caller.headers) for path in ("/302", "/200")]
+        answer = client.post("/302", headers=caller.headers)
         caller.commit()
-    assert [(one.status_code, "Concordat-Steps" in one.headers) for one in answers] == [(302, False), (200, True)]
-    assert lamps() == 9
+    assert (answer.status_code, "Concordat-Steps" in answer.headers, lamps()) == (302, True, 9)
+
+
+def test_old_procedures_name_the_remedy(server):
+    server.create_database("old")
+    server.apply_schema("old")
+    server.execute("old", "DROP PROCEDURE concordat_open_part_20")
+    service = Participants(MySQLStore(connector(server, database="old")), name="shop")
+    with JoinedRehearsal(service) as caller:
+        answer = endpoint_of(service).post("/200", headers=caller.headers)
+        assert (answer.status_code, "concordat schema apply" in answer.json["detail"]) == (503, True)
+        assert service.problem() is None
 
 
 def test_endpoints_without_xa_work_but_do_not_join(store, lamps, caplog):
@@ -293,6 +310,37 @@ def test_endpoints_without_xa_work_but_do_not_join(store, lamps, caplog):
             pytest.fail("the work has run")
         assert (service.problem(), client.post("/200").status_code) == (None, 200)
     assert (lamps(), caplog.text.count(reason)) == (9, 1)
+
+
+def test_sql_after_the_prepare_has_a_short_wait_for_one_statement(server):
+    with connector(server)() as driver:
+        django = SimpleNamespace(connection=driver, wrap_database_errors=contextlib.nullcontext())
+        read = functools.partial(DriverLink(driver).query, "SELECT @@innodb_lock_wait_timeout", ())
+        execute(driver, "SET innodb_lock_wait_timeout = 50")
+        with django_bystanders._limit_on_mysql(django):
+            assert read() == 5
+        assert read() == 50
+
+
+def test_the_first_transaction_of_a_part_can_be_repeated_after_a_deadlock(server, lamps):
+    engine = sa.create_engine(url_of(server, "mysqldb"))
+    service, app = Participants(SQLAlchemyStore(engine), name="shop", strict=True), flask.Flask(__name__)
+    init_app(app, service, joins=["/"])
+
+    @app.post("/")
+    def take():
+        with engine.connect() as connection:
+            execute(connection, "SELECT * FROM stock WHERE sku = 'lamp' FOR UPDATE")
+            with pytest.raises(sa.exc.OperationalError, match="1213"):
+                lose_a_deadlock(server, connection)
+        with engine.begin() as connection:
+            execute(connection, TAKE)
+        return ""
+
+    with JoinedRehearsal(service) as caller:
+        assert app.test_client().post("/", headers=caller.headers).status_code == 200
+        caller.commit()
+    assert lamps() == 9
 
 
 def test_joined_sessions_keep_their_savepoints_apart(server, lamps):

@@ -9,7 +9,7 @@ from concordat_sdk.branch import Branch, current_branch
 from concordat_sdk.calls import Reply
 from concordat_sdk.client import AsyncClient, AsyncHandle, Client, Handle
 from concordat_sdk.cuts import Cut, CutError
-from concordat_sdk.errors import Conflict, NoTransaction, Refused, TryLater, UnknownRecord, WorkEnded
+from concordat_sdk.errors import Conflict, Doubt, NoTransaction, Refused, TryLater, UnknownRecord, WorkEnded
 from concordat_sdk.events import AsyncEvents, Events
 from concordat_sdk.group_list import Group
 from concordat_sdk.groups import AsyncGroups, Groups, Route
@@ -49,6 +49,7 @@ __all__ = [
     "Conflict",
     "Cut",
     "CutError",
+    "Doubt",
     "Events",
     "Group",
     "Groups",

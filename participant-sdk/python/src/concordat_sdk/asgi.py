@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import contextvars
 import functools
 import sys
@@ -14,9 +13,10 @@ from typing import Any
 from concordat_sdk import web
 from concordat_sdk.concurrency import run, uninterrupted
 from concordat_sdk.joining.callee import Callee, HeldResponse, Joins, Request
-from concordat_sdk.joining.scope import TRANSACTION, outside
+from concordat_sdk.joining.scope import TRANSACTION, _PlainRequest
 from concordat_sdk.participants import AsyncParticipants, Participants
 
+_HEADER = TRANSACTION.lower().encode()
 MAX_THREADS = 1024  # they start on demand, and max_parts rejects requests long before
 
 
@@ -25,9 +25,9 @@ class JoiningMiddleware:
 
         app.add_middleware(JoiningMiddleware, service=service, joins=["POST /orders/{id}"])
 
-    Add it before all other middleware, so that it runs last. `service` is AsyncParticipants, or Participants for `def`
-    handlers with a blocking store. A service without a database passes a client. Raises ValueError or TypeError for bad
-    settings.
+    Add it after all other middleware, so that it wraps them. `service` is AsyncParticipants, or Participants for `def`
+    handlers with a blocking store. A service without a database passes a client. `isolation` maps endpoints to levels:
+    each of them joins as one transaction at its level. Raises ValueError or TypeError for bad settings.
     """
 
     def __init__(
@@ -37,10 +37,11 @@ class JoiningMiddleware:
         *,
         joins: Iterable[str] = (),
         independent: Iterable[str] = (),
+        isolation: Mapping[str, str] | None = None,
     ) -> None:
         self._app = app
         self._service = service
-        self._callee = Callee(service, joins, independent)
+        self._callee = Callee(service, joins, independent, isolation)
         self._threads = ThreadPoolExecutor(MAX_THREADS, "concordat-parts")
         if (runtime := self._callee.member.runtime) and runtime().database.store.is_bound_to_thread:
             raise TypeError(
@@ -51,14 +52,15 @@ class JoiningMiddleware:
         """Serves a request."""
         if scope["type"] != "http":
             return await self._app(scope, receive, send)
-        path, headers = _route_path(scope), web.asgi_headers(scope)
+        path = _route_path(scope)
         if path.startswith(web.ROUTES) and isinstance(self._service, Participants | AsyncParticipants):
             return await self._service.asgi(scope, receive, send)
-        endpoint = self._callee.find(scope["method"], path)
-        if TRANSACTION.lower() not in headers:
-            with outside() if endpoint else contextlib.nullcontext():
+        find = functools.partial(self._callee.find, scope["method"], path)
+        if not any(name.lower() == _HEADER for name, _ in scope["headers"]):
+            with _PlainRequest(find):
                 return await self._app(scope, receive, send)
-        response = await uninterrupted(self._serve(Request(scope["method"], endpoint, headers), scope, receive))
+        request = Request(scope["method"], find(), web.asgi_headers(scope))
+        response = await uninterrupted(self._serve(request, scope, receive))
         sent = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
         await send({"type": "http.response.start", "status": response.status, "headers": sent})
         await send({"type": "http.response.body", "body": bytes(response.body)})

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
-from asyncpg.prepared_stmt import PreparedStatement  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.asyncpg_lending import Handle, watch_pool
 from concordat_sdk._internal.hooks import Hooks, raise_if
+from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk.branch import Branch
-from concordat_sdk.gate import Gate, Proxy, is_in_transaction
+from concordat_sdk.gate import Gate, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost, numbered
 
-_HOOKS = Hooks("asyncpg 0.30", Pool=("_get_new_connection", "_setup"))
+_HOOKS = Hooks("asyncpg 0.30", Pool=("_get_new_connection", "_setup", "_acquire"))
 
 
 class AsyncpgStore:
@@ -64,9 +64,19 @@ class AsyncpgStore:
     async def guard_work(self, tx: asyncpg.Connection, _branch: Branch) -> AsyncIterator[asyncpg.Connection]:
         """Yields a proxy of the connection that stops working with the function."""
         gate = Gate(tx.is_in_transaction, lambda: _is_closed(tx))
+        inner = _branch._state._inner
+
+        @asynccontextmanager
+        async def block(admits_guests: bool) -> AsyncIterator[Handle]:
+            borrower = new_block(inner, admits_guests)
+            async with borrower.transaction():
+                yield Handle(tx, borrower)
+
+        watch_pool(self._pool)
+        inner.lend(gate, block, lambda sql: _run(tx, sql, ()))
         with gate.function():
             try:
-                yield _Handle(tx, gate)
+                yield Handle(tx, Borrower(inner, is_root=True))
             finally:
                 await gate.close_async()
 
@@ -108,35 +118,6 @@ class _DecisionConnection:
 
     async def close(self) -> None:
         await self._connection.close(timeout=1)
-
-
-class _Handle(Proxy):
-    """A connection or a prepared statement. Each of its queries passes the gate."""
-
-    __slots__ = ()
-
-    def __getattr__(self, name: str) -> Any:
-        value = super().__getattr__(name)
-        if not inspect.ismethod(value):
-            return value
-
-        def call(*arguments: Any, **options: Any) -> Any:
-            self._gate.require_open()
-            if name == "cursor":
-                self._gate.require_transaction()
-            result = value(*arguments, **options)
-            return _through_gate(self._gate, result) if inspect.iscoroutine(result) else result
-
-        return call
-
-
-async def _through_gate(gate: Gate, query: Coroutine[Any, Any, Any]) -> Any:
-    try:
-        with gate.statement():
-            result = await query
-    finally:
-        query.close()  # the gate may have rejected it
-    return _Handle(result, gate) if isinstance(result, PreparedStatement) else result
 
 
 def _is_closed(connection: asyncpg.Connection) -> bool:

@@ -6,14 +6,19 @@ import contextlib
 import contextvars
 import functools
 import inspect
-from collections.abc import Callable, Coroutine, Generator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Mapping
 from typing import Any, TypeVar
 from uuid import UUID
 
 from concordat_sdk._internal import numbers
+from concordat_sdk._internal.contexts import in_present_context
 from concordat_sdk._internal.events.outbox import Event
+from concordat_sdk._internal.inner.blocks import inner_block
+from concordat_sdk._internal.inner.statements import checked_level
+from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.calls import Call
-from concordat_sdk.concurrency import run
+from concordat_sdk.concurrency import Blocking, run
 from concordat_sdk.database import Database
 from concordat_sdk.errors import WorkEnded
 
@@ -67,7 +72,6 @@ class Branch:
         type: str = "",
         headers: Mapping[str, str] | None = None,
         id: UUID | str | None = None,
-        strict: bool = False,
         max_payload_bytes: int | None = None,
     ) -> Any:
         """Writes an event that is published if the branch commits. Raises WorkEnded after the function.
@@ -76,7 +80,7 @@ class Branch:
         A blocking service gets the event's id. An asynchronous service gets an awaitable for the id. If it does not
         await it, the event is written after the function.
         """
-        event = Event(topic, payload, key, type, headers, self._headers, id, strict=strict)
+        event = Event(topic, payload, key, type, headers, self._headers, id, doubts=self._state._work.doubts)
         event.check(max_payload_bytes)
         return self._state.send(functools.partial(event.write_in_branch, self._state.database))
 
@@ -86,7 +90,29 @@ class Branch:
         A newer holder's fence waits until this branch has ended. An asynchronous service gets an awaitable. If it does
         not await it, the token is compared after the function.
         """
-        return self._state.send(functools.partial(self._state.database.fence, lock=lock, token=token))
+        state = self._state
+        return state.send(functools.partial(state.database._fence, lock=lock, token=token, work=state._work))
+
+    def transaction(self, *, isolation: str | None = None) -> Any:
+        """Returns a block, for `with` or `async with`, that is an inner transaction of the branch. It gets a handle.
+
+        Its end restores local settings and runs deferred constraints, as a COMMIT does. After an error a function may
+        go on without the block's writes, but joined work fails. Raises WorkEnded after the function.
+        """
+        self._state.require_open()
+        block = self._block(checked_level(isolation))
+        return block if self._state.database.store.is_async else Blocking(block)
+
+    @contextlib.asynccontextmanager
+    async def _block(self, level: str | None) -> AsyncIterator[Any]:
+        state = self._state
+        try:
+            async with inner_block(state._work, state.database.store, state.handle, level, admits_guests=True) as tx:
+                yield tx
+        except Exception as error:
+            if self.is_joined or state._work.inner is None:
+                state._work.fail(error, is_rollback=True)
+            raise
 
     def after_commit(self, hook: Hook) -> Hook:
         """Registers `hook()` to run once after the branch has committed, and returns it. Its errors are logged.
@@ -138,6 +164,8 @@ class BranchState:
         self.handle: Any = None
         self.database = database
         self._is_open = False
+        self._work = WorkState(database._doubts)
+        self._inner: InnerTransactions  # for the store's guard
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
@@ -149,6 +177,19 @@ class BranchState:
             self._is_open, self.handle = False, None
             _current.reset(token)
 
+    @contextlib.asynccontextmanager
+    async def _guarding(self, tx: Any, inner: InnerTransactions | None) -> AsyncIterator[Any]:
+        """Surrounds the work, and yields its handle. The caller raises `_work.failure` afterwards."""
+        if inner is not None:
+            self._inner = self._work.inner = inner
+        with self.running(), self._work.running():
+            async with self.database.store.guard(tx, self.branch) as self.handle:
+                if inner is not None and not inner.is_lent:
+                    self._work.inner = None
+                yield self.handle
+        if inner is not None and inner.is_lent:
+            await inner.close()
+
     def require_open(self) -> None:
         """Raises WorkEnded after the function."""
         if not self._is_open:
@@ -159,7 +200,8 @@ class BranchState:
         self.require_open()
         if not callable(hook) or (inspect.iscoroutinefunction(hook) and not self.database.store.is_async):
             raise TypeError("a hook must be a function without arguments, and `async def` only in AsyncParticipants")
-        self.hooks[outcome].append(hook)
+        store = self.database.store
+        self.hooks[outcome].append(in_present_context(store._bind_hook(hook), self.context, store.is_async))
         self.needs_outcome |= is_needed
 
     def send(self, statement: Statement) -> Any:

@@ -9,11 +9,13 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, Unpack
 
 from concordat_sdk import http_calls
+from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.concurrency import run
 from concordat_sdk.cuts import Cut, cut_request, run_cut
 from concordat_sdk.exchange import Exchange, Submission, Transaction, transaction_of
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.joining.member import Member
+from concordat_sdk.metrics import Metrics
 from concordat_sdk.results import Aborted, Committed, NotBegun, OutcomeUnknown, Status, TransactionError
 from concordat_sdk.saga import AsyncSaga, Saga, run_saga
 
@@ -42,6 +44,7 @@ class Client:
 
     Set `reserve_retry_xids` if any client uses `conflict_retries`. Then no new xid may end like `.2`, and `status` and
     `abort` follow the runs. With `require_outside`, a submission or saga inside joined work raises NotBegun.
+    `strict` implies that, and makes each doubt in the client's joined transactions an error. `metrics()` counts them.
     """
 
     def __init__(
@@ -54,11 +57,14 @@ class Client:
         name: str | None = None,
         reserve_retry_xids: bool = False,
         require_outside: bool = False,
+        strict: bool = False,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, _request, _pause)
         self._exchange._reserves_runs = reserve_retry_xids
-        self._exchange._requires_outside = require_outside
+        self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, False, lambda _: self._exchange)
+        self.metrics = Metrics()
+        self._member._doubts = Doubts(strict, self.metrics)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
@@ -150,11 +156,14 @@ class AsyncClient:
         name: str | None = None,
         reserve_retry_xids: bool = False,
         require_outside: bool = False,
+        strict: bool = False,
     ) -> None:
         self._exchange = Exchange(coordinators, token, tls, deadline, http_calls.request_async, asyncio.sleep)
         self._exchange._reserves_runs = reserve_retry_xids
-        self._exchange._requires_outside = require_outside
+        self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, True, lambda _: self._exchange)
+        self.metrics = Metrics()
+        self._member._doubts = Doubts(strict, self.metrics)
 
     def transaction(
         self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None

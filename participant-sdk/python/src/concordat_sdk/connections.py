@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from concordat_sdk._internal.work_state import beside_work
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Unavailable, is_connection_lost, message
 from concordat_sdk.store import Adapter, DecisionConnection, Value, resolved
@@ -38,6 +39,10 @@ class DecisionConnections:
 
     async def use(self, job: Job) -> Any:
         """Like `query`, for several statements on one connection."""
+        with beside_work():
+            return await self._use_any(job)
+
+    async def _use_any(self, job: Job) -> Any:
         if self._uses_pool:
             return await job(_OnPool(self._store))
         if not await self._scheduler.acquire(self._slots, WAIT_SECONDS):
@@ -49,13 +54,14 @@ class DecisionConnections:
 
     async def query_apart(self, sql: str, values: Sequence[Value], fallback: Adapter) -> Any:
         """Runs SQL that may wait for a decision: on a new connection, or else on the pool of `fallback`."""
-        connection = await self._open(Unavailable)
-        if connection is None:
-            return await fallback.query(sql, values, None)
-        try:
-            return await resolved(connection.query(sql, values))
-        finally:
-            await _close(connection)
+        with beside_work():
+            connection = await self._open(Unavailable)
+            if connection is None:
+                return await fallback.query(sql, values, None)
+            try:
+                return await resolved(connection.query(sql, values))
+            finally:
+                await _close(connection)
 
     async def close_idle(self) -> None:
         """Closes the connections that are not in use."""

@@ -9,7 +9,11 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
 
+from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.identity import Identity
+from concordat_sdk._internal.inner.server import Server
+from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.calls import Call, Reply, reply_of
 from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.errors import Refused, Unavailable, error_code
@@ -50,6 +54,18 @@ class Attempt(ABC):
         self._use = claimed.get("use") if claimed else None
         return claimed
 
+    def _server(self) -> Server:
+        """Returns the real transaction of a function, after the claim."""
+        raise NotImplementedError
+
+    async def _open_part(self, xid: str, participant: str, access: str) -> Server | None:
+        """Does what `join` does, for work with inner transactions. Returns the real transaction, or None."""
+        raise NotImplementedError
+
+    async def _end_part(self, xid: str, inner: InnerTransactions, access: str, has_hooks: bool) -> bool:
+        """Does what `end_joined` does, after `_open_part`. Raises AlreadyJoined."""
+        raise NotImplementedError
+
     @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Any]:
         """Surrounds all other calls, and yields the store's transaction. An error rolls back what is not prepared."""
@@ -76,7 +92,7 @@ class Attempt(ABC):
 
     @abstractmethod
     async def join(self, xid: str, participant: str, access: str) -> bool:
-        """Begins joined work. Returns False if the service already takes part."""
+        """Begins joined work of a store that reports no statements. Returns False if the service already takes part."""
 
     @abstractmethod
     async def end_joined(self, xid: str, has_hooks: bool) -> bool:
@@ -103,6 +119,15 @@ class Database(ABC):
         self._connections = connections
         self._settings = settings
         self._identity = Identity(self._identify)
+        self._doubts = Doubts(settings.strict)
+
+    def _inner(self, server: Server, work: WorkState, *, is_function: bool = False) -> InnerTransactions:
+        return InnerTransactions(server, work, self._connections._scheduler, is_function=is_function)
+
+    async def _fence(self, tx: Any, lock: str, token: int, work: WorkState | None) -> None:
+        await self.fence(tx, lock, token)
+        if work is not None:
+            work.fenced.add(lock)
 
     async def _identify(self, earlier: str) -> str | None:
         if self.info and not self.info.identity:

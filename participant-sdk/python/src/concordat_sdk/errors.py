@@ -46,6 +46,10 @@ class WorkEnded(RuntimeError):
     """The work tried to end its transaction, or used its handle after the function or the transaction had ended."""
 
 
+class Doubt(WorkEnded):
+    """The work may differ from the same work alone. The message begins with the kind, and ends with the remedy."""
+
+
 class NoTransaction(RuntimeError):
     """A call that may write was not sent, because it would not be part of a running transaction."""
 

@@ -31,7 +31,6 @@ class _Events:
         self.metrics = metrics.Metrics()
         self._store = store
         self._inbox = Inbox(store, self.metrics, keep_days, strict=strict)
-        self._is_strict = strict
         self._max_payload_bytes = max_payload_bytes
 
     async def _publish(self, tx: Any, event: Event) -> str:
@@ -78,7 +77,7 @@ class Events(_Events, Generic[Tx]):
         A `Payload` says what is sent, and is always checked strictly. Bytes are sent as they are, and other values as
         JSON. An invalid event raises ValueError. The event carries the active trace.
         """
-        return run(self._publish(tx, Event(topic, payload, key, type, headers, {}, id, strict=self._is_strict)))
+        return run(self._publish(tx, Event(topic, payload, key, type, headers, {}, id, doubts=self._inbox.doubts)))
 
     def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], object]) -> bool:
         """Calls `function(tx, record)` in a new transaction, unless the consumer has processed the record before.
@@ -115,7 +114,7 @@ class AsyncEvents(_Events, Generic[Tx]):
         id: UUID | str | None = None,
     ) -> str:
         """Writes an event in the open transaction `tx`, and returns its id. See `Events.publish`."""
-        return await self._publish(tx, Event(topic, payload, key, type, headers, {}, id, strict=self._is_strict))
+        return await self._publish(tx, Event(topic, payload, key, type, headers, {}, id, doubts=self._inbox.doubts))
 
     async def once(self, consumer: str, record: Any, function: Callable[[Tx, Any], Awaitable[object]]) -> bool:
         """Awaits `function(tx, record)` in a new transaction, unless the record is a duplicate. See `Events.once`."""

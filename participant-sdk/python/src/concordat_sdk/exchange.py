@@ -250,6 +250,7 @@ class Exchange:
         attempt: float = LONGEST_ATTEMPT,
         headers: Mapping[str, str] | None = None,
         is_wanted: Callable[[], bool] = lambda: True,
+        prefer: str | None = None,
     ) -> Response:
         """Repeats a request at one node after the other, until one accepts or rejects it.
 
@@ -257,7 +258,8 @@ class Exchange:
         `attempt` seconds. After `seconds` or the deadline, or when `is_wanted` turns false, the status is 0.
         """
         end = time.monotonic() + (self.deadline if seconds is None else seconds)
-        sent = {**self._headers, **tracing.trace_headers(headers), "Prefer": f"wait={hold}"}
+        preferences = f"wait={hold}, {prefer}" if prefer else f"wait={hold}"
+        sent = {**self._headers, **tracing.trace_headers(headers), "Prefer": preferences}
         node, failures, why = self._first, 0, "there was no time"
         while (left := end - time.monotonic()) > 0 and is_wanted():
             url = self._coordinators[node] + path

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 from wsgiref.types import WSGIEnvironment
 
@@ -16,17 +16,22 @@ from concordat_sdk.wsgi import RESPONSE, JoiningMiddleware
 
 
 def init_app(
-    app: flask.Flask, service: Participants[Any] | Client, *, joins: Iterable[str] = (), independent: Iterable[str] = ()
+    app: flask.Flask,
+    service: Participants[Any] | Client,
+    *,
+    joins: Iterable[str] = (),
+    independent: Iterable[str] = (),
+    isolation: Mapping[str, str] | None = None,
 ) -> None:
     """Runs requests for the listed rules in their caller's transaction, and serves /v1/branches.
 
-    `joins` and `independent` have entries like "/debit" or "POST /orders/<int:id>". A service without a database passes
-    a Client. Raises ValueError or TypeError for bad settings.
+    `joins` and `independent` have entries like "/debit" or "POST /orders/<int:id>". `isolation` maps such entries to
+    levels. A service without a database passes a Client. Raises ValueError or TypeError for bad settings.
 
     The transaction lasts from `before_request` to the teardown. A response of `before_request` or of an error handler
     has no receipt.
     """
-    middleware = _Middleware(app.wsgi_app, service, joins=joins, independent=independent)
+    middleware = _Middleware(app.wsgi_app, service, joins=joins, independent=independent, isolation=isolation)
     middleware.flask_app = app
     app.wsgi_app = middleware  # type: ignore[method-assign]
     app.dispatch_request = _noting_success(app.dispatch_request)  # type: ignore[method-assign]

@@ -105,6 +105,9 @@ class Gate:
             self._drained = asyncio.Event()
             await self._drained.wait()
 
+    def _forget_deadlock(self) -> None:
+        """Hears that a new real transaction has begun."""
+
     def admit_caller(self) -> None:
         """Lets the calling thread or task pass the closed gate, for the ORM's work before the commit."""
         self._admitted = _caller()

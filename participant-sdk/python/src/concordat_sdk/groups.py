@@ -7,12 +7,14 @@ from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, Unpack
 
 from concordat_sdk import codec
+from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.client import AsyncClient, Client
 from concordat_sdk.concurrency import run
 from concordat_sdk.exchange import Submission, check_xid
 from concordat_sdk.group_list import SUFFIX, Group, checked, established_owner, joined_owner, named_by, placed, ranked
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.joining.member import Member
+from concordat_sdk.metrics import Metrics
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown
 
 C = TypeVar("C", Client, AsyncClient)
@@ -55,6 +57,7 @@ class _Groups(Generic[C]):
         name: str | None = None,
         reserve_retry_xids: bool = False,
         require_outside: bool = False,
+        strict: bool = False,
     ) -> None:
         self._groups = checked(groups)
         self._clients: dict[Group, C] = {
@@ -65,6 +68,7 @@ class _Groups(Generic[C]):
                 deadline=deadline,
                 reserve_retry_xids=reserve_retry_xids,
                 require_outside=require_outside,
+                strict=strict,
             )
             for group in self._groups
         }
@@ -74,6 +78,8 @@ class _Groups(Generic[C]):
             lambda xid: self._clients[joined_owner(self._groups, xid)]._exchange,
             groups=self._groups,
         )
+        self.metrics = Metrics()
+        self._member._doubts = Doubts(strict, self.metrics)
 
     @property
     def first(self) -> C:

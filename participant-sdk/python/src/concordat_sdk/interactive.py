@@ -29,11 +29,15 @@ class Interactive:
         """Reads the transaction."""
         return await self._exchange.request("GET", self._path, expects=("state", "outcome"))
 
-    async def step(self, step: str, waits: bool = True, headers: Mapping[str, str] | None = None) -> Response:
-        """Adds a step. With `waits` it asks again for as long as the step is under way."""
+    async def step(
+        self, step: str, waits: bool = True, headers: Mapping[str, str] | None = None, prefer: str | None = None
+    ) -> Response:
+        """Adds a step. With `waits` it asks again for as long as the step is under way. `prefer` adds to Prefer."""
         path, hold = f"{self._path}/steps", HOLD_SECONDS if waits else 0
         while True:
-            response = await self._exchange.request("POST", path, step, expects=("phase",), hold=hold, headers=headers)
+            response = await self._exchange.request(
+                "POST", path, step, expects=("phase",), hold=hold, headers=headers, prefer=prefer
+            )
             if response.status != 202 or not waits:
                 return response
 

@@ -30,6 +30,7 @@ BALLOTS = Family("concordat_branch_ballots_total", "Ballots that this participan
 ALARMS = Family("concordat_branch_alarms_total", "Alarms that need an operator.")
 IN_DOUBT = Family("concordat_branches_in_doubt", "Prepared branches that wait for their outcome.")
 OLDEST = Family("concordat_branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.")
+DOUBTS = Family("concordat_doubts_total", "Doubts that work does what it would do alone.", ("kind",))
 RECORDS = Family("concordat_inbox_records_total", "Kafka records.", ("consumer", "result"))
 BATCHES = Family("concordat_inbox_batches_total", "Transactions that the inbox has committed.", ("consumer",))
 REWINDS = Family("concordat_inbox_rewinds_total", "Partitions that were read again after lost commits.", ("consumer",))

@@ -36,6 +36,8 @@ class OpenBranches:
         self._working = 0
         self._waiting: list[Any] = []  # the event of each call or part that waits for a place, the oldest first
         self._prepared: dict[tuple[str, int], BranchState] = {}
+        self._parts: dict[tuple[str, int], float] = {}  # the joined ones among them, with the time of their prepare
+        self._has_parts = scheduler.event()
         self._hook_jobs: set[Any] = set()
         self._drained = scheduler.event()
 
@@ -99,6 +101,21 @@ class OpenBranches:
                 if any(self._prepared.pop(oldest).hooks.values()):
                     log.error("%s/%s: its hooks are dropped, because too many branches wait for an outcome", *oldest)
 
+    def _await_decision(self, xid: str, branch: int) -> None:
+        """Makes recovery fetch the decision of a part, because the coordinator's call may find no free thread."""
+        with self._lock:
+            self._parts[xid, branch] = time.monotonic()
+            if len(self._parts) > MAX_KEPT:
+                del self._parts[next(iter(self._parts))]
+            self._has_parts.set()
+
+    def _parts_older_than(self, seconds: float) -> list[tuple[str, int]]:
+        with self._lock:
+            if not self._parts:
+                self._has_parts.clear()
+            limit = time.monotonic() - seconds
+            return [key for key, at in itertools.islice(self._parts.items(), MAX_ASKED) if at <= limit]
+
     def is_kept(self, xid: str, branch: int) -> bool:
         """Tells whether the branch still waits for `settle`."""
         with self._lock:
@@ -112,6 +129,7 @@ class OpenBranches:
     def settle(self, xid: str, branch: int, outcome: str) -> None:
         """Starts the hooks of a kept branch. Does nothing for other branches."""
         with self._lock:
+            self._parts.pop((xid, branch), None)
             if state := self._prepared.pop((xid, branch), None):
                 self.start_hooks(state, outcome)
             self._notify()

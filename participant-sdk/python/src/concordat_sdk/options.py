@@ -38,6 +38,7 @@ class Options(TypedDict, total=False):
     prepared_transactions: False for a service that has only sagas and reservations. It then needs neither
         max_prepared_transactions on PostgreSQL, nor XA on MySQL. Default: True.
     ignored_tables: tables on MySQL that are not InnoDB, and that no branch writes.
+    strict: True makes each doubt an error, so that work does what it does alone or aborts. Default: False, which warns.
     """
 
     name: str | None
@@ -57,6 +58,7 @@ class Options(TypedDict, total=False):
     decision_store: Store[Any] | AsyncStore[Any] | None
     prepared_transactions: bool
     ignored_tables: Collection[str]
+    strict: bool
 
 
 @dataclass(frozen=True)
@@ -80,11 +82,12 @@ class Settings:
     ignored_tables: Collection[str] = ()
     max_queued: int | None = None
     batches: bool = False
+    strict: bool = False
 
     def __post_init__(self) -> None:
         if isinstance(self.ignored_tables, str):
             raise TypeError("ignored_tables is a list, not one text: write ['search_index']")
-        for name in ("prepared_transactions", "batches"):
+        for name in ("prepared_transactions", "batches", "strict"):
             if not isinstance(value := getattr(self, name), bool):
                 raise TypeError(f"{name} must be True or False, not {value!r}")
         if self.groups:

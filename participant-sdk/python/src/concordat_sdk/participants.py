@@ -11,6 +11,7 @@ from typing import Any, Unpack
 
 from concordat_sdk import web
 from concordat_sdk._internal import forks
+from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk.batches import Batches
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
@@ -78,22 +79,27 @@ class Participants(Service[Tx]):
             run(recovery.stop())
 
     def transaction(
-        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
+        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None, isolation: str | None = None
     ) -> TransactionBlock[Tx]:
         """Returns a block or a decorator whose database work and HTTP calls commit together.
 
         The block gets the store's session or connection. The transaction aborts after `timeout` seconds. An error of
-        the block aborts it too, and passes unchanged. Inside joined work, the block belongs to that work and ignores
-        its arguments. Raises NotBegun before the block, and Aborted or OutcomeUnknown after it.
+        the block aborts it too, and passes unchanged. `isolation` is a level such as "serializable". Inside joined
+        work, the block belongs to that work and ignores the other arguments. Raises NotBegun before the block, and
+        Aborted or OutcomeUnknown after it.
         """
-        return TransactionBlock(lambda: self._member, timeout, metadata)
+        return TransactionBlock(lambda: self._member, timeout, metadata, isolation)
 
-    def local_transaction(self) -> contextlib.AbstractContextManager[Tx]:
-        """Returns a block with the session or connection of the joined work, which fails if the block fails.
+    def local_transaction(self, *, isolation: str | None = None) -> contextlib.AbstractContextManager[Tx]:
+        """Returns a block that is an inner transaction of the joined work, which fails if the block fails.
 
         Without joined work it is an ordinary transaction of the store. So one handler serves both kinds of requests.
         """
-        return Blocking(self._local_transaction())
+        return Blocking(self._local_transaction(checked_level(isolation)))
+
+    def fence(self, tx: Tx, lock: str, token: int) -> None:
+        """Does what `Branch.fence` does, in any open transaction of the store. The request need not have joined."""
+        run(self._fence(tx, lock, token))
 
     def problem(self) -> str | None:
         """Returns what keeps the service from taking part and how to correct it, or None. Use it for readiness."""
@@ -194,14 +200,18 @@ class AsyncParticipants(Service[Tx]):
             await recovery.stop()
 
     def transaction(
-        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
+        self, *, timeout: float | None = None, metadata: Mapping[str, str] | None = None, isolation: str | None = None
     ) -> AsyncTransactionBlock[Tx]:
         """Does for `async with` and `async def` what `Participants.transaction` does. Cancelling the block aborts."""
-        return AsyncTransactionBlock(lambda: self._member, timeout, metadata)
+        return AsyncTransactionBlock(lambda: self._member, timeout, metadata, isolation)
 
-    def local_transaction(self) -> contextlib.AbstractAsyncContextManager[Tx]:
+    def local_transaction(self, *, isolation: str | None = None) -> contextlib.AbstractAsyncContextManager[Tx]:
         """Does for `async with` what `Participants.local_transaction` does."""
-        return self._local_transaction()
+        return self._local_transaction(checked_level(isolation))
+
+    async def fence(self, tx: Tx, lock: str, token: int) -> None:
+        """Does what `Participants.fence` does."""
+        await self._fence(tx, lock, token)
 
     async def problem(self) -> str | None:
         """Returns what keeps the service from taking part and how to correct it, or None. Use it for readiness."""

@@ -14,9 +14,11 @@ from psycopg.transaction import OutOfOrderTransactionNesting
 
 from concordat_sdk import sql as statements
 from concordat_sdk._internal.hooks import Hooks, raise_if
+from concordat_sdk._internal.inner.borrower import Borrower, new_block
+from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
+from concordat_sdk._internal.psycopg_lending import BORROWER, handle_of, watch_pool
 from concordat_sdk.branch import Branch
-from concordat_sdk.errors import WorkEnded
-from concordat_sdk.gate import ENDED, Gate, Proxy, is_in_transaction
+from concordat_sdk.gate import Gate, Proxy, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost
 
 Connection = psycopg.Connection[Any]
@@ -81,8 +83,25 @@ class PsycopgStore:
         """Yields a twin of the connection that stops working with the function, and so do its cursors."""
         raise_if(_HOOKS.problem(Connection=psycopg.Connection))  # a subclass may make the transactions
         gate = Gate(lambda: is_in_transaction(tx), lambda: tx.closed)
+        inner = _branch._state._inner
+
+        async def query(sql: str) -> Any:
+            return _run(tx, sql, ())
+
+        @contextmanager
+        def block(admits_guests: bool) -> Iterator[Connection]:
+            borrower = new_block(inner, admits_guests)
+            with Driven(borrower.transaction()):
+                yield handle_of(tx, borrower)
+
+        if _is_pool(pool := getattr(tx, "_pool", None)):
+            watch_pool(pool, lambda connection, sql: _run(connection, sql, ()))
         with gate.function(), closing(gate):
-            yield _handle(tx, gate)
+            if psycopg.Connection in type(tx).__mro__:  # a wrapper can pass `isinstance`
+                inner.lend(gate, block, query)
+                yield handle_of(tx, Borrower(inner, is_root=True))
+            else:
+                yield _WrapperHandle(tx, gate)  # type: ignore[misc]
 
     def open_decision_connection(self) -> _DecisionConnection:
         """Opens a connection with the settings of the pool."""
@@ -161,15 +180,6 @@ def _connect_with_session(connect: Connect, session: str) -> Iterator[Connection
         yield connection
 
 
-def _handle(connection: Connection, gate: Gate) -> Any:
-    connection_class: type = type(connection)
-    if psycopg.Connection not in connection_class.__mro__:  # a wrapper can pass `isinstance`
-        return _WrapperHandle(connection, gate)
-    handle: Any = object.__new__(_handle_class(connection_class))
-    handle.__dict__, handle.concordat_gate = connection.__dict__, gate
-    return handle
-
-
 class _WrapperHandle(Proxy):
     """Stands for a wrapper of a connection, such as that of a tracing tool. Its cursors do not pass the gate."""
 
@@ -181,31 +191,12 @@ class _WrapperHandle(Proxy):
         return value
 
 
-@functools.cache
-def _handle_class(base: type) -> type:
-    """A handle shares the attributes of its connection. Every statement of psycopg passes through `wait`."""
-
-    class Handle(base):  # type: ignore[misc]
-        __slots__ = ("concordat_gate",)
-        concordat_gate: Gate
-
-        def wait(self, *arguments: Any, **options: Any) -> Any:
-            with self.concordat_gate.statement():
-                return super().wait(*arguments, **options)
-
-        def close(self) -> None:
-            raise WorkEnded(ENDED)
-
-        def __del__(self) -> None:
-            """The connection stays open, so psycopg must not warn."""
-
-    return Handle
-
-
 def _run(connection: Connection, sql: str, values: Sequence[Value]) -> Any:
     """Uses neither the application's row factory nor a cursor class with other placeholders."""
     is_client_side = issubclass(connection.cursor_factory, psycopg.ClientCursor)
-    with (psycopg.ClientCursor if is_client_side else psycopg.Cursor)(connection, row_factory=tuple_row) as cursor:
+    created: Any = (psycopg.ClientCursor if is_client_side else psycopg.Cursor)(connection, row_factory=tuple_row)
+    borrower = getattr(connection, BORROWER, None)
+    with ObservedCursor(created, borrower) if borrower else created as cursor:
         # As bytes the SQL need not be a literal. Without values it may have several statements.
         cursor.execute(sql.encode(), tuple(values) or None, prepare=None if values else False)
         row = cursor.fetchone() if cursor.description else None

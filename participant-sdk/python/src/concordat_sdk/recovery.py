@@ -19,6 +19,7 @@ log = logging.getLogger("concordat")
 
 PAUSE = 1.0  # seconds between polls
 PAUSE_WHILE_STOPPING = 0.2
+_PART_SECONDS = 0.25  # the age at which a part asks for its decision, and the pause until it asks again
 JOIN_SECONDS = 1.0
 HOUR = 3600
 REPORT_AFTER_MS = 60_000
@@ -52,6 +53,30 @@ class Recovery:
         self._jobs = [self._runtime.scheduler.spawn(lambda: self._repeat(self.poll))]
         if self._serves:
             self._jobs.append(self._runtime.scheduler.spawn(self._run_beside_requests))
+        if self._serves and self._runtime.settings.name:
+            self._jobs.append(self._runtime.scheduler.spawn(self._fetch_decisions))
+
+    async def _fetch_decisions(self) -> None:
+        """Requests that wait for a part's rows can take all threads of the server, so no call would arrive."""
+        scheduler, branches = self._runtime.scheduler, self._runtime.branches
+        while not self._stopped.is_set():
+            await scheduler.wait(branches._has_parts, PAUSE)
+            if await scheduler.wait(self._stopped, _PART_SECONDS):
+                break
+            if parts := branches._parts_older_than(_PART_SECONDS):
+                await self._attempt("tasks", "the decisions of parts", self._end_parts(parts))
+                self._runtime.database.store.release_thread()
+
+    async def _end_parts(self, parts: list[tuple[str, int]]) -> None:
+        runtime, inquiry, waiting = self._runtime, self._inquiry(), set(parts)
+        for branch in await runtime.database.in_doubt(0):
+            if (key := (branch["xid"], branch["branch"])) not in waiting:
+                continue
+            waiting.remove(key)
+            if branch["age_ms"] < runtime.settings.grace * 1000:  # afterwards it is in doubt
+                await self._end(branch, inquiry, runtime.protocol.end_prepared, is_in_doubt=False)
+        for ended in await runtime.database.outcomes(list(waiting)) if waiting else ():
+            runtime.branches.settle(ended["xid"], ended["branch"], ended["outcome"])
 
     async def _run_beside_requests(self) -> None:
         if not forks.is_master():
@@ -61,6 +86,7 @@ class Recovery:
     async def stop(self) -> None:
         """Ends the loops, and closes the connections for decisions."""
         self._stopped.set()
+        self._runtime.branches._has_parts.set()
         self._runtime.connections.keeps_idle = False
         for job in self._jobs:
             await self._runtime.scheduler.join(job, JOIN_SECONDS)
@@ -164,7 +190,13 @@ class Recovery:
             if not self._stopped.is_set():
                 await self._attempt(kind, name, self._end(branch, inquiry, end))
 
-    async def _end(self, branch: dict[str, Any], inquiry: Inquiry, end: Callable[[Call], Awaitable[Reply]]) -> None:
+    async def _end(
+        self,
+        branch: dict[str, Any],
+        inquiry: Inquiry,
+        end: Callable[[Call], Awaitable[Reply]],
+        is_in_doubt: bool = True,
+    ) -> None:
         context = branch["context"] = branch["context"] or {}
         if context and not context.get("participant"):
             context["participant"] = next(iter(self._runtime.functions.names()), "")
@@ -174,7 +206,7 @@ class Recovery:
         if outcome is not None:
             context.pop("use", None)  # the outcome is that of the branch's own use
             reply = await end(Call(OPERATIONS[outcome], branch["xid"], branch["branch"], context))
-            if reply.status == 200 and source:
+            if reply.status == 200 and source and is_in_doubt:
                 self._runtime.metrics.record(metrics.RECOVERED, source)
         elif branch["age_ms"] > REPORT_AFTER_MS:
             raise TimeoutError(_TOO_LONG)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import threading
 
+from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, pause
 from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.database import Database
@@ -30,6 +31,7 @@ class Runtime:
         self.settings = settings
         self.functions = functions
         self.metrics = metrics
+        self._doubts = Doubts(settings.strict, metrics)
         self.scheduler: Scheduler = Tasks() if store.is_async else Threads()
         decisions = store if settings.decision_store is None else Adapter(settings.decision_store, store.is_async)
         self.connections = DecisionConnections(decisions, self.scheduler)
@@ -44,7 +46,9 @@ class Runtime:
     def database(self) -> Database:
         """It is chosen at its first use, because Django may load its settings after the service is made."""
         kind = Mysql if self._store.is_mysql() else Postgres
-        database: Database = vars(self).setdefault("database", kind(self._store, self.connections, self.settings))
+        created = kind(self._store, self.connections, self.settings)
+        created._doubts = self._doubts
+        database: Database = vars(self).setdefault("database", created)
         return database  # the same object for threads that race
 
     @functools.cached_property

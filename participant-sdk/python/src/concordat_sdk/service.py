@@ -15,6 +15,8 @@ from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics, secret, tracing
 from concordat_sdk._internal.identity import HEADER
+from concordat_sdk._internal.inner.blocks import inner_block, set_level
+from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.batches import Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
@@ -93,13 +95,18 @@ class Service(Generic[Tx]):
         return self._runtime
 
     @contextlib.asynccontextmanager
-    async def _local_transaction(self) -> AsyncIterator[Tx]:
+    async def _local_transaction(self, level: str | None) -> AsyncIterator[Tx]:
         if scope := current_scope():
             with scope.nested(self._store) as handle:
-                yield handle
+                async with inner_block(scope._work, self._store, handle, level) as tx:
+                    yield tx
         else:
             async with self._store.transaction() as tx:
+                await set_level(self._store, tx, level)
                 yield tx
+
+    async def _fence(self, tx: Tx, lock: str, token: int) -> None:
+        await self._active_runtime().database._fence(tx, lock, token, current_work())
 
     def on(self, name: str) -> Callable[[Decorated], Decorated]:
         """Decorates the work of a participant: `function(tx, payload)`.

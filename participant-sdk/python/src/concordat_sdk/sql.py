@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import logging
-import re
 from collections.abc import AsyncIterator, Sequence
 from importlib import resources
 from typing import Any
 
 from concordat_sdk._internal import numbers
+from concordat_sdk._internal.inner.postgres import PLAIN, Catalog, PostgresServer, literal
+from concordat_sdk._internal.inner.server import Server
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
 from concordat_sdk.database import INSTALL, Attempt, Database, SchemaInfo
 from concordat_sdk.errors import Unavailable, as_conflict, is_conflict, message, sqlstate
@@ -20,7 +23,7 @@ log = logging.getLogger("concordat")
 
 SCHEMA_VERSION = 2
 NOT_HERE = ("42704", "0A000", "55000")  # no such prepared transaction, another database's, another replica is ending it
-HARMLESS = re.compile(r"[A-Za-z0-9._-]*")
+HARMLESS = PLAIN
 UNDEFINED_FUNCTION = "42883"
 SWITCHED_OFF = "this service has switched prepared transactions off: use a saga or a reservation"
 CANNOT_JOIN = f"joined transactions need newer functions of Concordat: {INSTALL}"
@@ -50,17 +53,6 @@ def _select(info: SchemaInfo, name: str, values: Sequence[Value]) -> str:
     return f"SELECT {info.schema}.concordat_{name}({', '.join(['%s'] * len(values))})"
 
 
-def _literal(value: Value) -> str:
-    """A text never stands in the SQL as it is, unless it has only harmless characters."""
-    if value is None:
-        return "NULL"
-    if isinstance(value, int):
-        return str(value)
-    if HARMLESS.fullmatch(value):
-        return f"'{value}'"
-    return f"pg_catalog.convert_from(pg_catalog.decode('{value.encode().hex()}', 'hex'), 'UTF8')"
-
-
 def schema_sql() -> str:
     """Returns one SQL statement that installs or upgrades Concordat's tables and functions.
 
@@ -74,6 +66,8 @@ class PostgresAttempt(Attempt):
 
     _tx: Any
     _ending: str
+    _catalog: Catalog
+    _real: PostgresServer
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncIterator[Any]:
@@ -90,7 +84,7 @@ class PostgresAttempt(Attempt):
 
     async def leave(self, call: Call, result: str | None) -> None:
         """The call shares its message with the ending, so it can have no parameters."""
-        values = ", ".join(map(_literal, (call.xid, call.branch, call.undone_branch, result)))
+        values = ", ".join(map(literal, (call.xid, call.branch, call.undone_branch, result)))
         await self._store.query(f"{self._ending}; SELECT {self.info.schema}.concordat_leave({values})", (), self._tx)
 
     async def claim_reservation(self, call: Call) -> Any:
@@ -113,6 +107,30 @@ class PostgresAttempt(Attempt):
             if sqlstate(error) == UNDEFINED_FUNCTION:
                 raise Unavailable(CANNOT_JOIN) from None
             raise
+
+    def _server(self, opened: dict[str, Any] | None = None) -> Server:
+        self._real = PostgresServer(lambda sql: self._store.query(sql, (), self._tx), opened or {}, self._catalog)
+        return self._real
+
+    async def _open_part(self, xid: str, participant: str, access: str) -> Server | None:
+        try:
+            opened = json.loads(await self._call("open_part", xid, participant, access) or "null")
+        except Exception as error:
+            if sqlstate(error) == UNDEFINED_FUNCTION:
+                raise Unavailable(CANNOT_JOIN) from None
+            raise
+        if opened is None:
+            return None
+        self._ending = opened["closing"]
+        return self._server(opened)
+
+    async def _end_part(self, xid: str, inner: InnerTransactions, access: str, has_hooks: bool) -> bool:
+        # Without a step a notification would be lost. With one, PostgreSQL says that it cannot prepare it.
+        if await self.end_joined(xid, inner.has_notified and inner.work.is_strict):
+            return True
+        if has_hooks and access == "read":
+            await self._real.restart("read committed", commits=True, joining="rejoin_unlocked")
+        return has_hooks
 
     async def end_joined(self, xid: str, has_hooks: bool) -> bool:
         await self._end()
@@ -163,7 +181,13 @@ class Postgres(Database):
         return await self._connections.query(_select(await self.schema_info(), name, values), values)
 
     async def attempt(self) -> Attempt:
-        return PostgresAttempt(self.store, await self.schema_info())
+        attempt = PostgresAttempt(self.store, await self.schema_info())
+        attempt._catalog = self._catalog
+        return attempt
+
+    @functools.cached_property
+    def _catalog(self) -> Catalog:
+        return Catalog(lambda: self._decide("catalog"))
 
     async def enter(self, call: Call, release_when_begun: bool | None = None) -> Reply | None:
         values = _entry(call)

@@ -6,18 +6,21 @@ import contextlib
 import functools
 import operator
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 import sqlalchemy as sa
 from sqlalchemy.orm import Session, sessionmaker
 
+from concordat_sdk._internal import sqlalchemy_lending as lending
 from concordat_sdk._internal.hooks import raise_if
+from concordat_sdk._internal.inner.borrower import Borrower
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.sqlalchemy_hooks import hook_problem
 from concordat_sdk.branch import Branch
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.gate import Gate, is_closed, is_in_transaction
 from concordat_sdk.joining.scope import current_scope
-from concordat_sdk.joining.sqlalchemy_connections import lend_connections, pass_through
+from concordat_sdk.joining.sqlalchemy_connections import BorrowedConnection, lend_connections, pass_through
 from concordat_sdk.joining.sqlalchemy_sessions import SharedSessions, awaits_outcome, watch_sessions
 from concordat_sdk.mysql.gate import MysqlGate
 from concordat_sdk.mysql.sqlalchemy import DRIVERS, ConnectionLink, HeldConnection
@@ -41,8 +44,8 @@ def execute(connection: sa.Connection, sql: str, values: Sequence[Value]) -> Any
     is_asyncpg = connection.dialect.driver == "asyncpg"
     if values:
         result = connection.exec_driver_sql(numbered(sql) if is_asyncpg else sql, tuple(values))
-    elif is_asyncpg and (";" in sql or not sql.startswith("SELECT")):  # a prepared statement holds only one
-        adapted: Any = connection.connection.dbapi_connection
+    elif is_asyncpg and (";" in sql or not (sql.startswith("SELECT") or lending.is_lent(connection))):
+        adapted: Any = connection.connection.dbapi_connection  # a prepared statement holds only one
         return adapted.run_async(lambda driver: driver.execute(sql))
     else:
         result = connection.exec_driver_sql(sql, execution_options=AT_ONCE)
@@ -91,6 +94,20 @@ class SessionWork:
             branch.after_outcome(functools.partial(call, self.report), is_needed=is_needed)
             if scope:
                 scope.shared.close()
+
+    @contextlib.contextmanager
+    def _lending(self, gate: Gate, inner: InnerTransactions, block: Callable[[bool], Any]) -> Iterator[None]:
+        """Surrounds the work and the flush, whose statements it reports."""
+        connection = cast("sa.Connection", self.connection)
+        lending.watch_engines()
+        inner.lend(gate, block, lending.query_of(connection.engine, connection.connection))
+        inner.root.fails_by_rollback = True
+        self._borrower, self._drive = Borrower(inner, is_root=True), lending.drive_of(connection.engine)
+        with lending.reporting(connection, self._borrower):
+            yield
+
+    def _block_of_handle(self, branch: Branch) -> contextlib.AbstractContextManager[None]:
+        return lending.block_of_handle(self._session, self._borrower, self._drive, may_fail=not branch.is_joined)
 
     def before_commit(self, gate: Gate) -> None:
         """Runs the listeners for `before_commit`, and flushes. Afterwards the session takes no statements."""
@@ -224,8 +241,8 @@ class DecisionConnection:
 class SQLAlchemyStore:
     """Runs the work in a session of the engine. `sessions` makes the sessions, if `sessionmaker(engine)` does not.
 
-    Joined work raises WorkEnded if it sets an isolation level, or writes through a connection from before the
-    transaction. It does not detect a SELECT of a function that writes. Set the isolation level on the engine.
+    Joined work raises Doubt if it writes through a connection from before the transaction. On such a connection it
+    does not detect a SELECT of a function that writes.
 
     On MySQL a listener for `begin` or `after_begin` must not write or send SET TRANSACTION, because the package begins
     the transaction again. A failed flush ends the work, unless it is inside `begin_nested()`.
@@ -282,7 +299,19 @@ class SQLAlchemyStore:
             yield tx
             return
         gate = work.open_gate()
-        with work.following(gate, branch, operator.call), gate.function():
+        inner = branch._state._inner
+
+        @contextlib.contextmanager
+        def block(admits_guests: bool) -> Iterator[Session]:
+            if inner.has_handle:
+                with work._block_of_handle(branch):
+                    yield tx
+            else:
+                with self.transaction() as session:
+                    _begin_block(session, admits_guests)
+                    yield session
+
+        with work._lending(gate, inner, block), work.following(gate, branch, operator.call), gate.function():
             with contextlib.closing(gate):
                 yield tx
             work.before_commit(gate)
@@ -303,6 +332,16 @@ def hold_connection(session: Session) -> contextlib.AbstractContextManager[HeldC
     return work.held.holding()
 
 
+def _begin_block(session: Session, admits_guests: bool) -> None:
+    """The session of a block in joined work can call commit(), and keeps its objects, as that of a caller does."""
+    session.commit = session.flush  # type: ignore[method-assign]
+    session.expire_on_commit = False
+    if admits_guests and isinstance(connection := session.connection(), BorrowedConnection):
+        connection._borrower.admits_guests = True
+        if connection._borrower.tx:
+            connection._borrower.tx.admits_guests = True
+
+
 def _postgres_gate(connection: sa.Connection) -> Gate:
     driver = connection.connection.driver_connection
     return Gate(
@@ -312,6 +351,8 @@ def _postgres_gate(connection: sa.Connection) -> Gate:
 
 
 def _has_autocommit(connection: sa.Connection) -> bool:
+    if lending.is_lent(connection):
+        return connection.get_execution_options().get("isolation_level") == "AUTOCOMMIT"
     if get_autocommit := getattr(connection.connection.driver_connection, "get_autocommit", None):  # MySQL
         return bool(get_autocommit())
     return getattr(connection.connection.dbapi_connection, "autocommit", False) is True

@@ -15,6 +15,7 @@ from concordat_sdk.sqlalchemy import (
     TRANSACTION,
     Engine,
     SessionWork,
+    _begin_block,
     _has_autocommit,
     branch_connection,
     execute,
@@ -80,7 +81,19 @@ class AsyncSQLAlchemyStore:
             yield tx
             return
         gate = await greenlet_spawn(work.open_gate)
-        with work.following(gate, branch, greenlet_spawn), gate.function():
+        inner = branch._state._inner
+
+        @asynccontextmanager
+        async def block(admits_guests: bool) -> AsyncIterator[AsyncSession]:
+            if inner.has_handle:
+                async with _InGreenlet(work._block_of_handle(branch)):
+                    yield tx
+            else:
+                async with self.transaction() as session:
+                    await greenlet_spawn(_begin_block, session.sync_session, admits_guests)
+                    yield session
+
+        with work._lending(gate, inner, block), work.following(gate, branch, greenlet_spawn), gate.function():
             try:
                 yield tx
             finally:
@@ -99,10 +112,16 @@ class AsyncSQLAlchemyStore:
 
 
 class _InGreenlet:
-    """Makes the methods of a connection for decisions, or of a link, coroutines."""
+    """Makes the methods of a connection for decisions, a link or a context manager coroutines."""
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
+
+    async def __aenter__(self) -> None:
+        await greenlet_spawn(self._connection.__enter__)
+
+    async def __aexit__(self, *error: object) -> None:
+        await greenlet_spawn(self._connection.__exit__, *error)
 
     async def query(self, sql: str, values: Sequence[Value]) -> Any:
         return await greenlet_spawn(self._connection.query, sql, values)

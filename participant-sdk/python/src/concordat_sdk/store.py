@@ -24,6 +24,8 @@ discard_connection(tx)
 enable_joining()
     Is called once by a service with a name. A store has it if the application's ordinary queries become part of joined
     work without `local_transaction()`.
+bind_hook(hook)
+    Returns a function that runs `hook()` on another thread with what this thread's connection knows, such as a tenant.
 release_thread()
     Returns the connections that this thread holds to their pool.
 
@@ -40,7 +42,7 @@ hold_connection(tx)
 from __future__ import annotations
 
 import inspect
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, asynccontextmanager
 from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
@@ -177,6 +179,9 @@ class Adapter:
     def enable_joining(self) -> None:
         """Makes the application's ordinary queries part of joined work, if the store can."""
         self.optional("enable_joining")
+
+    def _bind_hook(self, hook: Callable[[], object]) -> Callable[[], object]:
+        return cast("Callable[[], object] | None", self.optional("bind_hook", hook)) or hook
 
     def release_thread(self) -> None:
         """Returns this thread's connections to their pool."""

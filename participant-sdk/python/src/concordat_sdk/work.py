@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import enum
 import json
 from typing import Any
@@ -15,6 +16,8 @@ from concordat_sdk.database import Attempt, Database
 from concordat_sdk.errors import Refused, TryLater, Unavailable, error_code, message
 from concordat_sdk.functions import Function
 from concordat_sdk.store import resolved
+
+_MAX_RESULT_BYTES = 16384
 
 
 class Stage(enum.Enum):
@@ -87,9 +90,12 @@ class Work:
             self.stage = Stage.TAKEN
             return
         self.stage, self._use = Stage.WORKING, attempt._use
-        with self.state.running():
-            async with self._database.store.guard(tx, self.state.branch) as self.state.handle:
-                await self._call_function()
+        database, work = self._database, self.state._work
+        inner = database._inner(attempt._server(), work, is_function=True) if database.store.has_guard else None
+        async with self.state._guarding(tx, inner):
+            await self._call_function()
+        if work.failure is not None:
+            raise work.failure
         await self.state.write_remaining(tx)
         self.stage = Stage.ENDING
         if self._prepares:
@@ -108,7 +114,7 @@ class Work:
                 raise
             raise RuntimeError("the function awaited a task that was cancelled") from error
         if result is not None and self.call.operation == "commit-one-phase" and not self.call.is_undo:
-            self.result = codec.encode(result)
+            self.result = _encode_result(result)
 
     async def _explain(self, error: Exception, tx: Any) -> Exception:
         """Unwraps the error of a task group. For a store without a guard, finds out whether the connection broke."""
@@ -145,3 +151,12 @@ class ReservationWork(Work):
 
     async def _leave(self, attempt: Attempt) -> None:
         await attempt.leave_reservation(self.call, self._payload)
+
+
+def _encode_result(result: object) -> str:
+    """The limit counts bytes of UTF-8. Escapes take more, but pass a connection with any character set."""
+    text = codec.encode(result)
+    if len(text) > _MAX_RESULT_BYTES:
+        with contextlib.suppress(UnicodeError):  # half of a surrogate pair needs its escape
+            return json.dumps(result, allow_nan=False, default=codec._plain, ensure_ascii=False).encode().decode()
+    return text

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import http.client
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
@@ -13,7 +12,7 @@ from concordat_sdk import web
 from concordat_sdk.client import Client
 from concordat_sdk.concurrency import run
 from concordat_sdk.joining.callee import Callee, HeldResponse, Request
-from concordat_sdk.joining.scope import outside
+from concordat_sdk.joining.scope import _PlainRequest
 from concordat_sdk.participants import Participants
 
 RESPONSE = "concordat.response"  # the key of the HeldResponse in the environ of a joined request
@@ -22,8 +21,9 @@ RESPONSE = "concordat.response"  # the key of the HeldResponse in the environ of
 class JoiningMiddleware:
     """Runs requests for the listed endpoints in their caller's transaction, and serves /v1/branches.
 
-    `joins` and `independent` have entries like "/debit" or "POST /orders/{id}". A service without a database passes a
-    Client. Raises ValueError or TypeError for bad settings.
+    `joins` and `independent` have entries like "/debit" or "POST /orders/{id}". `isolation` maps such entries to
+    levels: each of them joins as one transaction at its level. A service without a database passes a Client. Raises
+    ValueError or TypeError for bad settings.
     """
 
     def __init__(
@@ -33,10 +33,11 @@ class JoiningMiddleware:
         *,
         joins: Iterable[str] = (),
         independent: Iterable[str] = (),
+        isolation: Mapping[str, str] | None = None,
     ) -> None:
         self._app = app
         self._service = service
-        self._callee = Callee(service, joins, independent)
+        self._callee = Callee(service, joins, independent, isolation)
         if self._callee.member.is_async:
             raise TypeError("a WSGI application needs Participants or a Client, which block")
 
@@ -48,10 +49,10 @@ class JoiningMiddleware:
         )
         if path.startswith(web.ROUTES) and isinstance(self._service, Participants):
             return self._service.wsgi(environ, start_response)
-        endpoint = self._callee.find(method, path, self._route_of(environ))
         if "HTTP_CONCORDAT_TRANSACTION" not in environ:
-            with outside() if endpoint else contextlib.nullcontext():
+            with _PlainRequest(lambda: self._callee.find(method, path, self._route_of(environ))):
                 return self._app(environ, start_response)
+        endpoint = self._callee.find(method, path, self._route_of(environ))
         request = Request(method, endpoint, web.wsgi_headers(environ), environ)
         response = run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
         start_response(f"{response.status} {http.client.responses.get(response.status, 'Unknown')}", response.headers)

@@ -8,13 +8,15 @@ ROOT_URLCONF = "bank.views"
 
 INSTALLED_APPS = ["concordat_sdk.django", "bank"]
 MIDDLEWARE = [
+    "concordat_sdk.django.JoiningMiddleware",  # the first entry
     "django.middleware.common.CommonMiddleware",
-    "concordat_sdk.django.JoiningMiddleware",  # the last entry
+    "concordat_sdk.django.JoinedViewMiddleware",  # the last entry
 ]
 CONCORDAT = {
     "name": "bank",
     "coordinators": os.environ["CONCORDAT_COORDINATORS"].split(","),
     "url": os.environ.get("SERVICE_URL"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
+    "strict": True,
 }
 CONCORDAT_JOINS = ["POST /accounts/<account_id>/debit"]

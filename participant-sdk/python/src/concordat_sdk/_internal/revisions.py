@@ -9,7 +9,8 @@ import weakref
 from collections.abc import Awaitable, Callable, Sized
 
 LONGEST_AGE = 30  # seconds
-FIRST_REVISIONS = dict.fromkeys(("receive", "inbox_resume", "inbox_advance", "inbox_park"), 19)  # all others have 1
+# All other procedures begin with revision 1.
+FIRST_REVISIONS = dict.fromkeys(("receive", "inbox_resume", "inbox_advance", "inbox_park"), 19) | {"open_part": 20}
 LATER_REVISIONS = """SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'"""

@@ -14,6 +14,7 @@ HOOKS = Hooks(
     "SQLAlchemy 2.0 and 2.1",
     Connection=(
         "_begin_impl",
+        "_execution_options",
         "_commit_impl",
         "_rollback_impl",
         "_savepoint_impl",

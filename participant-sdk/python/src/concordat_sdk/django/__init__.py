@@ -4,7 +4,7 @@ Add "concordat_sdk.django" to INSTALLED_APPS.
 """
 
 from concordat_sdk.django.client import release_connection
-from concordat_sdk.django.middleware import BranchesMiddleware, JoiningMiddleware
+from concordat_sdk.django.middleware import BranchesMiddleware, JoinedViewMiddleware, JoiningMiddleware
 from concordat_sdk.django.service import get_service, global_transaction
 from concordat_sdk.django.store import DjangoStore
 from concordat_sdk.django.views import readiness_view, view
@@ -12,6 +12,7 @@ from concordat_sdk.django.views import readiness_view, view
 __all__ = [
     "BranchesMiddleware",
     "DjangoStore",
+    "JoinedViewMiddleware",
     "JoiningMiddleware",
     "get_service",
     "global_transaction",

@@ -44,11 +44,16 @@ def check_settings(**_: Any) -> list[Any]:
 
 
 def check_middleware(**_: Any) -> list[Any]:
-    """Warns if endpoints are listed, but the middleware is missing or runs before other middleware."""
-    has_endpoints = any(getattr(settings, name, None) for name in ("CONCORDAT_JOINS", "CONCORDAT_INDEPENDENT"))
-    if not has_endpoints or (settings.MIDDLEWARE and settings.MIDDLEWARE[-1].endswith(".JoiningMiddleware")):
+    """Warns if endpoints are listed, but the middleware is missing or cannot see whether the view runs."""
+    has_endpoints = any(getattr(settings, f"CONCORDAT_{name}", None) for name in ("JOINS", "INDEPENDENT", "ISOLATION"))
+    names = [entry.rpartition(".")[2] for entry in settings.MIDDLEWARE]
+    if not has_endpoints or (
+        "JoiningMiddleware" in names and names[-1] in ("JoiningMiddleware", "JoinedViewMiddleware")
+    ):
         return []
-    text = "endpoints that join need concordat_sdk.django.JoiningMiddleware as the last entry of MIDDLEWARE"
+    text = (
+        "endpoints that join need concordat_sdk.django.JoiningMiddleware in MIDDLEWARE, and JoinedViewMiddleware last"
+    )
     return [checks.Warning(text, id="concordat.W003")]
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import atexit
-import contextlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -20,9 +19,12 @@ from concordat_sdk.concurrency import run
 from concordat_sdk.django.service import get_service
 from concordat_sdk.django.views import view
 from concordat_sdk.joining.callee import Callee, HeldResponse, Request
-from concordat_sdk.joining.scope import TRANSACTION, outside
+from concordat_sdk.joining.part import DatabasePart
+from concordat_sdk.joining.scope import _PlainRequest
 from concordat_sdk.participants import Participants
 from concordat_sdk.wsgi import RESPONSE
+
+_HAS_VIEW_MIDDLEWARE = "concordat.view_middleware"  # a key of META
 
 
 class BranchesMiddleware:
@@ -53,9 +55,11 @@ class BranchesMiddleware:
 
 
 class JoiningMiddleware(BranchesMiddleware):
-    """Runs the views in CONCORDAT_JOINS and CONCORDAT_INDEPENDENT in their caller's transaction. List it last.
+    """Runs the views in CONCORDAT_JOINS and CONCORDAT_INDEPENDENT in their caller's transaction.
 
-    It also does all that BranchesMiddleware does. Raises ImproperlyConfigured for bad settings.
+    List it first, and JoinedViewMiddleware last. Or list only this one, last: then other middleware commits by itself.
+    CONCORDAT_ISOLATION maps endpoints to levels, and each of them joins as one transaction at its level. It also does
+    all that BranchesMiddleware does. Raises ImproperlyConfigured for bad settings.
 
     The transaction aborts if a view's outermost `atomic` rolls back without an exception, or if an error reaches the
     exception handler of Django REST framework. A response that `process_view` sends instead of the view's has no
@@ -65,14 +69,16 @@ class JoiningMiddleware(BranchesMiddleware):
     def __init__(self, get_response: Callable[..., HttpResponse], service: Participants[Any] | None = None) -> None:
         joins, independent = (getattr(settings, name, ()) for name in ("CONCORDAT_JOINS", "CONCORDAT_INDEPENDENT"))
         try:
-            self._callee = Callee(service or get_service(), joins, independent)
+            self._callee = Callee(
+                service or get_service(), joins, independent, getattr(settings, "CONCORDAT_ISOLATION", None)
+            )
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"a setting that begins with CONCORDAT is invalid: {error}") from error
         super().__init__(get_response, service)
 
     def process_view(self, request: HttpRequest, *_: Any) -> None:
         """Notes that the checks of the other middleware have let the request pass."""
-        if held := request.META.get(RESPONSE):
+        if _HAS_VIEW_MIDDLEWARE not in request.META and (held := request.META.get(RESPONSE)):
             held.has_failed = False
 
     def process_exception(self, request: HttpRequest, _error: Exception) -> None:
@@ -81,11 +87,13 @@ class JoiningMiddleware(BranchesMiddleware):
             held.has_failed = True
 
     def _serve(self, request: HttpRequest) -> HttpResponse:
-        match = _match(request)
-        endpoint = self._callee.find(request.method, request.path_info, match and f"/{match.route}")
-        if TRANSACTION in request.headers:
-            return self._join(request, Request(request.method, endpoint, web.wsgi_headers(request.META), request.META))
-        with outside() if endpoint else contextlib.nullcontext():
+        def find() -> Any:
+            match = _match(request)
+            return self._callee.find(request.method, request.path_info, match and f"/{match.route}")
+
+        if "HTTP_CONCORDAT_TRANSACTION" in request.META:
+            return self._join(request, Request(request.method, find(), web.wsgi_headers(request.META), request.META))
+        with _PlainRequest(find):
             return self._get_response(request)
 
     def _join(self, request: HttpRequest, joined: Request) -> HttpResponse:
@@ -98,6 +106,8 @@ class JoiningMiddleware(BranchesMiddleware):
 
         held = request.META[RESPONSE] = HeldResponse(has_failed=True)
         answer = run(self._callee.serve(joined, handle, held))
+        if isinstance(part := held._part, DatabasePart) and part._awaits_decision():
+            part._database.store.optional("_limit_waits", part._awaits_decision)
         if answer is held:
             response.headers = type(response.headers)(dict(held.headers))
             return response
@@ -105,6 +115,28 @@ class JoiningMiddleware(BranchesMiddleware):
         problem._has_been_logged = True
         problem._resource_closers += getattr(response, "_resource_closers", ())
         return problem
+
+
+class JoinedViewMiddleware:
+    """Tells a JoiningMiddleware that wraps other middleware whether the view has succeeded. List it last."""
+
+    def __init__(self, get_response: Callable[..., HttpResponse]) -> None:
+        self._get_response = get_response
+
+    def __call__(self, request: HttpRequest) -> HttpResponse:
+        """Serves a request."""
+        request.META[_HAS_VIEW_MIDDLEWARE] = True
+        return self._get_response(request)
+
+    def process_view(self, request: HttpRequest, *_: Any) -> None:
+        """Notes that the checks of the other middleware have let the request pass."""
+        if held := request.META.get(RESPONSE):
+            held.has_failed = False
+
+    def process_exception(self, request: HttpRequest, _error: Exception) -> None:
+        """Notes the error of a view, which other middleware may turn into a success."""
+        if held := request.META.get(RESPONSE):
+            held.has_failed = True
 
 
 def _match(request: HttpRequest) -> Any:

@@ -7,19 +7,17 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from concordat_sdk._internal import django_lending
 from concordat_sdk.errors import WorkEnded
 
-DISCARDED = (
-    "atomic() has rolled the work back, after set_rollback() or a caught database error: "
-    "to go on after an error, catch it outside a nested atomic()"
-)
+DISCARDED = django_lending.DISCARDED
 
 
 @contextmanager
 def forbid_silent_rollback(connection: Any) -> Iterator[None]:
     """Raises WorkEnded at the end if an outermost `atomic` of the work has rolled back, and no exception has left it.
 
-    Such a block, for example that of ATOMIC_REQUESTS, is only a savepoint in joined work. The other services would
+    Such a block is only a savepoint in a caller's transaction. The other services would
     commit without its writes. Django has no signal for a rollback, so this watches the statements around the block.
     """
     depth = len(connection.atomic_blocks)

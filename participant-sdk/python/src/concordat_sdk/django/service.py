@@ -30,14 +30,14 @@ def get_service() -> Participants[Any]:
 
 
 def global_transaction(
-    *, timeout: float | None = None, metadata: Mapping[str, str] | None = None
+    *, timeout: float | None = None, metadata: Mapping[str, str] | None = None, isolation: str | None = None
 ) -> TransactionBlock[Any]:
     """Returns a block or a decorator like `atomic`, which the called endpoints join. See `Participants.transaction`.
 
     It cannot begin inside `atomic`, so under ATOMIC_REQUESTS the view needs `non_atomic_requests`. Celery tasks and
     management commands can use it while the project's web server runs, because any replica can vote.
     """
-    return TransactionBlock(lambda: get_service()._member, timeout, metadata)
+    return TransactionBlock(lambda: get_service()._member, timeout, metadata, isolation)
 
 
 @functools.cache

@@ -10,7 +10,10 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.django_bystanders import OwnRows, watch_connections
 from concordat_sdk._internal.django_hooks import hook_problem
+from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
+from concordat_sdk._internal.inner.proxies import first_value
 from concordat_sdk.branch import Branch
 from concordat_sdk.django.rollbacks import forbid_silent_rollback
 from concordat_sdk.errors import MYSQL_DRIVERS, WorkEnded
@@ -25,9 +28,9 @@ DEFAULT_POOL_SIZE = 4  # of psycopg_pool
 class DjangoStore:
     """Runs the work in `atomic` on the database `using`. Models use the same connection, which the function gets.
 
-    Only queries of the function's own thread and database belong to the branch. `atomic(durable=True)` fails there. To
-    go on after an IntegrityError, catch it outside a nested block. `on_commit` callbacks, such as Celery's
-    `delay_on_commit`, run on a thread of the package after the whole transaction has committed.
+    Only queries of the function's own thread and database belong to the branch. `atomic(durable=True)` fails in a
+    function. To go on after an IntegrityError, catch it outside a nested block. `on_commit` callbacks, such as
+    Celery's `delay_on_commit`, run on a thread of the package after the whole transaction has committed.
 
     On PostgreSQL the work waits 5 s for a lock, unless OPTIONS has for example `"options": "-c lock_timeout=3s"`.
     """
@@ -75,11 +78,24 @@ class DjangoStore:
     def guard_work(self, _tx: Any, branch: Branch) -> Iterator[Any]:
         """Yields a proxy of the connection that ends with the function. `on_commit` waits for the outcome."""
         connection = connections[self._using]
-        gate = _gate_of(connection)
+        gate, inner, driver = _gate_of(connection), branch._state._inner, connection.connection
+
+        async def query(sql: str) -> Any:
+            with connection.wrap_database_errors:
+                return first_value(driver, sql)
+
+        @contextmanager
+        def block(_admits_guests: bool) -> Iterator[Any]:
+            with transaction.atomic(using=self._using):
+                yield _Handle(connection, gate)
+
+        watch_connections()
+        inner.lend(gate, block, query)
         with (
-            forbid_silent_rollback(connection) if branch.is_joined else nullcontext(),
+            forbid_silent_rollback(connection) if branch.is_joined and inner.has_handle else nullcontext(),
             gate.function(),
             connection.execute_wrapper(functools.partial(_through_gate, gate)),
+            Lending(connection, inner, branch).running(),
             closing(gate),
         ):
             yield _Handle(connection, gate)
@@ -89,6 +105,13 @@ class DjangoStore:
             callbacks, connection.run_on_commit = connection.run_on_commit, []
             for _savepoints, callback, *_ in callbacks:
                 branch.after_commit(callback)
+
+    def bind_hook(self, hook: Callable[[], object]) -> Callable[[], object]:
+        """Returns a function that runs the hook in the present tenant of django-tenants."""
+        return with_tenant(lambda: connections[self._using], hook)
+
+    def _limit_waits(self, is_prepared: Callable[[], bool]) -> None:
+        OwnRows(is_prepared).install(connections[self._using])
 
     def open_decision_connection(self) -> _DecisionConnection | DriverLink:
         """Opens a connection with the settings of the database, without its pool."""
@@ -127,13 +150,14 @@ class DjangoStore:
         return sizes.get("max_size") or sizes.get("min_size", DEFAULT_POOL_SIZE) if pool else None
 
     def has_outer_transaction(self) -> bool:
-        """Tells whether this thread is inside `atomic`."""
-        return bool(connections[self._using].in_atomic_block)
+        """Tells whether this thread is inside `atomic`, or does joined work."""
+        connection = connections[self._using]
+        return bool(connection.in_atomic_block) or hasattr(connection, LENT)
 
     def release_thread(self) -> None:
         """Closes this thread's old connections, as Django does after a request."""
         for connection in connections.all(initialized_only=True):
-            if not self._hook_problem and not connection.in_atomic_block:
+            if not (self._hook_problem or connection.in_atomic_block or hasattr(connection, LENT)):
                 connection.close_if_unusable_or_obsolete()
 
     @functools.cached_property
@@ -144,7 +168,7 @@ class DjangoStore:
         if problem := self.configuration_problem():
             raise ImproperlyConfigured(problem)
         connection = connections[self._using]
-        if connection.errors_occurred and not connection.in_atomic_block:
+        if connection.errors_occurred and not self.has_outer_transaction():
             connection.close_if_unusable_or_obsolete()
         return connection
 

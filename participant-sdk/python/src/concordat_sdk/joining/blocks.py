@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Generic, ParamSpec, TypeVar
 
+from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk.concurrency import Blocking, run
 from concordat_sdk.joining.member import Member
 
@@ -18,9 +19,15 @@ T = TypeVar("T")
 
 
 class _Block(Generic[T]):
-    def __init__(self, member: Callable[[], Member], timeout: float | None, metadata: Mapping[str, str] | None) -> None:
+    def __init__(
+        self,
+        member: Callable[[], Member],
+        timeout: float | None,
+        metadata: Mapping[str, str] | None,
+        isolation: str | None = None,
+    ) -> None:
         self._member = member
-        self._options = timeout, metadata
+        self._options = timeout, metadata, checked_level(isolation)
         self._entered: AbstractAsyncContextManager[T] | None = None
 
     def _new(self, function: str) -> AbstractAsyncContextManager[T]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -10,10 +11,12 @@ from http import HTTPStatus
 from typing import Any, Protocol
 
 from concordat_sdk import tracing
+from concordat_sdk._internal.inner.statements import checked_level
+from concordat_sdk.errors import Doubt
 from concordat_sdk.exchange import is_xid
 from concordat_sdk.joining.endpoints import Endpoint, endpoints_of
 from concordat_sdk.joining.member import NO_NAME, Member
-from concordat_sdk.joining.part import Entry
+from concordat_sdk.joining.part import Entry, Part
 from concordat_sdk.joining.scope import (
     CALLERS,
     READS,
@@ -53,6 +56,7 @@ class HeldResponse:
     body: bytearray = field(default_factory=bytearray)
     has_failed: bool = False
     is_too_large: bool = False
+    _part: Part | None = field(default=None, init=False, repr=False, compare=False)
 
     def write(self, chunk: bytes) -> None:
         """Adds to the body. Raises PartFailed beyond the limit, which ends an endless stream."""
@@ -84,33 +88,51 @@ Handler = Callable[[HeldResponse], Awaitable[None]]
 class Callee:
     """The endpoints of a service that join. Any thread may call it. Raises ValueError or TypeError for bad settings."""
 
-    def __init__(self, service: Joins, joins: Iterable[str], independent: Iterable[str]) -> None:
+    def __init__(
+        self,
+        service: Joins,
+        joins: Iterable[str],
+        independent: Iterable[str],
+        isolation: Mapping[str, str] | None = None,
+    ) -> None:
         self.member = service._member
         if self.member.runtime and self.member.name is None:
             raise ValueError(NO_NAME)
         self._endpoints = endpoints_of(joins, independent)
+        self._levels = [(Endpoint(one, False), checked_level(level)) for one, level in (isolation or {}).items()]
         self._warnings: set[str] = set()
 
     def find(self, method: str, path: str, route: str | None = None) -> Endpoint | None:
         """Returns the listed endpoint of a request."""
-        return next((one for one in self._endpoints if one.matches(method, path, route)), None)
+        found = next((one for one in self._endpoints if one.matches(method, path, route)), None)
+        for declared, level in self._levels:
+            if declared.matches(method, path, route):
+                found = copy.copy(found or declared)
+                found._isolation = level
+                break
+        return found
 
     async def serve(self, request: Request, handler: Handler, response: HeldResponse) -> HeldResponse:
         """Lets the handler fill the response. Returns it, or a problem document. Errors of the handler pass."""
+        part: Part | None = None
         try:
             entry = _entry_of(request)
             self._check_server(request.environ)
-            part = self.member.part(entry)
+            part = response._part = self.member.part(entry)
             with tracing.span(f"join {entry.endpoint}", {"concordat.xid": entry.xid}, request.headers):
                 async with part.running():
-                    await _handle(handler, response, part.always_takes_step)
-        except _HandlerFailed:
-            return response
+                    await _handle(handler, response, part, request.method in READS)
         except CannotPrepare as failure:
             self._warn_once(str(failure))
             return _document(failure)
         except PartFailed as failure:
             return problem(failure)
+        except Exception as error:
+            if part and isinstance(doubt := part.scope._work.failure, Doubt):
+                return problem(PartFailed("part-failed", str(doubt)))
+            if isinstance(error, _HandlerFailed):
+                return response
+            raise
         self._check_handle(request, part.scope)
         # A redirect without work leads to a login page or the like, so the caller must not take it for a success.
         if part.scope.receipts or response.status not in REDIRECTS:
@@ -153,13 +175,16 @@ def _document(failure: PartFailed) -> HeldResponse:
     )
 
 
-async def _handle(handler: Handler, response: HeldResponse, redirect_fails: bool) -> None:
+async def _handle(handler: Handler, response: HeldResponse, part: Part, is_read: bool) -> None:
     try:
         await handler(response)
     finally:
         response.write(b"")  # the framework may have wrapped or swallowed the error for the size
     response.set_header(STEPS, None)
-    if response.has_failed or response.status >= 400 or (redirect_fails and response.status in REDIRECTS):
+    if is_read and response.status == 404 and await part._has_no_effect():  # to find nothing is an answer
+        response.set_header(STEPS, "-")
+        response.set_header("Cache-Control", "no-store")
+    if response.has_failed or response.status >= 400 or (part.always_takes_step and response.status in REDIRECTS):
         raise _HandlerFailed
 
 
@@ -172,4 +197,4 @@ def _entry_of(request: Request) -> Entry:
     names = (one.strip() for one in request.headers.get(CALLERS.lower(), "").split(","))
     callers = list(filter(SERVICE_NAME.fullmatch, names))[:MAX_CALLERS]
     access = "independent" if endpoint.is_independent else "read" if request.method in READS else "write"
-    return Entry(xid, f"{request.method} {endpoint.route}", access, callers, request.headers)
+    return Entry(xid, f"{request.method} {endpoint.route}", access, callers, request.headers, endpoint._isolation)

@@ -19,6 +19,7 @@ class Endpoint:
             raise ValueError(f"{text!r} is no endpoint: write it like '/debit' or 'POST /orders/{{id}}'")
         self.route = found[2]
         self.is_independent = is_independent
+        self._isolation: str | None = None  # that is declared for a request
         self._method = found[1]
         self._pattern = re.compile("".join(map(_pattern_of, PARAMETER.split(self.route))))
 

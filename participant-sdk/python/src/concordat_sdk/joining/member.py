@@ -7,12 +7,15 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any
 
 from concordat_sdk import errors, tracing
+from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.inner.blocks import inner_block
+from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import uninterrupted
 from concordat_sdk.exchange import Exchange
 from concordat_sdk.group_list import Group, new_joined_xid
 from concordat_sdk.interactive import COMPLETION_SECONDS, Interactive
 from concordat_sdk.joining.part import DatabasePart, Entry, Part
-from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, current_scope, outside
+from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope
 from concordat_sdk.results import Aborted, NotBegun, OutcomeUnknown, read_status, result_of
 from concordat_sdk.runtime import Runtime
 
@@ -42,11 +45,14 @@ class Member:
         self.exchange = exchange  # returns the group of an xid. A rehearsal replaces it
         self._groups = groups
         self.runtime = runtime
+        self._doubts = Doubts()  # of a client
 
     def part(self, entry: Entry) -> Part:
         """Returns a new part. Raises PartFailed if the setup does not allow one."""
         if self.runtime is None:
-            return Part(entry, self.name)
+            part = Part(entry, self.name)
+            part.scope._work = WorkState(self._doubts)
+            return part
         runtime = self.runtime()
         if self.name is None:
             raise PartFailed("unavailable", NO_NAME)
@@ -56,20 +62,22 @@ class Member:
 
     @contextlib.asynccontextmanager
     async def transaction(
-        self, function: str, timeout: float | None, metadata: Mapping[str, str] | None
+        self, function: str, timeout: float | None, metadata: Mapping[str, str] | None, isolation: str | None = None
     ) -> AsyncIterator[Any]:
         """Runs the block as the caller of a new transaction, or as a share of the running part."""
         if (scope := current_scope()) and scope.is_open:
-            with scope.nested(self.runtime().database.store if self.runtime else None) as handle:
+            async with self._nested(scope, isolation) as handle:
                 yield handle
             return
         xid = new_joined_xid(self._groups)
         try:
-            part, transaction = self.part(Entry(xid, function)), self._interactive(xid)
+            part, transaction = (
+                self.part(Entry(xid, function, isolation=isolation, is_caller=True)),
+                self._interactive(xid),
+            )
         except PartFailed as failure:
             raise NotBegun(xid, str(failure)) from None
-        # The context may still have a part that has ended, whose connection the new one must not borrow.
-        with outside(), tracing.span(f"transaction {function}", {"concordat.xid": xid}):
+        with _opening(xid), tracing.span(f"transaction {function}", {"concordat.xid": xid}):
             opened = await transaction.open(timeout, metadata, joined=True)
             if opened.status != 201:
                 raise NotBegun(xid, opened.detail)
@@ -80,6 +88,16 @@ class Member:
                 await self._abort(transaction, part, error)
                 raise
             await _commit(transaction, part)
+
+    @contextlib.asynccontextmanager
+    async def _nested(self, scope: Scope, level: str | None) -> AsyncIterator[Any]:
+        store, inner = self.runtime().database.store if self.runtime else None, scope._work.inner
+        with scope.nested(store) as handle:
+            if store is None or (inner and inner.has_handle and not level):
+                yield handle
+                return
+            async with inner_block(scope._work, store, handle, level, admits_guests=True) as tx:
+                yield tx
 
     async def _abort(self, transaction: Interactive, part: Part, error: BaseException) -> None:
         """Raises Aborted unless the error is the work's own. Its message is not sent, for it may have private data."""

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from concordat_sdk import codec, errors, metrics, tracing
+from concordat_sdk._internal.inner.server import AlreadyJoined
+from concordat_sdk._internal.inner.statements import OPAQUE
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk.branch import BranchState
-from concordat_sdk.calls import Call
+from concordat_sdk.calls import Call, member, read_call
 from concordat_sdk.database import Attempt
 from concordat_sdk.interactive import Interactive
 from concordat_sdk.joining.scope import CannotPrepare, PartFailed, Scope
@@ -22,6 +26,10 @@ HOOK_SECONDS = 3  # that a caller waits for its hooks
 MAX_ENDPOINT_BYTES = 200
 ALREADY_JOINED = "already takes part in this transaction: make one call that writes, after all reads"
 NO_VOTE = "a vote needs a free thread of the server, and /v1/branches at the service's url"
+_UNSEEN_WRITE = (
+    "an independent request of this transaction has written here, and this request cannot see its rows: "
+    "return what the caller needs from that request"
+)
 
 
 @dataclass(frozen=True)
@@ -33,6 +41,8 @@ class Entry:
     access: str = "write"
     callers: Sequence[str] = ()
     headers: Mapping[str, str] = field(default_factory=dict)
+    isolation: str | None = None
+    is_caller: bool = False
 
 
 class Part:
@@ -53,6 +63,10 @@ class Part:
     async def follow_outcome(self) -> None:
         """Lets the hooks of a caller run before it goes on."""
 
+    async def _has_no_effect(self) -> bool:
+        """Tells whether the work could end now without a receipt. The part must roll back afterwards."""
+        return self.scope._work.has_only_rolled_back and not (self.scope.receipts or self.scope._under_way)
+
 
 class DatabasePart(Part):
     """A part whose work runs in a local transaction, which becomes a prepared branch if it has written."""
@@ -61,7 +75,6 @@ class DatabasePart(Part):
 
     def __init__(self, entry: Entry, name: str, runtime: Runtime, transaction: Interactive) -> None:
         super().__init__(entry, name)
-        self.always_takes_step = entry.access != "read" and not runtime.database.sees_writes
         self._entry = entry
         self._name = name
         self._runtime = runtime
@@ -69,6 +82,9 @@ class DatabasePart(Part):
         self._transaction = transaction
         call = Call("prepare", entry.xid, -1, {"participant": name}, headers=entry.headers)
         self._state = BranchState(call, runtime.database)
+        self.scope._work = self._state._work
+        self._inner: InnerTransactions | None = None
+        self._carried: dict[str, str] | None = None  # the PREPARE that came with the step
         self._receipt = uuid.uuid4().hex
         self._has_begun = False
         self._is_prepared = False
@@ -156,38 +172,103 @@ class DatabasePart(Part):
     @contextlib.asynccontextmanager
     async def _work(self, tx: Any) -> AsyncIterator[Any]:
         store, state, scope = self._database.store, self._state, self.scope
-        if not await self._attempt.join(scope.xid, self._name, self._entry.access):
-            raise PartFailed("already-joined", f"{self._name} {ALREADY_JOINED}")
-        self._has_begun = True
-        with scope.running(), state.running():
-            async with store.guard(tx, state.branch) as state.handle:
-                scope.owner, scope.handle, scope.is_handle_used = store, state.handle, store.is_ambient
-                yield state.handle
+        await self._join()
+        with scope.running():
+            async with state._guarding(tx, self._inner) as handle:
+                scope.owner, scope.handle, scope.is_handle_used = store, handle, store.is_ambient
+                if state._work.inner is None:
+                    await self._work_unseen()
+                yield handle
+        if isinstance(state._work.failure, AlreadyJoined):
+            raise state._work.failure
         scope.require_success()
+        if state.unwritten and state._work.inner:
+            await state._work.inner.hold_for_writes()
         await state.write_remaining(tx)
-        if await self._attempt.end_joined(scope.xid, state.needs_outcome):
+        if await self._needs_step():
             await self._prepare()
 
+    async def _join(self) -> None:
+        entry, work = self._entry, self._state._work
+        if not (self._database.store.has_guard or entry.isolation):
+            self._has_begun = await self._attempt.join(entry.xid, self._name, entry.access)
+        elif server := await self._attempt._open_part(entry.xid, self._name, entry.access):
+            self._has_begun, self._inner = True, self._database._inner(server, work)
+            self._inner.has_handle = entry.is_caller
+            if server.misses_write:
+                work.doubt("unseen-write", _UNSEEN_WRITE, place=entry.endpoint)
+            if entry.is_caller or entry.isolation:
+                await self._inner.make_whole(entry.isolation)
+        if not self._has_begun:
+            raise AlreadyJoined
+
+    async def _work_unseen(self) -> None:
+        """Precedes the work of a store that reports no statements."""
+        self.always_takes_step = self._entry.access != "read" and not self._database.sees_writes
+        if self._inner and not self._database.sees_writes:
+            self._inner.has_written = self.always_takes_step
+            await self._inner.server.observe(self._inner.root, OPAQUE, self._state._work, is_asked=True)
+
+    async def _needs_step(self) -> bool:
+        entry, has_hooks = self._entry, self._state.needs_outcome
+        if self._inner is None:
+            return await self._attempt.end_joined(entry.xid, has_hooks)
+        return await self._attempt._end_part(entry.xid, self._inner, entry.access, has_hooks)
+
+    async def _has_no_effect(self) -> bool:
+        if not await super()._has_no_effect() or self._state.needs_outcome or self._state.unwritten:
+            return False
+        with contextlib.suppress(Exception):  # the handler's own response goes out
+            if inner := self._state._work.inner:
+                await inner.close()
+            return self._state._work.has_only_rolled_back and not await self._needs_step()
+        return False
+
     async def _prepare(self) -> None:
-        branch = self._state.branch.branch = (await self._send_step(waits=False))["branch"]
+        step = await self._send_step(waits=False, prefer="carry-vote")
+        branch = self._state.branch.branch = step["branch"]
+        self._carried = step.get("prepare")
         if not await self._attempt.claim_joined(self._entry.xid, branch):
             raise PartFailed("transaction-closed", "the transaction is aborted")
         await self._attempt.prepare()
         self._is_prepared = True
         self._runtime.branches.keep(self._state)
+        if self._transaction._exchange is self._runtime.exchange(self._entry.xid):  # no coordinator knows a rehearsal
+            self._runtime.branches._await_decision(self._entry.xid, branch)
+
+    def _awaits_decision(self) -> bool:
+        return self._runtime.branches.is_kept(self._entry.xid, self._state.branch.branch)
+
+    async def _carry_vote(self) -> str | None:
+        """Serves the PREPARE that came with the step. Returns the preference that reports a yes."""
+        if not self._carried:
+            return None
+        identity, path = self._database._identity, f"/{self._entry.xid}/{self._state.branch.branch}/prepare"
+        try:
+            call, database = read_call("POST", path, {}, self._carried["body"].encode()), self._carried["database"]
+            if not isinstance(call, Call) or not call.is_vote:
+                return None
+            if not identity.accepts(database) and await identity.rejection(database):
+                return None
+            return (
+                self._carried["prefer"] if member(await self._runtime.protocol.answer(call), "vote") == "yes" else None
+            )
+        except Exception as error:  # noqa: BLE001 - the leader then asks for the vote
+            logging.getLogger("concordat").info("%s carries no vote: %s", self._entry.xid, errors.describe(error))
+            return None
 
     async def _wait_for_vote(self) -> None:
-        step = await self._send_step(waits=True)
+        step = await self._send_step(waits=True, prefer=await self._carry_vote())
         if step["phase"] != "prepared":
             why = step.get("last_error") or NO_VOTE
             raise PartFailed("transaction-closed", f"the step of {self._name} is {step['phase']}: {why}")
         self.scope.receipts.append(self._receipt)
 
-    async def _send_step(self, waits: bool) -> dict[str, Any]:
+    async def _send_step(self, waits: bool, prefer: str | None) -> dict[str, Any]:
         endpoint = self._entry.endpoint.encode(errors="replace")[:MAX_ENDPOINT_BYTES].decode(errors="ignore")
         joined = {"callers": self._entry.callers, "endpoint": endpoint}
         step = codec.encode({"name": self._receipt, "participant": self._name, "joined": joined})
-        response = await self._transaction.step(step, waits, tracing.trace_headers(self._entry.headers))
+        response = await self._transaction.step(step, waits, tracing.trace_headers(self._entry.headers), prefer)
         if response.is_success:
             return response.body
         if response.status in (404, 409) and response.code != "participant-paused":
@@ -197,6 +278,10 @@ class DatabasePart(Part):
     def _explain(self, error: Exception) -> PartFailed:
         if isinstance(error, PartFailed):
             return error
+        if isinstance(error, AlreadyJoined):
+            return PartFailed("already-joined", f"{self._name} {ALREADY_JOINED}")
+        if isinstance(error, errors.Doubt):
+            return PartFailed("part-failed", str(error))
         has_no_session = not self._has_begun or self._attempt.is_broken
         is_unavailable = has_no_session or errors.is_unavailable(error) or self._database.store.is_lost(error)
         failure = PartFailed("unavailable" if is_unavailable else "part-failed", errors.describe(error))

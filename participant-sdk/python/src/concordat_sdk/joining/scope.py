@@ -10,7 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequenc
 from typing import Any, Literal
 
 from concordat_sdk import tracing
-from concordat_sdk.errors import NoTransaction, describe
+from concordat_sdk._internal import work_state
+from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.work_state import WorkState
+from concordat_sdk.errors import Doubt, NoTransaction, describe
 
 TRANSACTION = "Concordat-Transaction"
 CALLERS = "Concordat-Callers"
@@ -19,7 +22,9 @@ READS = ("GET", "HEAD")
 RECEIPT = re.compile(r"[a-z0-9-]{1,32}")
 SERVICE_NAME = re.compile(r"[a-z0-9-]{1,63}")
 
-_current: contextvars.ContextVar[Scope | Literal["outside"] | None]
+_NO_RECEIPT = "{}: let its endpoint join, or put a call that may fail into concordat_sdk.outside()"
+
+_current: contextvars.ContextVar[Scope | _PlainRequest | Literal["outside"] | None]
 _current = contextvars.ContextVar("concordat_scope", default=None)
 
 
@@ -56,28 +61,36 @@ class Scope:
         self._headers = headers
         self._lock = threading.Lock()
         self._under_way: list[str] = []
-        self._failure: str | None = None
+        self._reads_under_way: list[str] = []
+        self._work = WorkState(Doubts())  # a part replaces it
 
     def fail(self, reason: str) -> None:
         """Makes the part fail at its end. The first reason counts."""
-        self._failure = self._failure or reason
+        self._work.fail(PartFailed("part-failed", reason))
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         """Makes this the current scope. Afterwards it takes no more calls."""
         try:
-            with _using(self):
+            with _using(self, self._work):
+                self._work.is_open = True
                 yield
         finally:
             with self._lock:
-                self.is_open = False
+                self.is_open = self._work.is_open = False
                 if self._under_way:
                     self.fail(f"{self._under_way[0]} is still under way: wait for each call before the work ends")
+                for call in self._reads_under_way:
+                    self._work.note_doubt("no-receipt", _NO_RECEIPT.format(f"{call} is still under way"))
 
     def require_success(self) -> None:
         """Raises PartFailed if anything has failed."""
-        if self._failure:
-            raise PartFailed("part-failed", self._failure)
+        failure = self._work.failure
+        if isinstance(failure, PartFailed):
+            raise failure
+        if failure is not None:
+            reason = str(failure) if isinstance(failure, Doubt) else describe(failure)
+            raise PartFailed("part-failed", reason) from failure
 
     @contextlib.contextmanager
     def nested(self, owner: object) -> Iterator[Any]:
@@ -90,27 +103,31 @@ class Scope:
             self.is_handle_used = True
             yield self.xid if owner is None else self.handle
         except BaseException as error:
-            self.fail(f"an inner block has failed: {describe(error)}")
+            self._work.fail(
+                PartFailed("part-failed", f"an inner block has failed: {describe(error)}"), is_rollback=True
+            )
             raise
 
     def begin_call(self, call: str, needs_receipt: bool) -> bool:
         """Returns whether the part takes the call. If so, call `end_call` afterwards."""
         with self._lock:
-            if self.is_open and needs_receipt:
-                self._under_way.append(call)
+            if self.is_open:
+                (self._under_way if needs_receipt else self._reads_under_way).append(call)
             return self.is_open
 
     def end_call(self, call: str, needs_receipt: bool, status: int, steps: str) -> None:
         """Records the response to a call. The status 0 means that there is none."""
         receipts = [one.strip() for one in steps.split(",")]
         with self._lock:
-            if needs_receipt:
-                self._under_way.remove(call)
+            (self._under_way if needs_receipt else self._reads_under_way).remove(call)
             if self.is_open and all(map(RECEIPT.fullmatch, receipts)):
                 self.receipts += [one for one in dict.fromkeys(receipts) if one not in ("-", *self.receipts)]
             elif needs_receipt:
                 hint = ": check that the endpoint joins transactions" if status < 400 else ""
                 self.fail(f"{call} answered {status} without a receipt{hint}" if status else f"{call} got no answer")
+            elif self.is_open:
+                lack = f"{call} answered {status} without a receipt" if status else f"{call} got no answer"
+                self._work.note_doubt("no-receipt", _NO_RECEIPT.format(lack))
 
     def add_headers(self, headers: MutableMapping[str, Any]) -> None:
         """Adds the transaction and the trace context to the headers of an outgoing call."""
@@ -119,6 +136,37 @@ class Scope:
             headers[CALLERS] = ",".join(self._chain)
         if "traceparent" not in headers:
             headers.update(tracing.trace_headers(self._headers))
+
+
+class _PlainRequest:
+    """The context of a request without a transaction, whose calls pass unchanged."""
+
+    def __init__(self, is_listed: Callable[[], object]) -> None:
+        self.transactions: set[str] = set()  # that were opened in it, and still run
+        self._is_listed = is_listed
+
+    def __enter__(self) -> None:
+        self._token = _current.set(self)
+
+    def __exit__(self, *_: object) -> None:
+        _current.reset(self._token)
+
+    def calls_freely(self, is_strict: bool) -> bool:
+        """A call beside such a transaction has probably lost its context. Listed endpoints have always sent it."""
+        return not self.transactions or (not is_strict and bool(self._is_listed()))
+
+
+@contextlib.contextmanager
+def _opening(xid: str) -> Iterator[None]:
+    """Surrounds a caller's transaction."""
+    request = _current.get()
+    running = request.transactions if isinstance(request, _PlainRequest) else set()
+    running.add(xid)
+    try:
+        with outside():  # the context may still have a part that has ended, whose connection is not for the new one
+            yield
+    finally:
+        running.discard(xid)
 
 
 def current_scope() -> Scope | None:
@@ -134,18 +182,19 @@ def current_xid() -> str | None:
 
 
 def outside() -> contextlib.AbstractContextManager[None]:
-    """Returns a block whose HTTP calls and new SQLAlchemy sessions belong to no transaction. It may contain `await`."""
+    """Returns a block whose HTTP calls and other connections belong to no transaction. It may contain `await`."""
     return _using("outside")
 
 
 @contextlib.contextmanager
 def outgoing_call(
-    method: str, path: str, headers: MutableMapping[str, Any], *, is_diverted: bool = False
+    method: str, path: str, headers: MutableMapping[str, Any], *, is_diverted: bool = False, strict: bool = False
 ) -> Iterator[Callable[[int, Mapping[str, str]], None]]:
     """Surrounds one request of an HTTP client, and adds to its `headers`. Raises NoTransaction instead of sending it.
 
     It yields a function: call it with the status and the headers of the response. Both mappings must ignore case.
     `is_diverted` says that a redirect has led to another origin, which must not see the transaction.
+    With `strict`, GET and HEAD need a running transaction too.
     """
     scope, needs_receipt = current_scope(), method.upper() not in READS
     call, responses = f"{method} {path.partition('?')[0]}", [(0, "")]
@@ -156,10 +205,16 @@ def outgoing_call(
         finally:
             scope.end_call(call, needs_receipt, *responses[-1])
         return
-    if needs_receipt and scope and is_diverted:
-        scope.fail(reason := f"{call} was redirected to another origin: call the service at its own URL")
-        raise NoTransaction(reason)
-    if needs_receipt and _current.get() != "outside":
+    context = _current.get()
+    if scope and is_diverted and (needs_receipt or scope.is_open):
+        reason = f"{call} was redirected to another origin: call the service at its own URL"
+        if needs_receipt:
+            scope.fail(reason)
+            raise NoTransaction(reason)
+        scope._work.doubt("no-receipt", reason, is_fatal=strict)
+    elif (needs_receipt or strict) and not (
+        context.calls_freely(strict) if isinstance(context, _PlainRequest) else context == "outside"
+    ):
         raise NoTransaction(
             f"{call} would commit by itself, because no transaction is running in this context: open one, "
             "give the thread contextvars.copy_context(), or use concordat_sdk.outside()"
@@ -168,9 +223,10 @@ def outgoing_call(
 
 
 @contextlib.contextmanager
-def _using(scope: Scope | Literal["outside"]) -> Iterator[None]:
-    token = _current.set(scope)
+def _using(scope: Scope | Literal["outside"], work: WorkState | None = None) -> Iterator[None]:
+    token, work_token = _current.set(scope), work_state.current.set(work)
     try:
         yield
     finally:
+        work_state.current.reset(work_token)
         _current.reset(token)

@@ -26,7 +26,6 @@ class SharedSessions(SharedConnection):
         self._branch = branch
         self._call = call
         self._sessions: set[Session] = set()
-        self.watch(self.connection)
 
     def adopt(self, session: Session) -> None:
         """Follows the present transaction of a session."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 import threading
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
+from concordat_sdk._internal.lock_doubts import LockWatch
 from concordat_sdk.concurrency import run
 from concordat_sdk.locks.session import Session
 from concordat_sdk.locks.values import LockLost
@@ -27,6 +29,7 @@ class Held:
         self._session = session
         self._id = claim
         self._was_released = False  # while it was still held
+        self._watch = LockWatch(self.tokens)
 
     @property
     def time_left(self) -> float:
@@ -49,7 +52,10 @@ class Held:
     async def _release(self) -> None:
         self._was_released |= self.is_held
         self.lost.set()
+        doubt = self._watch.released()
         await self._session.release(self._id)
+        if doubt and sys.exception() is None:
+            raise doubt
 
     @contextlib.asynccontextmanager
     async def _guarding(self) -> AsyncIterator[None]:

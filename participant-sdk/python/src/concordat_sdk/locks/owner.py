@@ -111,6 +111,7 @@ class Owner(Generic[L]):
             lock.check()
             await call_function(work, lock, self._is_async)
             lock.check()
+            lock._watch.before_once()
             await self._request("POST", path, {"name": key}, "done")
         return True
 

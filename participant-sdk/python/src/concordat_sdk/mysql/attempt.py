@@ -8,15 +8,19 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 from concordat_sdk._internal import numbers
+from concordat_sdk._internal.inner.mysql import MysqlServer
+from concordat_sdk._internal.inner.server import Server
+from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk.calls import Call
-from concordat_sdk.database import Attempt, SchemaInfo
-from concordat_sdk.errors import EffectUnknown, error_number, is_connection_lost, message
+from concordat_sdk.database import INSTALL, Attempt, SchemaInfo
+from concordat_sdk.errors import EffectUnknown, Unavailable, error_number, is_connection_lost, message
 from concordat_sdk.exchange import XID
 from concordat_sdk.mysql.driver import Link
 from concordat_sdk.store import Adapter, Value, resolved
 
 DUPLICATE_KEY = 1062
 DUPLICATE_XID = 1440
+_NO_PROCEDURE = 1305
 NO_HOOKS = "on MySQL a joined GET or HEAD cannot register hooks: use another method"
 
 
@@ -24,6 +28,7 @@ class MysqlAttempt(Attempt):
     """It never lets a connection return to its pool inside XA, where it would swallow the writes of other requests."""
 
     _link: Link
+    _real: MysqlServer
 
     def __init__(self, store: Adapter, info: SchemaInfo) -> None:
         super().__init__(store, info)
@@ -70,6 +75,33 @@ class MysqlAttempt(Attempt):
         if part is None:
             return False
         self._part = None if access == "read" else part["part"]
+        return await self._begin_part(part)
+
+    def _server(self) -> Server:
+        return MysqlServer(self._link, {})
+
+    async def _open_part(self, xid: str, participant: str, access: str) -> Server | None:
+        await self._send("ROLLBACK")
+        try:
+            part = await self._call("open_part", xid, participant, access)
+        except Exception as error:
+            if error_number(error) == _NO_PROCEDURE:
+                raise Unavailable(f"joined transactions need newer procedures of Concordat: {INSTALL}") from None
+            raise
+        if part is None or not await self._begin_part(part):
+            return None
+        self._part, self._real = part["part"], MysqlServer(self._link, part)
+        return self._real
+
+    async def _end_part(self, xid: str, inner: InnerTransactions, access: str, has_hooks: bool) -> bool:
+        if access != "read" and (has_hooks or inner.has_locked):
+            return True
+        if inner.has_written or await self._real.has_unseen_writes():
+            await self._real.lock()
+            return True
+        return has_hooks
+
+    async def _begin_part(self, part: dict[str, Any]) -> bool:
         for statement in part["begin"]:
             if not await self._send(statement, unless=DUPLICATE_KEY):
                 return False

@@ -35,6 +35,9 @@ class MysqlGate(Gate):
             raise self._deadlock
         super().require_transaction()
 
+    def _forget_deadlock(self) -> None:
+        self._deadlock = None
+
     def check_text(self, sql: object) -> None:
         """Raises WorkEnded for a statement that would commit or roll back."""
         if found := ENDS_TRANSACTION.match(sql.decode("latin-1") if isinstance(sql, bytes) else str(sql)):

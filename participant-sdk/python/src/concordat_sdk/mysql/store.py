@@ -5,10 +5,15 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
-from typing import Any, Self
+from typing import Any, cast
 
+from concordat_sdk._internal.inner.borrower import Borrower, new_block
+from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.proxies import Driven, ObservedConnection, ObservedCursor, Transparent
+from concordat_sdk._internal.work_state import current_work
+from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded, is_connection_lost, is_of_mysql_driver
-from concordat_sdk.gate import Gate, Proxy
+from concordat_sdk.gate import Gate
 from concordat_sdk.mysql.driver import DriverLink
 from concordat_sdk.mysql.gate import MysqlGate
 from concordat_sdk.mysql.pool import Pool
@@ -36,7 +41,7 @@ class MySQLStore:
 
     def transaction(self) -> AbstractContextManager[Any]:
         """Lends a connection. Commits at the end of the block, or rolls back after an error."""
-        return self._pool.transaction()
+        return _watched(self._pool.transaction()) if current_work() else self._pool.transaction()
 
     def close(self) -> None:
         """Closes the connections of the pool that are not in use."""
@@ -70,9 +75,17 @@ class MySQLStore:
     @contextmanager
     def guard_work(self, tx: Any, _branch: object) -> Iterator[Any]:
         """Yields a proxy of the connection that stops working with the function, and so do its cursors."""
-        gate = MysqlGate()
+        gate, inner = MysqlGate(), cast("Any", _branch)._state._inner
+
+        @contextmanager
+        def block(admits_guests: bool) -> Iterator[Any]:
+            borrower = new_block(inner, admits_guests)
+            with Driven(borrower.transaction()):
+                yield _Connection(tx, borrower)
+
+        inner.lend(gate, block)
         with gate.function(), closing(gate):
-            yield _Connection(tx, gate)
+            yield _Connection(tx, Borrower(inner, is_root=True))
 
     def open_decision_connection(self) -> DriverLink:
         """Opens a connection that never does any work."""
@@ -93,30 +106,42 @@ class MySQLStore:
         return connection
 
 
-class _Connection(Proxy):
+class _Connection(Transparent):
+    """Stops working with the function. Only a block of `local_transaction()` can commit and roll back."""
+
     __slots__ = ()
 
     def __getattr__(self, name: str) -> Any:
-        value = super().__getattr__(name)
+        borrower: Borrower = self._observer
+        borrower.inner.gate.require_open()
+        value = getattr(self._target, name)
+        if name in ("commit", "rollback") and not borrower.is_root:
+            return lambda: run(borrower.end(commits=name == "commit"))
         if name in ENDING_METHODS:
             return functools.partial(_refuse, name)
-        return functools.partial(_execute, self._gate, value) if name == "query" else value
+        return functools.partial(self._query, value) if name == "query" else value
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        self._observer.inner.gate.require_open()
+        setattr(self._target, name, value)
 
     def cursor(self, *arguments: Any, **options: Any) -> _Cursor:
-        self._gate.require_open()
-        cursor = _Cursor(self._target.cursor(*arguments, **options), self._gate)
-        object.__setattr__(cursor, "connection", self)
-        return cursor
+        self._observer.inner.gate.require_open()
+        return _Cursor(self._target.cursor(*arguments, **options), self._observer, owner=self)
+
+    def _query(self, query: Callable[..., Any], sql: object, *arguments: Any, **options: Any) -> Any:
+        with Driven(self._observer.sending(sql)) as is_sent:
+            return query(sql, *arguments, **options) if is_sent else 0
 
 
-class _Cursor(Proxy):
-    __slots__ = ("connection",)
+class _Cursor(ObservedCursor):
+    """It does not touch a connection that has returned to the pool."""
+
+    __slots__ = ()
 
     def __getattr__(self, name: str) -> Any:
-        value = super().__getattr__(name)
-        if name in ("execute", "executemany"):
-            return functools.partial(_execute, self._gate, value)
-        return self._gate.statement()(value) if name in ("callproc", "close", "nextset") else value
+        self._observer.inner.gate.require_open()
+        return super().__getattr__(name)
 
     def __iter__(self) -> Iterator[Any]:
         return self
@@ -124,18 +149,23 @@ class _Cursor(Proxy):
     def __next__(self) -> Any:
         return next(iter(self.fetchone, None))
 
-    def __enter__(self) -> Self:
-        return self
-
     def __exit__(self, *_: object) -> None:
         with suppress(WorkEnded):
             self.close()
 
+    def _call_alone(self, function: Callable[..., Any], *arguments: Any) -> Any:
+        with Gate.statement(self._observer.inner.gate):
+            return super()._call_alone(function, *arguments)
 
-def _execute(gate: Gate, execute: Callable[..., Any], query: object, *arguments: Any, **options: Any) -> Any:
-    gate.check_text(query)
-    with gate.statement():
-        return execute(query, *arguments, **options)
+
+@contextmanager
+def _watched(transaction: AbstractContextManager[Any]) -> Iterator[Any]:
+    with transaction as connection:
+
+        async def query(sql: str) -> Any:
+            return DriverLink(connection).query(sql, ())
+
+        yield ObservedConnection(connection, Bystander("mysql", query, connection.get_autocommit))
 
 
 def _refuse(method: str, *_arguments: object, **_options: object) -> None:

@@ -16,6 +16,8 @@ from django.utils.deprecation import MiddlewareMixin
 from bank.models import Account
 from bank.opening import open_account
 
+JOINING = "concordat_sdk.django.JoiningMiddleware"
+
 
 class DebitTest(TransactionTestCase):
     def test_a_debit_waits_for_the_commit(self):
@@ -91,7 +93,7 @@ urlpatterns = [
 
 
 @override_settings(ROOT_URLCONF=__name__, CONCORDAT_INDEPENDENT=["/{view}"])
-@modify_settings(MIDDLEWARE={"prepend": f"{__name__}.Lenient"})
+@override_settings(MIDDLEWARE=[JOINING, f"{__name__}.Lenient", "concordat_sdk.django.JoinedViewMiddleware"])
 class MiddlewareTest(TransactionTestCase):
     def test_streams_and_async_views_run_in_the_part(self):
         with JoinedRehearsal(get_service()) as rehearsal:
@@ -107,6 +109,11 @@ class MiddlewareTest(TransactionTestCase):
             for url, status in (("/private", 200), ("/error", 200), ("/login", 302)):
                 response = self.client.post(url, headers=rehearsal.headers)
                 self.assertEqual((response.status_code, response.get("Concordat-Steps")), (status, None))
+
+    @override_settings(MIDDLEWARE=[f"{__name__}.Lenient", JOINING])
+    def test_the_middleware_still_works_as_the_last_entry(self):
+        self.assertEqual(apps.check_middleware(), [])
+        self.test_a_success_without_the_work_has_no_receipt()
 
     def test_a_silent_rollback_of_the_outermost_block_fails_the_work(self):
         with JoinedRehearsal(get_service()) as rehearsal:
@@ -134,7 +141,7 @@ class MiddlewareTest(TransactionTestCase):
             )
         self.assertContains(response, "--threads", status_code=503)
 
-    def test_the_middleware_must_be_last(self):
+    def test_one_of_the_middlewares_must_be_last(self):
         self.assertEqual(apps.check_middleware(), [])
         with modify_settings(MIDDLEWARE={"append": "django.middleware.gzip.GZipMiddleware"}):
             self.assertEqual([one.id for one in apps.check_middleware()], ["concordat.W003"])

@@ -13,12 +13,12 @@ MAX_WARNINGS = 10_000
 warned: set[object] = set()
 
 
-def warn_once(text: str, subject: object = None) -> None:
-    """Logs the first warning about a subject, which by default is the text."""
-    if (subject or text) not in warned:
+def warn_once(text: str) -> None:
+    """Logs the first warning with this text."""
+    if text not in warned:
         if len(warned) >= MAX_WARNINGS:
             warned.clear()
-        warned.add(subject or text)
+        warned.add(text)
         logging.getLogger("concordat").warning("%s", text)
 
 

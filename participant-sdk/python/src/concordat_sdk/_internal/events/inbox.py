@@ -12,6 +12,7 @@ from typing import Any
 
 from concordat_sdk import metrics, sql, tracing
 from concordat_sdk._internal import revisions
+from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.events.checks import has_transaction, warn_once
 from concordat_sdk._internal.events.records import Record
 from concordat_sdk.database import INSTALL, PING
@@ -53,6 +54,7 @@ class Inbox:
         self.metrics = counts
         self._keep_days = keep_days
         self._is_strict = strict
+        self.doubts = Doubts(strict, counts)
         self._known = _Known()
         with contextlib.suppress(TypeError):  # a store may be unhashable
             self._known = _by_store.setdefault(store._store, self._known)
@@ -134,11 +136,9 @@ class Inbox:
                 f"the inbox cannot know whether {consumer} has processed offset {record.offset} of "
                 f"{record.topic}[{record.partition}]: run `concordat inbox settle`"
             )
+            problem = self.doubts.note("unknown-record", problem, f"{consumer} at {record.topic}[{record.partition}]")
             if self._is_strict:
                 raise UnknownRecord(problem)
-            warn_once(
-                f"{problem}. Without `strict` such records are skipped", (consumer, record.topic, record.partition)
-            )
         return result
 
     async def _transact(self, consumer: str, record: Record, effect: Callable[[Any], object]) -> str:

@@ -9,7 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from concordat_sdk import codec, sql, tracing
-from concordat_sdk._internal.events.checks import has_transaction, warn_once, warned
+from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.events.checks import has_transaction, warn_once
 from concordat_sdk.database import Database
 from concordat_sdk.mysql import events as mysql
 from concordat_sdk.payloads import Payload
@@ -41,9 +42,10 @@ class Event:
         call: Mapping[str, str],
         id: uuid.UUID | str | None = None,
         *,
-        strict: bool = False,
+        doubts: Doubts | None = None,
     ) -> None:
-        self._is_strict = strict or isinstance(payload, Payload)
+        self._doubts = doubts or Doubts()
+        self._is_strict = self._doubts.is_strict or isinstance(payload, Payload)
         if not isinstance(payload, Payload):
             payload = Payload.bytes(payload) if isinstance(payload, BYTES) else Payload.text(codec.encode(payload))
         if key is not None and not isinstance(key, BYTES if self._is_strict else bytes):
@@ -86,9 +88,10 @@ class Event:
         """Writes the event in a transaction of the application, and returns its id."""
         if tx is None:
             raise TypeError("publish() needs the connection or the session of the open transaction")
-        matters = self._is_strict or AUTOCOMMIT not in warned
-        if matters and await store.has_autocommit(tx) and not await has_transaction(store, tx):
-            self._object(AUTOCOMMIT)
+        if await store.has_autocommit(tx) and not await has_transaction(store, tx):
+            problem = self._doubts.note("autocommit", AUTOCOMMIT)
+            if self._is_strict:
+                raise ValueError(problem)
         if self._needs_insert:
             return await self._insert(store, tx, "")
         if store.is_mysql():

@@ -1,0 +1,169 @@
+"""Reports the statements of asyncpg: those of a lent connection, and those of the pool's other connections."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator
+from typing import Any
+
+import asyncpg  # type: ignore[import-untyped]
+from asyncpg.prepared_stmt import PreparedStatement  # type: ignore[import-untyped]
+
+from concordat_sdk._internal.inner.borrower import Borrower
+from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.proxies import Transparent
+from concordat_sdk._internal.inner.statements import OPAQUE, checked_level
+from concordat_sdk._internal.work_state import current_work
+
+WITH_TEXT = ("execute", "executemany", "fetch", "fetchmany", "fetchrow", "fetchval", "copy_from_query")
+COPIES = ("copy_to_table", "copy_records_to_table")
+
+
+class Handle(Transparent):
+    """A connection, or a prepared statement with the text `sql`. It stops working with the function."""
+
+    __slots__ = ("_sql",)
+
+    def __init__(self, target: Any, borrower: Borrower, sql: str | None = None) -> None:
+        super().__init__(target, borrower, _sql=sql)
+
+    def __getattr__(self, name: str) -> Any:
+        self._observer.inner.gate.require_open()
+        value = getattr(self._target, name)
+        return functools.partial(self._call, name, value) if inspect.ismethod(value) else value
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        self._observer.inner.gate.require_open()
+        setattr(self._target, name, value)
+
+    def _call(self, name: str, method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        borrower: Borrower = self._observer
+        borrower.inner.gate.require_open()
+        result = method(*arguments, **options)
+        given = (self._sql, *arguments) if self._sql else arguments or (options.get("query", options.get("command")),)
+        if name == "transaction":
+            return _Transaction(result, borrower, self._target, options)
+        if name == "cursor":
+            borrower.inner.gate.require_transaction()
+            return _Cursors(result, borrower, given)
+        return self._send(name, result, given) if inspect.iscoroutine(result) else result
+
+    async def _send(self, name: str, query: Coroutine[Any, Any, Any], given: tuple[Any, ...]) -> Any:
+        borrower: Borrower = self._observer
+        sql = given[0] if name in WITH_TEXT else "COPY FROM" if name in COPIES else None
+        try:
+            async with borrower.sending(sql, given[1:]) if sql else borrower.running(OPAQUE) as is_sent:
+                result = await query if is_sent else "SET" if name == "execute" else None
+        finally:
+            query.close()  # it may not have been sent
+        return Handle(result, borrower, given[0]) if isinstance(result, PreparedStatement) else result
+
+
+class _Cursors(Transparent):
+    __slots__ = ("_given",)
+
+    def __init__(self, factory: Any, borrower: Borrower, given: tuple[Any, ...]) -> None:
+        super().__init__(factory, borrower, _given=given)
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        return self._start(lambda: self._target).__await__()
+
+    async def __aiter__(self) -> AsyncIterator[Any]:
+        rows = aiter(self._target)
+        row = await self._start(lambda: anext(rows, None))
+        while row is not None:
+            yield row
+            async with self._observer.running(OPAQUE):
+                row = await anext(rows, None)
+
+    async def _start(self, start: Callable[[], Any]) -> Any:
+        async with self._observer.sending(self._given[0], self._given[1:], opens_cursor=True):
+            return await start()
+
+
+class _Transaction(Transparent):
+    """A savepoint of asyncpg. On the work's own handle, the outermost one is an inner transaction."""
+
+    __slots__ = ("_connection", "_is_outermost", "_options")
+
+    def __init__(self, target: Any, borrower: Borrower, connection: Any, options: dict[str, Any]) -> None:
+        super().__init__(target, borrower, _connection=connection, _options=options, _is_outermost=False)
+
+    async def start(self) -> None:
+        borrower: Borrower = self._observer
+        if is_outermost := borrower.is_root and borrower.tx is None:  # asyncpg would reject a weaker level
+            object.__setattr__(self, "_target", self._connection.transaction())
+            object.__setattr__(self, "_is_outermost", True)
+        await self._send("SAVEPOINT", self._target.start)
+        if is_outermost:
+            tx = borrower.begin(has_outer_savepoint=True)
+            tx.level = checked_level(self._options.get("isolation"))
+            tx.is_read_only = bool(self._options.get("readonly"))
+
+    async def commit(self) -> None:
+        try:
+            await self._end(commits=True)
+        except Exception:
+            await self.rollback()
+            raise
+        await self._send("RELEASE", self._target.commit)
+
+    async def rollback(self) -> None:
+        await self._end(commits=False)
+        await self._send("ROLLBACK TO", self._target.rollback)
+
+    async def __aenter__(self) -> None:
+        await self.start()
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        if kind is not GeneratorExit:
+            await (self.rollback() if kind else self.commit())
+
+    async def _end(self, *, commits: bool) -> None:
+        if self._is_outermost:
+            object.__setattr__(self, "_is_outermost", False)
+            await self._observer.end(commits=commits)
+
+    async def _send(self, verb: str, send: Callable[[], Any]) -> None:
+        async with self._observer.sending(f"{verb} concordat_block_{id(self)}"):
+            await send()
+
+
+def watch_pool(pool: Any) -> None:
+    """Makes the pool watch the connections that the work takes from it. Its objects have no attributes to replace."""
+    if issubclass(type(pool), asyncpg.Pool) and not hasattr(type(pool), "concordat_watches"):
+        pool.__class__ = _watching_pool(type(pool))  # type: ignore[arg-type]
+
+
+@functools.cache
+def _watching_pool(base: Any) -> type:
+    async def acquire(pool: Any, *arguments: Any, **options: Any) -> Any:
+        proxy = await base._acquire(pool, *arguments, **options)
+        if current_work():
+            proxy._con.__class__ = _watched_connection(type(proxy._con))  # type: ignore[arg-type]
+        return proxy
+
+    async def release(pool: Any, connection: Any, **options: Any) -> Any:
+        if original := getattr(type(getattr(connection, "_con", None)), "concordat_original", None):
+            connection._con.__class__ = original
+        return await base.release(pool, connection, **options)
+
+    members = {"__slots__": (), "concordat_watches": True, "_acquire": acquire, "release": release}
+    return type(base.__name__, (base,), members)
+
+
+@functools.cache
+def _watched_connection(base: Any) -> type:
+    def watched(name: str) -> Callable[..., Any]:
+        async def call(connection: Any, *arguments: Any, **options: Any) -> Any:
+            query = functools.partial(base.execute, connection)
+            bystander = Bystander("postgresql", query, lambda: not connection.is_in_transaction())
+            async with bystander.sending("COPY FROM" if name in COPIES else next(iter(arguments), None)):
+                return await getattr(base, name)(connection, *arguments, **options)
+
+        return call
+
+    members = {name: watched(name) for name in (*WITH_TEXT, *COPIES, "prepare") if hasattr(base, name)}
+    created: type = type(base)(base.__name__, (base,), {"__slots__": (), "concordat_original": base, **members})
+    return created

@@ -1,0 +1,149 @@
+"""Watches what Django does beside the connection of the work: other aliases and threads, and outer middleware."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import logging
+import weakref
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from django.core.signals import request_finished  # type: ignore[import-untyped]
+from django.db import OperationalError, connections, router  # type: ignore[import-untyped]
+from django.db.backends.signals import connection_created  # type: ignore[import-untyped]
+
+from concordat_sdk._internal.django_lending import LENT
+from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.proxies import Driven, first_value
+from concordat_sdk._internal.inner.statements import read_statement
+from concordat_sdk._internal.work_state import current, current_work
+from concordat_sdk.errors import error_code
+from concordat_sdk.gate import is_in_transaction
+
+OWN_ROW_SECONDS = 5
+LOCK_TIMEOUTS = ("55P03", 1205)
+OWN_ROW = (
+    "this statement has waited for a lock after the request's joined work was prepared, and that work keeps its rows "
+    "until the response has left: list JoiningMiddleware first in MIDDLEWARE, and JoinedViewMiddleware last"
+)
+REPLICA = (
+    "a router sends this read to the database {!r}, which cannot see the writes of joined work: "
+    "let db_for_read() return the primary while concordat_sdk.current_xid() is set"
+)
+
+
+def watch_connections() -> None:
+    """Watches this thread's connections. The signal covers those that connect later."""
+    _watch_router()
+    for connection in connections.all(initialized_only=True):
+        _watch(connection)
+
+
+def _watch(connection: Any, **_: Any) -> None:
+    if _execute not in connection.execute_wrappers:
+        connection.execute_wrappers.insert(0, _execute)  # execute_wrapper() removes the last one
+
+
+connection_created.connect(_watch)
+
+
+def _execute(execute: Callable[..., Any], sql: object, values: Any, many: bool, context: dict[str, Any]) -> Any:
+    if current.get() is None or hasattr(connection := context["connection"], LENT):
+        return execute(sql, values, many, context)
+
+    async def query(text: str) -> Any:
+        with connection.wrap_database_errors:
+            return first_value(connection.connection, text)
+
+    bystander = Bystander(connection.vendor, query, lambda: _is_bare(connection))
+    with Driven(bystander.sending(sql, opens_cursor=bool(getattr(context["cursor"], "name", None)))):
+        return execute(sql, values, many, context)
+
+
+def _is_bare(connection: Any) -> bool:
+    is_in_block = connection.vendor == "postgresql" and is_in_transaction(connection.connection)
+    return connection.autocommit and not is_in_block
+
+
+@functools.cache
+def _watch_router() -> None:
+    choose = router.db_for_read
+
+    def db_for_read(model: Any, **hints: Any) -> Any:
+        alias, work = choose(model, **hints), current_work()
+        if work and work.inner and work.inner.has_visible_writes:
+            primary = router.db_for_write(model, **hints)
+            if primary != alias and getattr(connections[primary], LENT, None) is work.inner:
+                work.doubt("unseen-write", REPLICA.format(alias))
+        return alias
+
+    router.db_for_read = db_for_read
+
+
+class OwnRows:
+    """Limits the lock waits of a request whose part is prepared. The decision cannot come before its response."""
+
+    def __init__(self, is_prepared: Callable[[], bool]) -> None:
+        self._is_prepared = is_prepared
+
+    def install(self, connection: Any) -> None:
+        """Watches the connection until the request has finished."""
+        _forget_own_rows()
+        request_finished.connect(_forget_own_rows)
+        _installed.add(self)
+        connection.execute_wrappers.insert(0, self)
+
+    def __call__(self, execute: Callable[..., Any], sql: object, values: Any, many: bool, context: Any) -> Any:
+        connection = context["connection"]
+        is_mysql = connection.vendor == "mysql"
+        if hasattr(connection, LENT) or not (self._is_prepared() and read_statement(sql, is_mysql=is_mysql).effect):
+            return execute(sql, values, many, context)
+        try:
+            with (_limit_on_mysql if is_mysql else _limit_on_postgres)(connection):
+                return execute(sql, values, many, context)
+        except OperationalError as error:
+            if error_code(error) not in LOCK_TIMEOUTS:
+                raise
+            logging.getLogger("concordat").error("%s", OWN_ROW)
+            raise OperationalError(OWN_ROW) from error
+
+
+_installed: weakref.WeakSet[OwnRows] = weakref.WeakSet()  # while it is empty, the signal costs a request nothing
+
+
+def _forget_own_rows(**_: Any) -> None:
+    for connection in connections.all(initialized_only=True) if _installed else ():
+        connection.execute_wrappers[:] = [one for one in connection.execute_wrappers if not isinstance(one, OwnRows)]
+
+
+@contextlib.contextmanager
+def _limit_on_postgres(connection: Any) -> Iterator[None]:
+    """A local setting also works behind a pooler."""
+    is_bare = _is_bare(connection)
+    limit = (
+        f"SELECT set_config('lock_timeout', '{OWN_ROW_SECONDS}s', true) "
+        f"WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1 ms' AND '{OWN_ROW_SECONDS} s'"
+    )
+    try:
+        with connection.wrap_database_errors:
+            for statement in ("BEGIN", limit) if is_bare else (limit,):
+                first_value(connection.connection, statement)
+        yield
+    finally:
+        if is_bare:
+            with connection.wrap_database_errors:
+                first_value(connection.connection, "COMMIT")
+
+
+@contextlib.contextmanager
+def _limit_on_mysql(connection: Any) -> Iterator[None]:
+    name = "@@innodb_lock_wait_timeout"
+    limit = f"CAST(LEAST({name}, {OWN_ROW_SECONDS}) AS UNSIGNED)"
+    with connection.wrap_database_errors:
+        first_value(connection.connection, f"SET @concordat_wait = {name}, {name} = {limit}")
+    try:
+        yield
+    finally:
+        with connection.wrap_database_errors:
+            first_value(connection.connection, f"SET {name} = @concordat_wait")

@@ -1,0 +1,1 @@
+"""The application's own transactions inside a branch. docs/internals/inner-transactions.md has the rules."""

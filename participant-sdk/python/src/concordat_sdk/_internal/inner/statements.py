@@ -1,0 +1,233 @@
+"""What the text of a statement shows. participant-sdk/contract/statement-vectors.json has examples."""
+
+from __future__ import annotations
+
+import enum
+import functools
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from concordat_sdk._internal.inner.tokens import NAME, PARAMETER, SIGN, TEXT, WORD, Token, tokens_of
+
+LEVELS = ("read uncommitted", "read committed", "repeatable read", "serializable")
+LONGEST_CACHED = 8192
+
+_ROW_WRITES = ("insert", "update", "delete", "merge")
+_WRITES = (*_ROW_WRITES, "replace", "notify", "truncate", "load", "create", "alter", "drop", "grant", "revoke")
+_CONTROLS = {"begin": "begin", "start": "begin", "commit": "commit", "end": "commit", "abort": "rollback"}
+_ALIASES = {"time": ["timezone"], "schema": ["search_path"], "names": ["client_encoding"]}
+_TRUTH = dict.fromkeys(("true", "t", "on", "yes", "1"), True) | dict.fromkeys(("false", "f", "off", "no", "0"), False)
+_ROW_LOCK = re.compile(r" for (?:update|share|no key update|key share) | lock in share mode ")
+_LOCK = re.compile(r"pg_(?:try_)?advisory_xact_lock|concordat_fenced")
+_UNLOCK = re.compile(r"pg_advisory_unlock|release_lock$|release_all_locks$")
+_PLAIN_WRITE = re.compile(r"\s*+(?:insert|update|delete)\s", re.IGNORECASE)
+_NOTABLE = re.compile(r";|set_config|pg_advisory_unlock|release_|pg_notify|concordat_", re.IGNORECASE)
+_OPEN, _CLOSE, _COMMA, _CAST, _END = (Token(SIGN, sign) for sign in ("(", ")", ",", "::", ";"))
+
+
+class Effect(enum.IntEnum):
+    """A text with several statements has the highest of their effects."""
+
+    NONE = 0
+    UNKNOWN = 1  # only the database can tell
+    LOCKS = 2
+    WRITES = 3
+
+
+@dataclass
+class Statement:
+    """The facts of one text. Objects are shared, so only this module changes them."""
+
+    effect: Effect = Effect.NONE
+    control: str = ""  # begin, commit, rollback or set, if the text is nothing else
+    ends: bool = False  # it has a COMMIT or a ROLLBACK
+    level: str | None = None
+    is_read_only: bool = False
+    is_for_session: bool = False  # the level holds for later transactions
+    savepoints: list[tuple[str, str]] = field(default_factory=list)  # savepoint, release or rollback, and the name
+    local: list[str] = field(default_factory=list)
+    session: list[str] = field(default_factory=list)
+    unclear: list[str] = field(default_factory=list)  # settings that may be either
+    hides_setting: bool = False  # it computes the name of a setting that may be local
+    sets_constraints: bool = False
+    unlocks: bool = False
+    locks_table: bool = False
+    notifies: bool = False
+    opens_cursor: bool = False  # which ends with the real transaction
+    is_own: bool = False  # the library's, so no result of the application depends on its snapshot
+    calls: list[tuple[Token | None, Token | None]] = field(default_factory=list)  # name and scope of set_config()
+
+
+OPAQUE = Statement(Effect.UNKNOWN, is_own=True)  # what a driver sends without showing the text
+CURSOR = replace(OPAQUE, opens_cursor=True)
+
+
+def checked_level(level: str | None) -> str | None:
+    """Returns an isolation level in lower case. Raises ValueError for an unknown one."""
+    if level is not None and (level := str(level).lower().replace("_", " ")) not in LEVELS:
+        raise ValueError(f"the isolation level {level!r} is none of: {', '.join(LEVELS)}")
+    return level
+
+
+def read_statement(sql: object, parameters: Any = None, *, is_mysql: bool = False) -> Statement:
+    """Reads a text or bytes. Other objects have an unknown effect."""
+    text = sql.decode(errors="replace") if isinstance(sql, bytes | bytearray) else sql
+    if not isinstance(text, str):
+        return Statement(Effect.UNKNOWN)
+    statement = (_read if len(text) > LONGEST_CACHED else _read_cached)(text, is_mysql)
+    return _with_parameters(statement, parameters) if statement.calls else statement
+
+
+def _read(text: str, is_mysql: bool) -> Statement:
+    if _PLAIN_WRITE.match(text) and not _NOTABLE.search(text):  # it may have megabytes of values
+        return Statement(Effect.WRITES)
+    statement, parts = Statement(), _split(text, is_mysql)
+    for tokens in parts:
+        _read_part(statement, tokens, is_mysql)
+    if len(parts) > 1:
+        statement.control = ""
+        statement.ends &= parts[0][0].value != "create"  # the END of a function's body
+    return statement
+
+
+_read_cached = functools.lru_cache(maxsize=1024)(_read)
+
+
+def _split(text: str, is_mysql: bool) -> list[list[Token]]:
+    parts: list[list[Token]] = [[]]
+    for token in tokens_of(text, is_mysql):
+        if token == _END:
+            parts.append([])
+        elif parts[-1] or token != _OPEN:
+            parts[-1].append(token)
+    return [tokens for tokens in parts if tokens]
+
+
+def _read_part(statement: Statement, tokens: list[Token], is_mysql: bool) -> None:
+    first, effect = tokens[0].value, Effect.NONE
+    words = f" {' '.join(one.value if one.kind == WORD else '?' for one in tokens)} "
+    if first in ("savepoint", "release") or (first == "rollback" and " to " in words):
+        statement.savepoints.append((first, tokens[-1].value))
+    elif first == "rollback" or (first in _CONTROLS and not words.startswith(" begin not ")):
+        statement.control = "rollback" if first == "rollback" else _CONTROLS[first]
+        statement.ends |= statement.control != "begin" and not (is_mysql and first == "end")
+        _read_level(statement, words)
+    elif first in ("set", "reset"):
+        _read_set(statement, tokens, words, is_mysql)
+        effect = Effect.UNKNOWN if is_mysql and _OPEN in tokens else Effect.NONE
+    elif first in _WRITES or (first == "copy" and " to stdout " not in words) or _has_inner_write(tokens):
+        effect = Effect.WRITES
+    elif first != "show":
+        effect = Effect.LOCKS if first == "lock" or _ROW_LOCK.search(words) else Effect.UNKNOWN
+    statement.locks_table |= first == "lock"
+    statement.notifies |= first == "notify"
+    statement.opens_cursor |= first == "declare"
+    statement.effect = max(statement.effect, effect)
+    _read_calls(statement, tokens)
+    if first == "do" and not is_mysql:
+        for body in (one.value for one in tokens if one.kind == TEXT):
+            _read_body(statement, body)
+
+
+def _has_inner_write(tokens: list[Token]) -> bool:
+    return tokens[0].value == "with" and any(
+        word.kind == WORD and word.value in _ROW_WRITES and before in (_OPEN, _CLOSE) and after.kind in (WORD, NAME)
+        for before, word, after in zip(tokens, tokens[1:], tokens[2:], strict=False)
+    )
+
+
+def _read_level(statement: Statement, words: str) -> None:
+    statement.level = next((level for level in LEVELS if f" level {level} " in words), statement.level)
+    statement.is_read_only |= " read only " in words
+
+
+def _read_set(statement: Statement, tokens: list[Token], words: str, is_mysql: bool) -> None:
+    if words.startswith((" set session transaction ", " set session characteristics ")):
+        statement.is_for_session = True
+        _read_level(statement, words)
+    elif words.startswith(" set transaction ") and " snapshot " not in words:
+        statement.control = "set"
+        _read_level(statement, words)
+    elif words.startswith(" set constraints "):
+        statement.sets_constraints = True
+    elif not is_mysql and len(tokens) > 1:
+        names = statement.local if tokens[1].value == "local" else statement.session
+        if " session authorization " in words:
+            names += ["session_authorization", "role"]
+        elif name := _dotted(tokens[2:] if tokens[1].value in ("local", "session") else tokens[1:]):
+            names += _ALIASES.get(name, [name])
+
+
+def _dotted(tokens: list[Token]) -> str:
+    end = 1
+    while end + 1 < len(tokens) and tokens[end] == Token(SIGN, "."):
+        end += 2
+    return "".join(one.value for one in tokens[:end])
+
+
+def _read_body(statement: Statement, body: str) -> None:
+    for tokens in _split(body, False):
+        _read_calls(statement, tokens)
+        for position, token in enumerate(tokens):
+            begins = not position or tokens[position - 1].value in ("begin", "then", "else", "loop")
+            if begins and token.kind == WORD and token.value in ("set", "reset"):
+                rest = tokens[position:]
+                _read_set(statement, rest, f" {' '.join(one.value for one in rest)} ", False)
+                break
+
+
+def _read_calls(statement: Statement, tokens: list[Token]) -> None:
+    opened: list[list[list[Token]] | None] = []  # for each open parenthesis, the arguments if it is set_config()
+    for before, token in zip([_END, *tokens], tokens, strict=False):
+        statement.is_own |= token.kind == WORD and token.value.startswith("concordat_")
+        arguments = opened[-1] if opened else None
+        if token == _CLOSE and opened:
+            if opened.pop() and arguments and len(arguments) == 3:
+                statement.calls.append((_only(arguments[0]), _only(arguments[2])))
+        elif arguments and token == _COMMA:
+            arguments.append([])
+        elif arguments:
+            arguments[-1].append(token)
+        if token == _OPEN:
+            name = before.value if before.kind == WORD else ""
+            opened.append([[]] if name == "set_config" else None)
+            _read_function(statement, name)
+
+
+def _read_function(statement: Statement, name: str) -> None:
+    statement.unlocks |= bool(_UNLOCK.match(name))
+    statement.notifies |= name == "pg_notify"
+    if name in ("pg_notify", "concordat_publish"):
+        statement.effect = Effect.WRITES
+    elif _LOCK.match(name):
+        statement.effect = max(statement.effect, Effect.LOCKS)
+
+
+def _only(argument: list[Token]) -> Token | None:
+    """Returns the token of an argument that is a single one, with or without a cast."""
+    is_single = len(argument) == 1 or (len(argument) > 1 and all(one.kind == WORD for one in argument[2:]))
+    return argument[0] if is_single and argument[1:2] in ([], [_CAST]) else None
+
+
+def _with_parameters(shared: Statement, parameters: Any) -> Statement:
+    statement = replace(shared, local=[*shared.local], session=[*shared.session], unclear=[])
+    for name_token, scope_token in shared.calls:
+        name = _value(name_token, parameters) if name_token and name_token.kind != WORD else None
+        is_local = _TRUTH.get(str(_value(scope_token, parameters)).lower())
+        if isinstance(name, str):
+            names = {True: statement.local, False: statement.session, None: statement.unclear}[is_local]
+            names.append(name.lower())
+        else:
+            statement.hides_setting |= is_local is not False
+    return statement
+
+
+def _value(token: Token | None, parameters: Any) -> object:
+    if token is None or token.kind != PARAMETER:
+        return token.value if token and token.kind in (TEXT, WORD) else None
+    if isinstance(parameters, Mapping):
+        return parameters.get(token.value)
+    is_given = isinstance(parameters, Sequence) and token.value.isdecimal() and int(token.value) < len(parameters)
+    return parameters[int(token.value)] if is_given else None

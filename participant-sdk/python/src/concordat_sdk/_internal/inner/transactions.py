@@ -1,0 +1,478 @@
+"""The state machine of all stores: it runs the application's transactions on the one connection of a branch."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import Any
+
+from concordat_sdk._internal.inner import messages
+from concordat_sdk._internal.inner.server import Query, Server
+from concordat_sdk._internal.inner.statements import LEVELS, Effect, Statement
+from concordat_sdk._internal.inner.transaction import Transaction
+from concordat_sdk._internal.inner.turns import Turns
+from concordat_sdk._internal.work_state import WorkState
+from concordat_sdk.concurrency import Scheduler
+from concordat_sdk.errors import Doubt, WorkEnded, describe, sqlstate
+from concordat_sdk.gate import ENDED, Gate, _caller
+
+TURN_SECONDS = 5
+_, READ_COMMITTED, REPEATABLE_READ, SERIALIZABLE = LEVELS
+
+
+class InnerTransactions:
+    """Any thread or task of the work may call it. Its methods raise Doubt, WorkEnded and the errors of the driver.
+
+    The real transaction is always open, because it has the lock against a second request. Until it is held, it belongs
+    to one inner transaction, and the next one restarts it. The end of a committed transaction is sent before the next
+    statement, and is dropped if none follows.
+    """
+
+    def __init__(self, server: Server, work: WorkState, scheduler: Scheduler, *, is_function: bool = False) -> None:
+        self.server = server
+        self.work = work
+        self.root = Transaction()  # the statements of the work's own handle
+        self.has_handle = is_function  # the application has got that handle
+        self.is_lent = False
+        self.has_written = False  # in a committed transaction
+        self.has_locked = False
+        self.has_notified = False
+        self.commits = 0  # of transactions that have written
+        self.watchers = 0  # locks that need `commits` to include the writes of stored functions
+        self.block: Callable[[bool], Any]  # returns the store's context manager for a transaction that may admit guests
+        self.gate: Gate
+        self._is_function = is_function
+        self._is_whole = self._is_held = is_function
+        self._is_used = False  # an inner transaction has ended in the real one, which is not held
+        self._must_roll_back = False  # and it has ended by a rollback
+        self._open: list[Transaction] = []
+        self._ended: Transaction | None = None
+        self._first_reader: Transaction | None = None  # has fixed the snapshot
+        self._broken: Exception | None = None  # the real transaction is gone or in an unknown state
+        self._turns = Turns(scheduler)
+        self._numbers = itertools.count(1)
+
+    def lend(self, gate: Gate, block: Callable[[bool], Any], query: Query | None = None) -> None:
+        """Is called by a store that reports all statements. `query` passes neither the ORM nor the gate."""
+        self.gate, self.block, self.is_lent = gate, block, True
+        if query and not self.server.is_mysql:
+            self.server.query = query
+
+    async def make_whole(self, level: str | None) -> None:
+        """Makes all the work one transaction. Call it before the work."""
+        if level and level != await self.server.level():
+            await self.server.restart(level, commits=True)
+        self._is_whole = self._is_held = True
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether the calling thread or task is inside `statement`."""
+        return self._turns.is_mine()
+
+    @property
+    def has_visible_writes(self) -> bool:
+        """Whether the work has committed a write that it could read on any connection if it ran alone."""
+        return not self.has_handle and self.commits > 0
+
+    def alone(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """Returns a block in which no other thread or task sends anything."""
+        return contextlib.nullcontext() if self.is_sending else self._turns.taken()
+
+    @contextlib.asynccontextmanager
+    async def statement(self, tx: Transaction, statement: Statement) -> AsyncIterator[None]:
+        """Surrounds a statement of the application."""
+        if self.is_sending:  # as in a pipeline, where the library cannot ask
+            tx.hides_setting |= bool(statement.local)
+            yield
+            self._note(tx, statement)
+            return
+        async with self._turns.taken():
+            await self._wait_for_turn(tx)
+            with Gate.statement(self.gate):  # a subclass would take a turn of its own
+                try:
+                    await self._prepare_for(tx, statement)
+                    yield
+                except BaseException as error:
+                    await self._note_error(tx, statement, error)
+                    raise
+                self._note(tx, statement)
+                if tx.is_bare:
+                    await self._commit(tx)
+
+    async def end(self, tx: Transaction, *, commits: bool) -> None:
+        """Commits or rolls back. A rollback raises nothing: if it cannot be done, the work fails."""
+        if tx.is_undone and commits:
+            self.work.fail(WorkEnded(messages.COMMITTED_AFTER_ERROR))
+        if tx not in self._open:
+            return
+        async with self.alone():
+            if self.gate._is_closed and not commits:  # `close` does it
+                return
+            try:
+                self._require_usable()
+                with Gate.statement(self.gate):
+                    if tx in self._open:
+                        await (self._commit(tx) if commits else self._roll_back(tx))
+            except Exception as error:
+                if tx in self._open:
+                    self.work.fail(error)
+                    self._remove(tx)
+                if commits:
+                    raise
+
+    async def change_level(self, tx: Transaction, statement: Statement) -> None:
+        """Applies SET TRANSACTION. A transaction that has only changed settings begins anew."""
+        tx.level, tx.is_read_only = statement.level or tx.level, tx.is_read_only or statement.is_read_only
+        if tx in self._open and not tx.has_read and not self.is_sending:
+            async with self._turns.taken():
+                with Gate.statement(self.gate):
+                    if self._open[-1:] == [tx] and await self._is_idle_reader(tx):
+                        await self._step_aside(tx, keeps_real=False)
+
+    def expose(self, tx: Transaction) -> None:
+        """Hears that the application has got the driver's connection, at a moment when nothing can be sent."""
+        if tx in self._open:
+            tx.keeps_real = tx.may_have_written = True
+            tx.counts_as_written |= self.server.is_mysql
+        else:
+            self._is_held = True
+            self.has_written |= self.server.is_mysql
+
+    def lose(self, error: Exception) -> None:
+        """Hears that the real transaction is gone."""
+        self._broken = self._broken or error
+        self.work.fail(error)
+
+    async def close(self) -> None:
+        """Ends the transactions that the work has left open. Afterwards the real one takes the library's statements."""
+        async with self._turns.taken():
+            for tx in self._open[::-1]:
+                if tx.has_outer_savepoint:
+                    self._remove(tx)
+                    self.has_written |= tx.is_dirty
+                elif tx.has_written:
+                    self.work.fail(WorkEnded(messages.UNCOMMITTED))
+                elif self.work.failure is None:
+                    await self._roll_back(tx)
+
+    async def hold_for_writes(self) -> None:
+        """Precedes writes of the library that follow `close`."""
+        await self._hold()
+        self.has_written = True
+
+    # Before a statement.
+
+    def _require_usable(self) -> None:
+        self.gate.require_open()
+        if self._broken is not None:
+            raise self._broken
+
+    async def _wait_for_turn(self, tx: Transaction) -> None:
+        self._require_usable()
+        while self._open and (top := self._open[-1]) is not tx and top not in tx.hosts:
+            with Gate.statement(self.gate):
+                if await self._is_idle_reader(top):
+                    has_snapshot = top.has_read and await self.server.level() in LEVELS[2:]
+                    await self._step_aside(top, keeps_real=has_snapshot and not self.work.is_strict or tx is self.root)
+                    top.has_stepped_aside = tx is not self.root
+                    continue
+            is_nested = top.user is _caller()
+            if not is_nested and await self._turns.wait(TURN_SECONDS):
+                self._require_usable()
+            elif self._open[-1:] == [top]:
+                self._require_usable()
+                if not (is_nested and (tx is self.root or top.admits_guests or top.has_outer_savepoint)):
+                    self.work.doubt("overlap", messages.NESTED if is_nested else messages.WAITED)
+                tx.hosts.add(top)
+
+    async def _is_idle_reader(self, tx: Transaction) -> bool:
+        if tx.has_outer_savepoint or tx.savepoints or tx.has_guests:
+            return False
+        if tx.error is None and not tx.is_dirty and tx.may_have_written:
+            with self._own_statements():
+                tx.has_written, tx.may_have_written = await self.server.has_written(tx), False
+        return tx.error is not None or not tx.is_dirty
+
+    async def _step_aside(self, tx: Transaction, *, keeps_real: bool) -> None:
+        if tx.error is not None:
+            tx.is_undone = True
+            await self._roll_back(tx)
+            return
+        with self._own_statements():
+            await self.server.save_settings(tx)
+        tx.keeps_real |= keeps_real
+        self._remove(tx)
+        self._ended = tx
+        await self._send_end()
+        tx.restored, tx.compared, tx.savepoint, tx.has_read_catalog = {}, {}, None, False
+
+    async def _prepare_for(self, tx: Transaction, statement: Statement) -> None:
+        if tx.is_undone:
+            raise WorkEnded(messages.AFTER_ERROR)
+        if statement.ends:
+            self.work.fail(error := WorkEnded(ENDED))
+            raise error
+        tx.user = _caller()
+        if tx is self.root:
+            await self._prepare_for_handle(statement)
+            return
+        await (self._send_end() if tx in self._open else self._enter(tx))
+        tx.statements += 1
+        if tx.error is None:
+            await self._check(tx, statement)
+            is_asked = bool(tx.savepoint or tx.is_read_only or self.watchers) or self._needs_first_write
+            with self._own_statements():
+                await self.server.observe(tx, statement, self.work, is_asked=is_asked)
+
+    async def _prepare_for_handle(self, statement: Statement) -> None:
+        # The release of an outer savepoint is the last statement of many functions.
+        if not (self._is_held and [verb for verb, _ in statement.savepoints] == ["release"]):
+            await self._hold()
+        self.server.observe_handle(statement)
+        if self.server.is_mysql:
+            with self._own_statements():
+                await self.server.observe(self.root, statement, self.work, is_asked=self._needs_first_write)
+
+    @property
+    def _needs_first_write(self) -> bool:
+        return not (self._is_function or self.has_written)
+
+    async def _hold(self) -> None:
+        await self._send_end()
+        if not self._is_held and not self._open:
+            await self._begin_real(None)
+        self._is_held = True
+
+    async def _enter(self, tx: Transaction) -> None:
+        earlier = self._ended
+        if tx.is_bare and earlier and earlier.is_bare and await self._may_continue(earlier, tx):
+            tx.continue_after(earlier)
+            self._ended = None
+        else:
+            await self._send_end()
+            if not self._is_held and not self._open:
+                await self._begin_real(tx.level)
+            else:
+                self._is_held = True
+                is_plain = tx.has_outer_savepoint or (tx.is_bare and (self.server.is_mysql or not self.watchers))
+                tx.savepoint = None if is_plain else f"concordat_inner_{next(self._numbers) if self._open else 0}"
+        self._open.append(tx)
+        with self._own_statements():
+            await self.server.enter(tx)
+        has_lost_snapshot = tx.has_stepped_aside and tx.has_read and not self._is_whole
+        if has_lost_snapshot and (tx.level or self.server.default_level) in LEVELS[2:]:
+            self.work.doubt("overlap", messages.RETURNED)
+
+    async def _may_continue(self, earlier: Transaction, tx: Transaction) -> bool:
+        """Tells whether a bare statement can do without the end of the one before."""
+        if self.watchers or earlier.savepoint or earlier.level != tx.level:
+            return False
+        if not self.work.is_strict:
+            return True
+        if earlier.restored or earlier.compared or earlier.hides_setting:
+            return False
+        is_deferred = earlier.has_written and await self.server.has_deferred_constraints()
+        return not is_deferred and await self.server.level() in LEVELS[:2]
+
+    async def _begin_real(self, level: str | None) -> None:
+        level = level or self.server.default_level or READ_COMMITTED
+        if self.server.is_mysql:
+            fits = not self._is_used or level == READ_COMMITTED
+        else:  # the join has taken a snapshot, and an earlier transaction has fixed now()
+            fits = not self._is_used and level == READ_COMMITTED
+        if not fits or level != await self.server.level():
+            await self._restart(level, commits=not self._must_roll_back)
+        self._is_used = self._must_roll_back = False
+        self._first_reader = None
+
+    async def _restart(self, level: str, *, commits: bool) -> None:
+        with self._own_statements():
+            await self.server.restart(level, commits=commits)
+        self._is_used = self._must_roll_back = False
+        self._first_reader = None
+
+    async def _check(self, tx: Transaction, statement: Statement) -> None:
+        """Raises the doubts of a statement before it is sent."""
+        writes = statement.effect is Effect.WRITES
+        if tx.is_read_only and writes:
+            self.work.doubt("read-only", messages.READ_ONLY, is_fatal=True)
+        wanted = tx.level or (None if self._is_whole else self.server.default_level)
+        if wanted is None or not statement.effect:
+            return
+        with self._own_statements():
+            level = await self.server.level()
+        if LEVELS.index(wanted) > LEVELS.index(level) and (writes or not tx.is_weakened):
+            tx.is_weakened = True  # no version has let such a transaction write
+            self.work.doubt("stronger-level", messages.STRONGER.format(wanted, level), is_fatal=writes)
+        if self._is_whole or statement.is_own or not self._reads(statement) or level in LEVELS[:2]:
+            return
+        is_shared = level == REPEATABLE_READ or not (self.server.is_mysql or wanted == SERIALIZABLE)
+        is_old = self._first_reader is not None and (self._first_reader is not tx or tx.is_bare)
+        if (is_shared and is_old) or (statement.locks_table and not tx.has_read):
+            self.work.doubt("old-snapshot", messages.OLD_SNAPSHOT.format(level))
+
+    def _reads(self, statement: Statement) -> bool:
+        return statement.effect is Effect.UNKNOWN if self.server.is_mysql else bool(statement.effect)
+
+    # After a statement.
+
+    def _note(self, tx: Transaction, statement: Statement) -> None:
+        writes = statement.effect is Effect.WRITES
+        tx.error = tx.error if self.server.is_mysql else None
+        tx.has_written |= writes
+        tx.has_locked |= statement.effect is Effect.LOCKS
+        tx.may_have_written |= bool(statement.effect)
+        tx.keeps_real |= statement.opens_cursor
+        self.has_notified |= statement.notifies
+        if self._reads(statement):
+            tx.has_read, self._first_reader = True, self._first_reader or tx
+        if statement.unlocks and self.has_written:  # the statement had to run, or the lock would stay
+            self.work.note_doubt("early-unlock", messages.SESSION_LOCK)
+        if tx is self.root:
+            self._count(writes, tx.has_locked)
+        elif writes:
+            self.root.writes_of_guests += 1
+        for host in self._open:
+            if host is not tx and statement.effect:
+                host.has_guests = True
+                host.writes_of_guests += writes and tx is not self.root
+        for verb, name in statement.savepoints if tx is not self.root or tx.fails_by_rollback else ():
+            self._note_savepoint(tx, verb, name)
+
+    def _note_savepoint(self, tx: Transaction, verb: str, name: str) -> None:
+        if verb == "savepoint":
+            tx.savepoints.pop(name, None)
+            tx.savepoints[name] = tx.writes_of_guests
+        elif verb == "release" and name in tx.savepoints:
+            while tx.savepoints.popitem()[0] != name:
+                pass
+        elif verb == "rollback" and name in tx.savepoints:
+            if tx.savepoints[name] != tx.writes_of_guests:
+                self.work.fail(WorkEnded(messages.OVERLAP))
+            if name.startswith(("sa_savepoint_", "concordat_")):  # SQLAlchemy does not release it afterwards
+                self._note_savepoint(tx, "release", name)
+
+    async def _note_error(self, tx: Transaction, statement: Statement, error: BaseException) -> None:
+        is_mysql, is_fatal = self.server.is_mysql, self.server.is_rolled_back_by(error)
+        tx.error = error if is_fatal else tx.error
+        tx.counts_as_written |= is_mysql and statement.effect >= Effect.LOCKS  # some rows or locks may stay
+        tx.may_have_written |= bool(statement.effect)
+        is_real = tx in self._open and not self._is_held and not (tx.is_bare and tx.statements > 1)
+        if is_mysql and not isinstance(error, Exception | GeneratorExit):
+            self.lose(WorkEnded(messages.INTERRUPTED))
+        elif is_fatal and not is_real and (is_mysql or (tx.is_bare and not tx.savepoint)):
+            self.lose(error if is_mysql and isinstance(error, Exception) else _failure(messages.BARE_FAILED, error))
+        elif not is_real and (sqlstate(error) == "40001" or (sqlstate(error) == "40P01" and self.work.is_strict)):
+            self.work.fail(_failure(messages.CONFLICT, error))
+        if tx is self.root:
+            self.has_written |= tx.counts_as_written
+        elif tx.is_bare:
+            await self.end(tx, commits=tx.error is None and self._broken is None)
+
+    # The end of a transaction.
+
+    async def _commit(self, tx: Transaction) -> None:
+        if tx.error is not None:
+            if not tx.has_outer_savepoint:  # whose release reports the error
+                self.work.fail(_failure(messages.COMMITTED_AFTER_ERROR, tx.error))
+            await self._roll_back(tx)
+            return
+        if is_top := self._open[-1] is tx:
+            await self._send_end()  # of a guest
+        is_unclear = tx.may_have_written and not (tx.is_dirty or tx.has_guests or tx.keeps_real)
+        if is_unclear and is_top and (tx.is_read_only or self.watchers):
+            with self._own_statements():
+                tx.has_written, tx.may_have_written = await self.server.has_written(tx), False
+        if tx.is_read_only and tx.has_written:
+            self.work.doubt("read-only", messages.READ_ONLY, is_fatal=True)
+        is_checked = self.work.is_strict and not tx.is_bare and (tx.is_dirty or tx.may_have_written)
+        is_checked = is_checked and await self.server.has_deferred_constraints()
+        self._remove(tx)
+        if is_top:
+            self._ended = tx
+        if is_checked:
+            await self._send_end()
+        self._count(tx.has_written or tx.counts_as_written, tx.has_locked)
+
+    def _count(self, has_written: bool, has_locked: bool) -> None:
+        self.has_written |= has_written
+        self.has_locked |= has_locked
+        self.commits += has_written
+
+    async def _send_end(self) -> None:
+        """Sends the end of the transaction that has committed last. Raises its violation under `strict`."""
+        tx, self._ended = self._ended, None
+        if tx is None:
+            return
+        with self._own_statements():
+            if not (self._is_held or tx.is_dirty or tx.keeps_real):
+                if not (tx.may_have_written and await self.server.has_written(tx)):
+                    self._is_used = True
+                    return
+                self.has_written = True
+            checks = (tx.is_dirty or tx.may_have_written) and not self._open and (self.work.is_strict or not tx.is_bare)
+            violation = await self.server.commit(tx, self.work, checks=checks, raises=self.work.is_strict)
+        if violation is None:
+            self._is_held = True
+            return
+        if tx.is_bare:
+            self.lose(_failure(messages.BARE_FAILED, violation))
+        else:
+            tx.error = violation
+            await self._undo(tx)
+        raise violation
+
+    async def _roll_back(self, tx: Transaction) -> None:
+        is_top = self._open[-1] is tx
+        if is_top and tx.error is None:
+            await self._send_end()  # of a guest
+        elif is_top:
+            self._ended = None
+        self._remove(tx)
+        if tx.has_written and tx.fails_by_rollback:
+            self.work.fail(WorkEnded(messages.ROLLED_BACK), is_rollback=True)
+        if tx.has_outer_savepoint or (is_top and not tx.has_guests and (tx.savepoint or not self._is_held)):
+            await self._undo(tx)
+        elif tx.error is not None:
+            self.lose(_failure(messages.OVERLAP, tx.error))
+        elif tx.has_written or tx.counts_as_written:
+            self.work.fail(WorkEnded(messages.OVERLAP))
+        elif is_top:
+            self._ended = tx
+
+    async def _undo(self, tx: Transaction) -> None:
+        with self._own_statements():
+            if tx.has_outer_savepoint:
+                return
+            if tx.savepoint:
+                await self.server.roll_back(tx)
+                return
+            is_clean = tx.error is None and not (tx.is_dirty or tx.has_settings)
+            if is_clean and not (tx.may_have_written and await self.server.has_written(tx)):
+                self._is_used = self._must_roll_back = True
+                return
+        await self._restart(self.server.default_level or READ_COMMITTED, commits=False)
+        self.has_written = self.has_notified = False
+        self.gate._forget_deadlock()
+
+    def _remove(self, tx: Transaction) -> None:
+        self._open.remove(tx)
+        self._turns.wake()
+
+    @contextlib.contextmanager
+    def _own_statements(self) -> Iterator[None]:
+        """After an error in these, the state of the real transaction is unknown."""
+        try:
+            yield
+        except Doubt:
+            raise
+        except BaseException as error:
+            self.lose(error if isinstance(error, Exception) else WorkEnded(messages.INTERRUPTED))
+            raise
+
+
+def _failure(text: str, cause: BaseException) -> WorkEnded:
+    error = WorkEnded(f"{text} ({describe(cause)})")
+    error.__cause__ = cause
+    return error

@@ -1,0 +1,134 @@
+"""The driver's connections under SQLAlchemy: the lent one of a branch, and the watched ones beside it."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Iterator
+from typing import Any
+
+import sqlalchemy as sa
+from sqlalchemy.orm import Session
+
+from concordat_sdk._internal.inner.borrower import Borrower
+from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.proxies import Drive, Driven, LentConnection, ObservedConnection, first_value
+from concordat_sdk._internal.inner.server import Query
+from concordat_sdk._internal.work_state import current_work
+from concordat_sdk.concurrency import run
+from concordat_sdk.errors import Unavailable
+from concordat_sdk.gate import is_in_transaction
+
+
+class _Lent(LentConnection):
+    """Stands for a connection of the pool. Only the work's own handle returns it there."""
+
+    __slots__ = ()
+
+    def close(self) -> None:
+        if self._observer.is_root:
+            self._target.close()
+        else:
+            self.rollback()
+
+    def _close_special(self, **options: Any) -> None:
+        if self._observer.is_root:
+            self._target._close_special(**options)
+
+    def invalidate(self, *arguments: Any, **options: Any) -> None:
+        if not self._observer.is_root:
+            self._observer.inner.lose(Unavailable("the connection of the work is broken"))
+        self._target.invalidate(*arguments, **options)
+
+    def _can_send(self) -> bool:
+        return self._drive is run or sa.util.concurrency.in_greenlet()
+
+
+def lent(engine: sa.Engine, driver: Any, borrower: Borrower) -> Any:
+    """Returns what a Connection takes for a connection of the pool."""
+    return _Lent(driver, borrower, drive_of(engine))
+
+
+def is_lent(connection: sa.Connection) -> bool:
+    """Tells whether the connection reports to inner transactions."""
+    return type(connection._dbapi_connection) is _Lent  # type: ignore[comparison-overlap]
+
+
+def unlent(connection: sa.Connection) -> Any:
+    """Returns the pool's connection."""
+    driver: Any = connection._dbapi_connection
+    return driver._target if is_lent(connection) else driver
+
+
+def drive_of(engine: sa.Engine) -> Drive:
+    """With an asynchronous driver, blocking code runs in a greenlet."""
+    return sa.util.await_only if engine.dialect.is_async else run
+
+
+def query_of(engine: sa.Engine, driver: Any) -> Query:
+    """Returns the function that sends SQL on a connection of the pool, past all listeners."""
+
+    def send(sql: str) -> Any:
+        if engine.dialect.driver != "asyncpg" or (";" not in sql and sql.startswith("SELECT")):
+            return first_value(driver, sql)
+        adapted = driver.dbapi_connection
+        try:
+            return adapted.run_async(lambda connection: connection.execute(sql))  # a prepared statement holds only one
+        except Exception as error:  # noqa: BLE001 - it is raised as an error of the DB-API
+            adapted._handle_exception(error)
+
+    async def query(sql: str) -> Any:
+        return await sa.util.greenlet_spawn(send, sql) if engine.dialect.is_async else send(sql)
+
+    return query
+
+
+@contextlib.contextmanager
+def reporting(connection: sa.Connection, borrower: Borrower) -> Iterator[None]:
+    """Makes the work's own connection report to the borrower during the block."""
+    driver = connection._dbapi_connection
+    connection._dbapi_connection = lent(connection.engine, driver, borrower)
+    try:
+        yield
+    finally:
+        if is_lent(connection):
+            connection._dbapi_connection = driver
+
+
+@contextlib.contextmanager
+def block_of_handle(session: Session, borrower: Borrower, drive: Drive, *, may_fail: bool) -> Iterator[None]:
+    """An inner transaction in the work's own session. To go on after an error, it needs the session's savepoint."""
+    session.flush()
+    with session.begin_nested() if may_fail else contextlib.nullcontext():
+        session.connection()
+        with Driven(borrower.nested(has_outer_savepoint=may_fail), drive):
+            yield
+            session.flush()
+
+
+@functools.cache
+def watch_engines() -> None:
+    """Watches the connections that work opens beside its own."""
+    connect = sa.Engine.raw_connection
+
+    @functools.wraps(connect)
+    def raw_connection(engine: sa.Engine) -> Any:
+        driver = connect(engine)
+        return _watched(engine, driver) if current_work() else driver
+
+    sa.Engine.raw_connection = raw_connection  # type: ignore[method-assign,assignment]
+
+
+def _watched(engine: sa.Engine, driver: Any) -> ObservedConnection:
+    async def query(sql: str) -> Any:
+        if engine.dialect.is_async:
+            return await sa.util.greenlet_spawn(first_value, driver, sql)
+        return first_value(driver, sql)
+
+    def is_bare() -> bool:
+        if get_autocommit := getattr(driver.driver_connection, "get_autocommit", None):  # MySQL
+            return bool(get_autocommit())
+        has_autocommit = getattr(driver.dbapi_connection, "autocommit", False) is True
+        return has_autocommit and not is_in_transaction(driver.driver_connection)
+
+    return ObservedConnection(driver, Bystander(engine.dialect.name, query, is_bare), drive_of(engine))

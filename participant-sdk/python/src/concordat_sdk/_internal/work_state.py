@@ -1,0 +1,74 @@
+"""What a part and a participant's function have in common: their doubts, and why they cannot commit."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk.errors import Doubt
+
+if TYPE_CHECKING:
+    from concordat_sdk._internal.inner.transactions import InnerTransactions
+
+current: contextvars.ContextVar[WorkState | None] = contextvars.ContextVar("concordat_work", default=None)
+
+
+class WorkState:
+    """Any thread may call it."""
+
+    def __init__(self, doubts: Doubts) -> None:
+        self.doubts = doubts
+        self.is_strict = doubts.is_strict
+        self.is_open = False
+        self.inner: InnerTransactions | None = None  # if the store lends its connection
+        self.fenced: set[str] = set()  # the names of locks
+        self.failure: Exception | None = None
+        self.has_only_rolled_back = True  # no other cause has failed the work
+
+    def fail(self, error: Exception, *, is_rollback: bool = False) -> None:
+        """Makes the work fail at its end. The first doubt counts, or else the first error."""
+        self.has_only_rolled_back &= is_rollback
+        if self.failure is None or (isinstance(error, Doubt) and not isinstance(self.failure, Doubt)):
+            self.failure = error
+
+    def note_doubt(self, kind: str, text: str, *, is_fatal: bool = False, place: str | None = None) -> Doubt | None:
+        """Reports a doubt. Returns its error if that has failed the work."""
+        message = self.doubts.note(kind, text, place)
+        if not (self.is_strict or is_fatal):
+            return None
+        self.fail(error := Doubt(message))
+        return error
+
+    def doubt(self, kind: str, text: str, *, is_fatal: bool = False, place: str | None = None) -> None:
+        """Reports a doubt. Raises Doubt with `strict`, or if it `is_fatal`."""
+        if error := self.note_doubt(kind, text, is_fatal=is_fatal, place=place):
+            raise error
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        """Makes this the current work."""
+        token, self.is_open = current.set(self), True
+        try:
+            yield
+        finally:
+            self.is_open = False
+            current.reset(token)
+
+
+def current_work() -> WorkState | None:
+    """Returns the work that is running in this context."""
+    work = current.get()
+    return work if work is not None and work.is_open else None
+
+
+@contextlib.contextmanager
+def beside_work() -> Iterator[None]:
+    """Surrounds statements that are meant to commit by themselves."""
+    token = current.set(None)
+    try:
+        yield
+    finally:
+        current.reset(token)
