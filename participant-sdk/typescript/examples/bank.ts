@@ -72,7 +72,7 @@ export class Ledger implements OnModuleInit {
     account.balance += posting.amount;
     if (account.balance < 0) throw new Refused("insufficient funds");
     await this.accounts.save(account);
-    await currentBranch().publish("postings", posting, { key: account.id, strict: true });
+    await currentBranch().publish("postings", posting, { key: account.id });
     return { balance: account.balance };
   }
 }
@@ -133,6 +133,7 @@ export class Readiness {
         url: process.env.SERVICE_URL,
         secretFile: process.env.CONCORDAT_SECRET_FILE,
         token: process.env.CONCORDAT_TOKEN,
+        strict: true,
         client: { reserveRetryXids: true, requireOutside: true },
       }),
     }),

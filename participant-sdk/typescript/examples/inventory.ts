@@ -19,6 +19,7 @@ const service = new Participants(new PgStore(pool), {
   url: `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
   batches: true,
+  strict: true,
 });
 
 service.on("inventory", async (client, { sku, quantity }: Goods) => {

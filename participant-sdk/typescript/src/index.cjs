@@ -14,6 +14,7 @@ const { wrapFetch } = require("./joining/joined_fetch.cjs");
 const { Joining } = require("./joining/joining.cjs");
 const { LockError } = require("./locks/lock.cjs");
 const { Locks } = require("./locks/locks.cjs");
+const { fence } = require("./participant/fence.cjs");
 const { Participants } = require("./participants.cjs");
 const { withRecovery } = require("./recovery/with_recovery.cjs");
 const { installSchema, mysqlSchemaStatements, mysqlTableNames, schemaSql, tableNames } = require("./schema.cjs");
@@ -58,6 +59,7 @@ module.exports = {
   currentBranch,
   currentTransaction,
   currentXid,
+  fence,
   installSchema,
   mysqlSchemaStatements,
   mysqlTableNames,

@@ -43,7 +43,11 @@ export class TryLater extends Error {
 
 export type Log = Pick<Console, "warn" | "error">;
 
+export type Isolation = "read committed" | "repeatable read" | "serializable";
+
 export interface ParticipantOptions {
+  /** Makes each doubt that work does what it would do alone an error. Otherwise it is a warning. Default: false. */
+  strict?: boolean | undefined;
   /** The base URLs of all nodes. */
   coordinators?: Iterable<string> | undefined;
   /** All groups, in place of `coordinators`, for a service that takes part in several. */
@@ -208,7 +212,10 @@ export interface CurrentBranch {
 
 /** Returns the branch of the running function, also in the code that it calls. Throws outside a function. */
 export function currentBranch(): CurrentBranch;
-/** Returns the handle that the running function or the effect of `once()` has on this store, or else undefined. */
+/**
+ * Returns the handle that the running function or the effect of `once()` has on this store, or else undefined. In an
+ * endpoint that joins, all statements on it are one transaction.
+ */
 export function currentTransaction<Tx>(store: Store<Tx>): Tx | undefined;
 /** Runs a task as if no function were running. Its queries through TypeORM or Sequelize commit by themselves. */
 export function outsideBranch<T>(task: () => T): T;
@@ -218,12 +225,24 @@ export function outsideBranch<T>(task: () => T): T;
  * `database`. TypeORM and Sequelize need none.
  */
 export function ambient<Database extends object>(store: Store<any>, database: Database): Database;
-/** Runs the work in `currentTransaction(store)`, or else in a new local one. Its error fails a joined transaction. */
+/**
+ * Runs the work in a new transaction, or in that of an enclosing call. In a function or in joined work it is an inner
+ * transaction. Its error fails a joined transaction.
+ */
 export function withTransaction<Tx, T>(store: Store<Tx>, work: (tx: Tx) => T | PromiseLike<T>): Promise<T>;
+export function withTransaction<Tx, T>(
+  store: Store<Tx>,
+  work: (tx: Tx) => T | PromiseLike<T>,
+  options: { isolation?: Isolation | undefined } | undefined,
+): Promise<T>;
+/** Does what `CurrentBranch.fence` does, in any open transaction of the application. */
+export function fence<Tx>(store: Store<Tx>, tx: Tx, lock: string, token: number | bigint | string): Promise<void>;
 
 // Joined transactions
 
 export interface TransactionOptions {
+  /** The level of the caller's own work. Default: that of the store. */
+  isolation?: Isolation | undefined;
   /** Milliseconds until the coordinators abort the transaction. Default: theirs. */
   timeout?: number | undefined;
   /** Stored with the transaction, and shown to operators. */
@@ -233,6 +252,8 @@ export interface TransactionOptions {
 }
 
 export interface EndpointOptions {
+  /** Makes the work of a joined request one transaction at this level. */
+  isolation?: Isolation | undefined;
   /** One transaction may call the endpoint several times. Each call is a branch that does not see the others. */
   independent?: boolean | undefined;
   /** What operators see after the method. Default: the route in Express, and else the path. */
@@ -265,10 +286,13 @@ export abstract class Joining<Tx = unknown> {
 
 /**
  * Returns a `fetch` that carries the joined transaction and collects receipts. It follows no redirect in a transaction.
- * Elsewhere it rejects methods other than GET and HEAD, except in `outsideTransaction` and in endpoints that join.
+ * It changes nothing in `outsideTransaction`, and in requests without a transaction that have passed `endpoint` or
+ * `rejectOthers`. Elsewhere it rejects methods other than GET and HEAD.
  * @param send Default: the global `fetch`
  */
 export function wrapFetch(send?: typeof fetch): typeof fetch;
+/** @param options `strict`: GET and HEAD also need the context and a receipt */
+export function wrapFetch(send: typeof fetch | undefined, options: { strict?: boolean | undefined }): typeof fetch;
 /** Runs a task whose calls and queries are no part of the running transaction. They commit by themselves. */
 export function outsideTransaction<T>(task: () => T | PromiseLike<T>): Promise<T>;
 /** Returns the xid of the running joined transaction or branch, or else undefined. */
@@ -292,7 +316,10 @@ export class Payload {
 export interface EventOptions {
   /** A UUID. Default: a random one. */
   id?: string | undefined;
-  /** Rejects instead of warning: bare bytes, a reserved header, autocommit, and a payload just above the limit. */
+  /**
+   * Rejects instead of warning, as in the work of a strict service: bare bytes, a reserved header, autocommit, and a
+   * payload just above the limit.
+   */
   strict?: boolean | undefined;
   /** Default: 900,000. The relay and the topic must allow a higher limit. */
   maxPayloadBytes?: number | undefined;
@@ -426,6 +453,8 @@ export interface Handle {
 }
 
 export interface SagaOptions extends Omit<TransactionOptions, "name"> {
+  /** A saga has no work of its own. */
+  isolation?: undefined;
   /** Stops the run, unless its commit or abort has begun. */
   signal?: AbortSignal | undefined;
 }
@@ -451,6 +480,8 @@ export interface Saga {
 }
 
 export interface ClientOptions {
+  /** Makes each doubt in a joined transaction an error. Otherwise it is a warning. Default: false. */
+  strict?: boolean | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;
   /** Certificates for coordinators behind https://. */

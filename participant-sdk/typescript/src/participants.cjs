@@ -126,9 +126,24 @@ class Participants {
       coordinators.length > 0
         ? new Interactive(new Exchange(coordinators, { token, tls, deadline }))
         : this.#groups?.joinedRequests({ token, tls, deadline });
-    const joining = new Joining(name, group, new JoinedWork(this.#protocol, (task) => this.#inPlace(task)));
+    const local = new JoinedWork(
+      this.#protocol,
+      (task) => this.#inPlace(task),
+      (path, headers, body) => this.#serveCarried(path, headers, body),
+    );
+    const joining = new Joining(name, group, this.#protocol, local);
     this.#protocol.functions.addJoined(name);
     return joining;
+  }
+
+  /**
+   * Serves a call that came in an answer of the coordinators.
+   * @param {string} path
+   * @param {IncomingHttpHeaders} headers
+   * @param {string} body
+   */
+  async #serveCarried(path, headers, body) {
+    return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body, true);
   }
 
   /** Runs joined work in one of the `maxPrepares` places. @template T @param {() => Promise<T>} task */
@@ -243,18 +258,18 @@ class Participants {
    * @param {string} path
    * @param {IncomingHttpHeaders} headers
    * @param {unknown} body
-   * @param {boolean} isBatched the batch has shown the secret
+   * @param {boolean} isChecked the secret and the database need no check
    * @returns {Promise<Reply>}
    */
-  async #serveCall(method, path, headers, body, isBatched) {
+  async #serveCall(method, path, headers, body, isChecked) {
     const route = readRoute(method, path);
     if ("status" in route) return route;
     const { isOrder, ...target } = route;
     try {
       // Other participants do not know the secret. They show the capability, which the database compares.
-      if (isOrder && !isBatched && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
+      if (isOrder && !isChecked && !(await isAuthorized(this.#secretFile, headers.authorization ?? "")))
         return notAuthorized();
-      const rejection = !isBatched && (await this.#protocol.identity.rejection(headers));
+      const rejection = !isChecked && (await this.#protocol.identity.rejection(headers));
       if (rejection) return rejection;
       const content = readBody(body, isOrder ? target.operation : undefined, this.#options.json);
       if (content) return await this.#admit({ ...target, ...content, headers });

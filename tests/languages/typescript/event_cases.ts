@@ -8,6 +8,7 @@ import {
   Participants,
   Payload,
   UnknownRecord,
+  ambient,
   currentBranch,
   once,
   publish,
@@ -98,6 +99,8 @@ export const testEvents = (
     await t.test("an explicit form needs a transaction or a branch", async () => {
       if (app.root) await assert.rejects(publish(store, app.root, "order", Payload.json(1)), /open transaction/);
       await app.ordinary?.((tx) => publish(store, tx, "order", Payload.json(1)));
+      if (app.root)
+        await withTransaction(store, () => publish(store, ambient(store, app.root!), "order", Payload.json(1)));
       const [service, id] = [new Participants(store, { log: recorder() }), randomUUID()];
       service.on("orders", () => currentBranch().publish("order", Payload.tombstone(), { id, key: bytes("ff") }));
       await new Rehearsal(service).step("orders", {}).finally(() => service.stop());

@@ -6,7 +6,17 @@ import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { after, test } from "node:test";
-import { Body, Controller, Injectable, Module, Post, UseGuards, UseInterceptors } from "@nestjs/common";
+import {
+  Body,
+  Controller,
+  Get,
+  Injectable,
+  Module,
+  NotFoundException,
+  Post,
+  UseGuards,
+  UseInterceptors,
+} from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import {
   Joining,
@@ -28,9 +38,9 @@ import { APPLICATIONS } from "./scene_stores.js";
 const [coordinators, serviceUrl, secretFile] = [[await nobody()], undefined, undefined];
 const store = new PgStore(pool);
 const db = ambient(store, pool);
-const service = new Participants(store, { coordinators, url: serviceUrl, secretFile });
+const service = new Participants(store, { coordinators, url: serviceUrl, secretFile, strict: true });
 const joining = service.joining("orders");
-const joinedFetch = wrapFetch();
+const joinedFetch = wrapFetch(fetch, { strict: true });
 after(() => service.stop());
 
 const insertion = (id: string) => `INSERT INTO orders VALUES ('${id}', 1)`;
@@ -170,10 +180,10 @@ for (const [name, make] of Object.entries(APPLICATIONS))
         });
         if (!app.root || name === "postgres") return;
         const own = () => app.ordinary!(async (tx) => app.sql(tx, insertion("c")));
-        for (const bypass of [() => app.pooled(insertion("c")), ...(app.ordinary ? [own] : [])])
+        for (const original of [() => app.pooled(insertion("c")), ...(app.ordinary ? [own] : [])])
           await assert.rejects(
-            joining.transaction(() => bypass().then(null, () => {})),
-            /would bypass/,
+            joining.transaction(() => original().then(() => assert.fail("written"))),
+            /written/,
           );
       }).finally(() => service.stop().then(app.close));
       assert.equal(await ids(), "ab");
@@ -190,9 +200,9 @@ test("a service without functions registers, and names what it lacks", () => {
       await assert.rejects(alone!.joining("stock").transaction(assert.ifError), /^NotBegun: .*set `coordinators`/);
       assert.match((await alone!.problem())!, /set `coordinators`/);
       known!.joining("stock");
-      await pool.query("ALTER FUNCTION concordat_join RENAME TO hidden");
+      await pool.query("ALTER FUNCTION concordat_open_part RENAME TO hidden");
       const problem = await known!.problem();
-      await pool.query("ALTER FUNCTION hidden RENAME TO concordat_join");
+      await pool.query("ALTER FUNCTION hidden RENAME TO concordat_open_part");
       assert.match(problem!, /newer SQL functions: run schemaSql/);
       known!.start();
       await until(async () => !(await known!.problem()));
@@ -222,6 +232,14 @@ test("NestJS joins after its guards, and sees an error that an interceptor hides
       return insert("b").then(() => assert.fail());
     }
   }
+  @Controller("missing")
+  class Missing {
+    @Get()
+    @Joins()
+    async find() {
+      throw new NotFoundException();
+    }
+  }
   @Injectable()
   class Checkout {
     @GlobalTransactional({ timeout: 10_000 })
@@ -231,7 +249,7 @@ test("NestJS joins after its guards, and sees an error that an interceptor hides
   }
   @Module({
     imports: [ConcordatModule.forRootAsync({ useFactory: () => ({ name: "orders", store }) })],
-    controllers: [Orders, Hidden],
+    controllers: [Orders, Hidden, Missing],
   })
   class Callee {}
   @Module({ imports: [ConcordatModule.forRootAsync({ useFactory: () => ({ name: "shop" }) })], providers: [Checkout] })
@@ -243,6 +261,7 @@ test("NestJS joins after its guards, and sees an error that an interceptor hides
   await withOrders(() =>
     rehearseJoining([app.get(Joining), shop.get(Joining)], async (caller) => {
       await shop.get(Checkout).purchase("a");
+      assert.equal((await caller.transaction(() => joinedFetch(`${orders}/missing`))).status, 404);
       await assert.rejects(
         caller.transaction(() => joinedFetch(`${orders}/hidden`, { method: "POST" })),
         /answered 409/,

@@ -274,7 +274,7 @@ await test("a store whose library lacks a private hook takes no work", async (t)
   await assertRefuses(new Mysql2Store(changed), "connectionConfig", "mysql2");
   const source = without(new DataSource({ type: "mysql", url }), "driver.createConnectionOptions");
   await assertRefuses(new TypeOrmStore(source), "createConnectionOptions", "typeorm");
-  for (const hook of ["startTransaction", "performIO", "conn"]) {
+  for (const hook of ["startTransaction", "performIO", "onError"]) {
     const prisma: any = prismaOnMysql(url);
     t.after(() => prisma.$disconnect());
     await prisma.$connect();
@@ -282,12 +282,36 @@ await test("a store whose library lacks a private hook takes no work", async (t)
     const connect = adapter.connect.bind(adapter);
     adapter.connect = async () => {
       const driver = await connect();
-      const start = driver.startTransaction.bind(driver);
-      driver.startTransaction = async () => without(await start(), hook);
-      return hook === "startTransaction" ? without(driver, hook) : driver;
+      return without(driver, hook);
     };
     await assertRefuses(new PrismaStore(prisma), hook, "prisma");
   }
+});
+
+await test("a database without the newest procedures names the remedy, and its functions work", async (t) => {
+  const old = new Mysql2Store(pool);
+  await pool.query("DROP PROCEDURE concordat_open_part_20");
+  t.after(() => pool.query("DROP PROCEDURE concordat_ready_1").then(() => installSchema(store)));
+  const joining = serviceOn(old).joining("shop");
+  await assert.rejects(
+    rehearseJoining([joining], () => joining.transaction(() => {})),
+    /concordat schema apply/,
+  );
+  assert.equal(await step(old, () => withTransaction(old, () => 7)), 7);
+});
+
+await test("streams and callbacks of a pool take part", async () => {
+  const [joining, id, core] = [serviceOn(store).joining("shop"), randomUUID(), pool.pool];
+  const work = async () => {
+    await new Promise((resolve) => core.query(insert(`${id}a`), () => core.execute(insert(`${id}b`), resolve)));
+    const rows = await core.query(`SELECT id FROM item WHERE id LIKE '${id}%'`).stream().toArray();
+    throw new Error(`${rows.length} rows`);
+  };
+  await assert.rejects(
+    rehearseJoining([joining], () => joining.transaction(work)),
+    /2 rows/,
+  );
+  assert.deepEqual(await items(id), []);
 });
 
 await test("a redirect fails a joined POST", async (t) => {

@@ -142,7 +142,7 @@ test("a function has a typed payload, an event and hooks", () =>
     service.on("orders", { payload: Order }, async (client, order) => {
       await client.query("INSERT INTO orders VALUES ($1, $2)", [order.order, order.quantity]);
       const branch = currentBranch();
-      await branch.publish("orders", order, { key: order.order, type: "order.placed", strict: true });
+      await branch.publish("orders", order, { key: order.order, type: "order.placed" });
       branch.afterCommit(() => sendMail(order.order));
       return { tenant: branch.header("X-Tenant"), due: order.due };
     });

@@ -1,14 +1,15 @@
 // The endpoints that join, in each framework, and the HTTP clients that call them.
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
-import { All, Controller, Module, Post, Req, Res } from "@nestjs/common";
+import { All, Controller, HttpException, Module, Post, Req, Res } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import axios from "axios";
 import { Joining, Participants, wrapFetch, type ParticipantOptions, type Store } from "concordat-sdk";
 import { ConcordatModule, Joins } from "concordat-sdk/nestjs";
 import express, { type Request, type Response } from "express";
 
-type Handle = (request: IncomingMessage, response: ServerResponse) => Promise<object>;
+/** `isBare`: the handler opens no transaction of its own. */
+type Handle = (request: IncomingMessage, response: ServerResponse, isBare?: boolean) => Promise<object>;
 type Settings = ParticipantOptions & { store: Store<any>; name: string };
 
 /** Reads the actions of a request to an endpoint. */
@@ -20,13 +21,17 @@ export async function actionsOf(request: IncomingMessage & { body?: any }) {
 function onNode(joining: Joining, handle: Handle): RequestListener {
   const handler = async (request: IncomingMessage, response: ServerResponse) =>
     void response.end(JSON.stringify(await handle(request, response)));
+  const bare = async (request: IncomingMessage, response: ServerResponse) =>
+    void response.end(JSON.stringify(await handle(request, response, true)));
   const routes = new Map([
+    ["/handler", joining.endpoint(bare)],
+    ["/serializable", joining.endpoint(bare, { isolation: "serializable" })],
     ["/joined", joining.endpoint(handler)],
     ["/independent", joining.endpoint(handler, { independent: true })],
   ]);
   return (request, response) => {
     const route = routes.get(request.url!.split("?")[0]!);
-    const fail = () => response.writeHead(500).end();
+    const fail = (error: unknown) => response.writeHead(500).end(String(error));
     if (route) route(request, response).catch(fail);
     else joining.rejectOthers(request, response, () => handler(request, response).catch(fail));
   };
@@ -34,8 +39,11 @@ function onNode(joining: Joining, handle: Handle): RequestListener {
 
 function onExpress(joining: Joining, handle: Handle): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
+  const bare = async (request: Request, response: Response) => response.json(await handle(request, response, true));
   return express()
     .use(express.json())
+    .post("/handler", joining.endpoint(bare))
+    .post("/serializable", joining.endpoint(bare, { isolation: "serializable" }))
     .all("/joined", joining.endpoint(handler))
     .post("/independent", joining.endpoint(handler, { independent: true }))
     .use(joining.rejectOthers)
@@ -43,6 +51,10 @@ function onExpress(joining: Joining, handle: Handle): RequestListener {
 }
 
 async function onNest(settings: Settings, handle: Handle) {
+  const bare = (request: Request, response: Response) =>
+    handle(request, response.status(200), true).catch((cause) => {
+      throw new HttpException(String(cause), 500);
+    });
   @Controller()
   class Endpoints {
     @Joins()
@@ -57,9 +69,21 @@ async function onNest(settings: Settings, handle: Handle) {
       response.json(await handle(request, response.status(200)));
     }
 
+    @Post("handler")
+    @Joins()
+    handler(@Req() request: Request, @Res({ passthrough: true }) response: Response) {
+      return bare(request, response);
+    }
+
+    @Post("serializable")
+    @Joins({ isolation: "serializable" })
+    serializable(@Req() request: Request, @Res({ passthrough: true }) response: Response) {
+      return bare(request, response);
+    }
+
     @Post("unlisted")
     unlisted(@Req() request: Request, @Res({ passthrough: true }) response: Response) {
-      return handle(request, response);
+      return handle(request, response.status(200));
     }
   }
   @Module({ imports: [ConcordatModule.forRootAsync({ useFactory: () => settings })], controllers: [Endpoints] })
@@ -81,18 +105,19 @@ export async function serverOf(store: string, settings: Settings, handle: Handle
   };
 }
 
-const joinedFetch = wrapFetch();
-const http = axios.create({ adapter: "fetch", env: { fetch: joinedFetch }, timeout: 30_000 });
-
-/** Sends actions to an endpoint, with the HTTP client that goes with this store. */
-export async function callEndpoint(store: string, method: string, base: string, actions: unknown) {
-  const url = method === "GET" ? `${base}?do=${encodeURIComponent(JSON.stringify(actions))}` : base;
-  const body = method === "GET" ? null : JSON.stringify({ do: actions });
-  const headers = { "Content-Type": "application/json" };
-  if (store === "typeorm" || store === "knex")
-    return (await http({ method, url, headers, data: body ?? undefined })).data.value;
-  const response = await joinedFetch(url, { method, headers, body, signal: AbortSignal.timeout(30_000) });
-  const text = await response.text();
-  if (response.status >= 400) throw new Error(`${response.status}: ${text}`);
-  return JSON.parse(text).value;
+/** Returns a function that sends actions to an endpoint, with the HTTP client that goes with this store. */
+export function callerOf(store: string, strict: boolean) {
+  const joinedFetch = wrapFetch(undefined, { strict });
+  const http = axios.create({ adapter: "fetch", env: { fetch: joinedFetch }, timeout: 30_000 });
+  return async (method: string, base: string, actions: unknown) => {
+    const url = method === "GET" ? `${base}?do=${encodeURIComponent(JSON.stringify(actions))}` : base;
+    const body = method === "GET" ? null : JSON.stringify({ do: actions });
+    const headers = { "Content-Type": "application/json" };
+    if (store === "typeorm" || store === "knex")
+      return (await http({ method, url, headers, data: body ?? undefined })).data.value;
+    const response = await joinedFetch(url, { method, headers, body, signal: AbortSignal.timeout(30_000) });
+    const text = await response.text();
+    if (response.status >= 400) throw new Error(`${response.status}: ${text}`);
+    return JSON.parse(text).value;
+  };
 }

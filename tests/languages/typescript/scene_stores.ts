@@ -1,7 +1,7 @@
 // Each store as an application would set it up, with the actions of tests/scenes/README.md in its own idiom.
 import { PrismaMariaDb } from "@prisma/adapter-mariadb";
 import { PrismaPg } from "@prisma/adapter-pg";
-import type { Store } from "concordat-sdk";
+import type { Isolation, Store } from "concordat-sdk";
 import { DrizzleMysqlStore, DrizzleStore } from "concordat-sdk/drizzle";
 import { KnexStore } from "concordat-sdk/knex";
 import { Mysql2Store } from "concordat-sdk/mysql2";
@@ -25,11 +25,24 @@ import { PrismaClient } from "./generated/client.js";
 import { PrismaClient as MysqlClient } from "./generated/mysql/client.js";
 
 type Task = () => PromiseLike<unknown>;
+type Body<Tx> = (tx: Tx) => Promise<unknown>;
 
 export interface Application<Tx = any> {
   store: Store<Tx>;
   /** The pool or client, if its queries need ambient() to follow the transaction. */
   root?: object;
+  /** What `sql` takes outside a transaction, if there is no `root`. */
+  manager?: unknown;
+  /** Runs a transaction on the result of ambient(). Default: withTransaction() */
+  block?(db: any, level: Isolation | undefined, task: Body<Tx>): PromiseLike<unknown>;
+  /** Runs a transaction on another connection. Default: `block` */
+  second?(level: Isolation | null, task: Body<Tx>): PromiseLike<unknown>;
+  /** Default: `nested` */
+  savepoint?(tx: Tx, task: Body<Tx>): PromiseLike<unknown>;
+  /** Default: `sql` */
+  read?(tx: Tx, query: string): PromiseLike<unknown>;
+  /** Runs a statement that commits by itself. Default: through the pool of a second store */
+  bypass?(statement: string): PromiseLike<unknown>;
   /** Runs a statement through the application's pool. */
   pooled(statement: string): PromiseLike<unknown>;
   sql(tx: Tx, statement: string): PromiseLike<unknown>;
@@ -59,6 +72,22 @@ const settings = (url: string) => ({ connectionString: url, max: POOL, connectio
 
 const kindOf = (url: string) => (url.startsWith("postgres") ? "postgres" : (url.split(":")[0] as "mysql" | "mariadb"));
 
+/** Sends a statement, runs the task, and sends one of two endings. */
+async function between(client: any, [begin, commit, rollback]: string[], task: Body<any>) {
+  await client.query(begin);
+  try {
+    const result = await task(client);
+    await client.query(commit);
+    return result;
+  } catch (error) {
+    await client.query(rollback);
+    throw error;
+  }
+}
+
+const bySavepoint = (client: unknown, task: Body<any>) =>
+  between(client, ["SAVEPOINT a", "RELEASE SAVEPOINT a", "ROLLBACK TO SAVEPOINT a"], task);
+
 function onMysql2(uri: string) {
   const pool = createPool({ uri, connectionLimit: POOL, ...WITHOUT_TLS });
   return application({
@@ -67,6 +96,12 @@ function onMysql2(uri: string) {
     pooled: (statement) => pool.query(statement),
     sql: (connection, statement) => connection.query(statement),
     insert: (connection, id) => connection.execute("INSERT INTO item (id) VALUES (?)", [id]),
+    async second(level, task) {
+      const connection = await pool.getConnection();
+      if (level) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+      return between(connection, ["BEGIN", "COMMIT", "ROLLBACK"], task).finally(() => connection.release());
+    },
+    savepoint: bySavepoint,
     commit: (connection) => connection.commit(),
     rollback: (connection) => connection.rollback(),
     close: () => pool.end(),
@@ -94,6 +129,7 @@ const drizzleActions = (db: any): Omit<Application, "store" | "insert" | "close"
   sql: (tx, statement) => tx.execute(sql.raw(statement)),
   nested: (tx, task) => tx.transaction(task),
   ordinary: (task) => db.transaction(task),
+  block: (db, isolationLevel, task) => db.transaction(task, isolationLevel && { isolationLevel }),
   rollback: (tx) => tx.rollback(),
 });
 
@@ -110,6 +146,11 @@ function onPg(url: string) {
     pooled: (statement) => pool.query(statement),
     sql: (client, statement) => client.query(statement),
     insert: (client, id) => client.query("INSERT INTO item (id) VALUES ($1)", [id]),
+    async second(level, task) {
+      const [client, begin] = [await pool.connect(), level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN"];
+      return between(client, [begin, "COMMIT", "ROLLBACK"], task).finally(() => client.release());
+    },
+    savepoint: bySavepoint,
     close: () => pool.end(),
   });
 }
@@ -126,6 +167,12 @@ function onDrizzle(url: string) {
   });
 }
 
+const PRISMA_LEVELS = {
+  "read committed": "ReadCommitted",
+  "repeatable read": "RepeatableRead",
+  serializable: "Serializable",
+};
+
 function onPrisma(url: string) {
   const prisma =
     kindOf(url) === "postgres"
@@ -140,6 +187,8 @@ function onPrisma(url: string) {
     insert: (tx, id) => tx.item.create({ data: { id } }),
     nested: (tx: any, task) => tx.$transaction(task),
     ordinary: (task) => prisma.$transaction(task),
+    block: (db, level, task) => db.$transaction(task, level && { isolationLevel: PRISMA_LEVELS[level] }),
+    read: (tx, query) => tx.$queryRawUnsafe(query),
     close: () => prisma.$disconnect(),
   });
 }
@@ -182,6 +231,10 @@ function onTypeOrm(url: string) {
     insert: (manager, id) => manager.insert(Item, { id }),
     nested: (_, task) => source.transaction(task),
     ordinary: (task) => source.transaction(task),
+    manager: source.manager,
+    block: (_, level, task) =>
+      level ? source.transaction(level.toUpperCase() as "SERIALIZABLE", task) : source.transaction(task),
+    savepoint: (manager, task) => manager.transaction(task),
     commit: (manager) => manager.queryRunner!.commitTransaction(),
     rollback: (manager) => manager.queryRunner!.rollbackTransaction(),
     hooks({ queryRunner }, afterCommit, afterRollback) {
@@ -218,6 +271,9 @@ function onSequelize(url: string) {
     insert: (transaction, id) => Item.create({ id }, { transaction }),
     nested: (_, task) => sequelize.transaction(task),
     ordinary: (task) => sequelize.transaction(task),
+    block: (_, level, task) => sequelize.transaction(level ? { isolationLevel: level.toUpperCase() as any } : {}, task),
+    savepoint: (transaction, task) => sequelize.transaction({ transaction }, task),
+    bypass: (statement) => sequelize.query(statement, { transaction: null }),
     commit: (transaction) => transaction.commit(),
     rollback: (transaction) => transaction.rollback(),
     hooks: (transaction, afterCommit) => transaction.afterCommit(async () => void (await afterCommit())),
@@ -247,6 +303,7 @@ function onKnex(url: string) {
     insert: (trx, id) => trx("item").insert({ id }),
     nested: (trx, task) => trx.transaction(task),
     ordinary: (task) => knex.transaction(task),
+    block: (db, isolationLevel, task) => db.transaction(task, { isolationLevel }),
     commit: (trx) => trx.commit(),
     rollback: (trx) => trx.rollback(),
     hooks: (trx, afterCommit, afterRollback) => void trx.executionPromise.then(afterCommit, afterRollback),
@@ -265,6 +322,8 @@ function onPostgres(url: string) {
     insert: (tx, id) => tx`INSERT INTO item ${tx({ id })}`,
     nested: (tx, task) => tx.savepoint(task),
     ordinary: (task) => pool.begin(task),
+    block: (db, level, task) => (level ? db.begin(`isolation level ${level}`, task) : db.begin(task)),
+    bypass: (statement) => pool.unsafe(statement),
     rollback: (tx) => (tx as any).rollback?.() ?? tx`ROLLBACK`, // version 3 lacks the method
     close: () => pool.end(),
   });

@@ -9,6 +9,7 @@ import {
   Aborted,
   Client,
   Conflict,
+  Locks,
   NotBegun,
   OutcomeUnknown,
   Refused,
@@ -26,12 +27,14 @@ import { z } from "zod";
 import { Prisma } from "./generated/client.js";
 import { runCut, runSaga, told, type Action } from "./scene_callers.js";
 import { callGroups, runNode } from "./scene_groups.js";
+import { databaseOf, handlerActions, type Memory } from "./scene_handlers.js";
 import { callLocks } from "./scene_locks.js";
-import { actionsOf, callEndpoint, serverOf } from "./scene_servers.js";
+import { actionsOf, callerOf, serverOf } from "./scene_servers.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, type Application } from "./scene_stores.js";
 
 const DUPLICATE_COLUMN = 1060;
 const WITH_RESULT = ["describe", "call", "echo", "try", "no-context", "outside", "transaction"];
+const HANDLER_RESULTS = ["block", "second", "savepoint", "read", "locked", "fenced", "once"];
 const withoutContext = AsyncResource.bind((task: () => unknown) => task());
 
 const FAILURES: Record<string, (detail: any) => unknown> = {
@@ -45,14 +48,27 @@ class Actor {
   kept: unknown;
   detached: Promise<unknown>[] = [];
   joining!: Joining;
+  #other: Promise<Application> | undefined;
+  readonly app: Application;
 
   constructor(
-    readonly name: string,
-    readonly app: Application,
-  ) {}
+    readonly open: () => Application,
+    readonly call: ReturnType<typeof callerOf>,
+    readonly locks: Locks,
+  ) {
+    this.app = open();
+  }
 
-  handle = async (request: IncomingMessage, response: ServerResponse) => {
+  /** A second store on the same database, with a pool of its own. */
+  other = () =>
+    (this.#other ??= (async (app: Application) => {
+      await app.connect?.();
+      return app;
+    })(this.open()));
+
+  handle = async (request: IncomingMessage, response: ServerResponse, isBare = false) => {
     const actions: Action[] = await actionsOf(request);
+    if (isBare) return { value: (await this.run(databaseOf(this.app), actions)) ?? null };
     const run = (tx: unknown) =>
       this.run(
         tx,
@@ -74,24 +90,25 @@ class Actor {
     return { ...(await told(joining.transaction(work, { timeout }))), xid };
   }
 
-  async run(tx: unknown, actions: Action[] = []): Promise<unknown> {
+  async run(tx: unknown, actions: Action[] = [], memory: Memory = {}): Promise<unknown> {
     let result;
     for (const [name, ...args] of actions) {
-      const value = await this.actions(tx)[name]!(...args);
-      if (WITH_RESULT.includes(name)) result = value ?? result;
+      const value = await this.actions(tx, memory)[name]!(...args);
+      if (WITH_RESULT.includes(name) || HANDLER_RESULTS.includes(name)) result = value ?? result;
     }
     return result;
   }
 
-  actions(tx: unknown): Record<string, (...args: any[]) => unknown> {
+  actions(tx: unknown, memory: Memory): Record<string, (...args: any[]) => unknown> {
     const { app } = this;
     const note = (id: string) => () => app.pooled(`INSERT INTO note VALUES ('${id}')`);
     return {
+      ...handlerActions(this, this.run.bind(this), tx, memory),
       insert: (id) => app.insert(tx, id),
       sql: (statement) => app.sql(tx, statement),
       commit: () => (app.commit ? app.commit(tx) : app.sql(tx, "COMMIT")),
       rollback: () => (app.rollback ? app.rollback(tx) : app.sql(tx, "ROLLBACK")),
-      try: (action) => this.run(tx, [action]).catch(() => {}),
+      try: (action) => this.run(tx, [action], memory).catch(() => {}),
       detach: (...actions) => this.detached.push(this.run(tx, actions).catch(() => {})),
       keep: () => void (this.kept = tx),
       hooks(id) {
@@ -106,11 +123,11 @@ class Actor {
       later: (milliseconds) => Promise.reject(new TryLater(milliseconds)),
       fail: (kind, detail) => FAILURES[kind]!(detail),
       publish: (topic, key, payload) => currentBranch().publish(topic, payload, { key }),
-      call: (method, url, actions) => callEndpoint(this.name, method, url, actions),
+      call: this.call,
       fence: (lock, token) => currentBranch().fence(lock, token),
       echo: (value) => value,
       "no-context": (action) => withoutContext(() => this.run(tx, [action])),
-      outside: (action) => outsideTransaction(() => this.run(tx, [action])),
+      outside: (action) => outsideTransaction(() => this.run(tx, [action], memory)),
       transaction: (...actions) => this.joining.transaction((tx) => this.run(tx, actions)),
       describe() {
         const { xid, branch, participant, isStep, results, header } = currentBranch();
@@ -165,14 +182,23 @@ async function callClient({
   }
 }
 
-async function serve(store: string, { port, database, participant, coordinators, groups }: any) {
+async function serve(store: string, { port, database, participant, coordinators, groups, strict = false }: any) {
   const [name = "", server] = store.split("-");
-  const app = (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
-  const actor = new Actor(name, app);
+  const open = () => (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
+  const actor = new Actor(open, callerOf(name, strict), new Locks(coordinators, { owner: participant, ttl: 60_000 }));
+  const { app } = actor;
   const nodes = groups ? { groups, url: `http://127.0.0.1:${port}` } : { coordinators };
-  const settings = { store: app.store, name: participant, ...nodes, grace: 300, stopTimeout: 60_000, batches: true };
+  const settings = {
+    store: app.store,
+    name: participant,
+    ...nodes,
+    grace: 300,
+    stopTimeout: 60_000,
+    batches: true,
+    strict,
+  };
   const { service, joining, endpoints } = await serverOf(name, settings, actor.handle);
-  const withoutDatabase = new Client(coordinators).joining(participant);
+  const withoutDatabase = new Client(coordinators, { strict }).joining(participant);
   actor.joining = joining;
   addFunctions(service, actor, participant);
   const routes: Record<string, (body: any) => unknown> = {

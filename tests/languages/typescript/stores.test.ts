@@ -4,7 +4,15 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { Participants, Refused, currentTransaction, installSchema, outsideBranch, publish } from "concordat-sdk";
+import {
+  Participants,
+  Refused,
+  currentTransaction,
+  installSchema,
+  outsideBranch,
+  publish,
+  withTransaction,
+} from "concordat-sdk";
 import { PgStore } from "concordat-sdk/pg";
 import { PostgresStore } from "concordat-sdk/postgres";
 import { PrismaStore } from "concordat-sdk/prisma";
@@ -95,6 +103,17 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
         assert.deepEqual(await rows(), [["a", 1]]);
       }));
 
+    test("a step may cure a deferred violation of an inner transaction later", () =>
+      withOrders(async () => {
+        await pool.query("ALTER TABLE orders ADD UNIQUE (quantity) INITIALLY DEFERRED");
+        const fresh = new Participants(app.store, { log: recorder() }).on("orders", async (tx) => {
+          await withTransaction(app.store, async (inner) => app.sql(inner, `${insert("a")}, ('b', 1)`));
+          await app.sql(tx, "UPDATE orders SET quantity = 2 WHERE id = 'b'");
+        });
+        await new Rehearsal(fresh).step("orders", null).finally(() => fresh.stop());
+        assert.equal((await rows()).length, 2);
+      }));
+
     test("the schema installs again", () => installSchema(app.store));
 
     if (!app.nested) return;
@@ -150,7 +169,8 @@ for (const [name, make] of Object.entries(APPLICATIONS)) {
           written.open();
           await failing.then(ignore, ignore);
         };
-        await assert.rejects(prepare(overlapping), /also undone other statements/);
+        await (await prepare(overlapping)).commit();
+        assert.deepEqual(await rows(), [["a", 1]]);
       }));
 
     test("half of a nested transaction is not prepared", () =>

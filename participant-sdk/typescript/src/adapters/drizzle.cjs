@@ -1,8 +1,8 @@
 // A store on Drizzle with pg or mysql2. It does not load Drizzle, whose CommonJS build an ES module would not share.
 const { changedPool, corePool } = require("../mysql/mysql_connection.cjs");
-const { MYSQL } = require("../mysql/mysql_driver.cjs");
-const { PG, outliveConnections } = require("../postgres/pg_driver.cjs");
-const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { MYSQL, hookMysqlPool } = require("../mysql/mysql_driver.cjs");
+const { PG, hookPgPool, outliveConnections } = require("../postgres/pg_driver.cjs");
+const { markBlocks } = require("../shared/lending/blocks.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
@@ -45,11 +45,13 @@ class DrizzleStore extends DriverStore {
     addTraits(this, {
       isAutocommit: (tx) => !tx.rollback && isPoolOrIdle(tx.session?.client),
       clientOf: ({ session: { client } }) => client.connection ?? client,
+      openerOf: (name, _, isInWork) => (isInWork && name === "transaction" ? db.transaction.bind(db) : undefined),
     });
     this.connections = mysqlPool ? pool.config?.connectionLimit || undefined : pool.options.max;
     if (!mysqlPool) outliveConnections(pool);
-    if (hooks.inspect(mysqlPool ? { db, mysqlPool } : { db, pool }))
-      forbidInParts(this, pool, mysqlPool ? "getConnection" : "connect");
+    if (!hooks.inspect(mysqlPool ? { db, mysqlPool } : { db, pool })) return;
+    (mysqlPool ? hookMysqlPool : hookPgPool)(pool).stores.set(this, true);
+    markBlocks(db.session, "transaction");
   }
 
   openConnection() {

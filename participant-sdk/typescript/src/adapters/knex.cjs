@@ -2,11 +2,13 @@
 const { corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
-const { outsideBranch } = require("../shared/context.cjs");
+const { currentContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
-const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { inBlock, markBlocks } = require("../shared/lending/blocks.cjs");
+const { hookOf, hookReturn, hookTaking } = require("../shared/lending/pools.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
+const { addTraits } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
@@ -15,7 +17,13 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
 const HOOKS = {
   tested: "knex 3.3",
   members: {
-    knex: ["client.acquireConnection()", "client.releaseConnection()", "client.getPoolSettings()", "client.config"],
+    knex: [
+      "client.acquireConnection()",
+      "client.releaseConnection()",
+      "client.getPoolSettings()",
+      "client.transaction()",
+      "client.config",
+    ],
   },
 };
 
@@ -31,6 +39,24 @@ async function lease(knex) {
     return knex.client.releaseConnection(client);
   };
   return { client, release };
+}
+
+/** @param {any} knex */
+const hookPool = (knex) =>
+  hookOf(knex.client, driverOf(knex), (hook) => {
+    hookTaking(knex.client, "acquireConnection", hook, () => lease(knex));
+    hookReturn(knex.client, "releaseConnection", false);
+    markBlocks(knex.client, "transaction");
+  });
+
+/** Returns the method with which work begins a transaction. @param {any} knex @param {string | symbol} name */
+function openerOf(knex, name) {
+  if (name === "transaction") return knex.transaction.bind(knex);
+  if (name !== "transactionProvider") return undefined;
+  return (/** @type {unknown} */ config) => {
+    const [lender, provide] = [currentContext()?.lender, knex.transactionProvider(config)];
+    return () => inBlock({ lender }, provide);
+  };
 }
 
 /** @param {any} knex @param {DriverControl} control */
@@ -72,7 +98,8 @@ class KnexStore extends DriverStore {
     const hooks = new PrivateHooks(HOOKS);
     super(driverOf(knex), { hooks, lease: () => lease(knex), begin: (control) => begin(knex, control), queryIn });
     this.#knex = knex;
-    if (hooks.inspect({ knex })) forbidInParts(this, knex.client, "acquireConnection");
+    if (hooks.inspect({ knex })) hookPool(knex).stores.set(this, true);
+    addTraits(this, { openerOf: (name, _, isInWork) => (isInWork ? openerOf(knex, name) : undefined) });
     this.connections = knex.client.pool?.max ?? knex.client.config?.connectionPool?.options?.max;
   }
 

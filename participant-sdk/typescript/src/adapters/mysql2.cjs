@@ -1,7 +1,6 @@
 // A store on mysql2.
 const { changedPool, corePool, leaseFrom, openBeside, queryValue } = require("../mysql/mysql_connection.cjs");
-const { MYSQL } = require("../mysql/mysql_driver.cjs");
-const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { MYSQL, hookMysqlPool } = require("../mysql/mysql_driver.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
@@ -26,7 +25,7 @@ class Mysql2Store extends DriverStore {
       hooks,
       lease: () => leaseFrom(pool),
       async begin(control) {
-        await control.query("START TRANSACTION", []);
+        await queryValue(control.guarded, "START TRANSACTION");
         return control.guarded.promise();
       },
       queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
@@ -34,7 +33,7 @@ class Mysql2Store extends DriverStore {
     this.#pool = pool;
     addTraits(this, { isAutocommit: isPoolOrIdle, clientOf: (tx) => tx.connection ?? tx });
     this.connections = pool.config?.connectionLimit || undefined;
-    if (hooks.inspect({ pool })) forbidInParts(this, pool, "getConnection");
+    if (hooks.inspect({ pool })) hookMysqlPool(pool).stores.set(this, true);
   }
 
   openConnection() {

@@ -1,11 +1,12 @@
 // Joined transactions in NestJS: two decorators, and an interceptor, which Nest runs after the guards.
 const { HttpException, Inject, SetMetadata } = require("@nestjs/common");
-const { from, lastValueFrom } = require("rxjs");
+const { Observable, lastValueFrom } = require("rxjs");
 const { sendProblem } = require("../joining/held_response.cjs");
 const { Joining, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
 const { Rejection } = require("../joining/part.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
+const { checkIsolation } = require("../shared/lending/statement.cjs");
 const { deferred } = require("../shared/waiting.cjs");
 
 /** @import { CallHandler, NestInterceptor } from "@nestjs/common" */
@@ -30,9 +31,10 @@ function wrapMethod(descriptor, around) {
 
 /** @type {typeof import("./nestjs.cjs").Joins} */
 function Joins(options = {}) {
+  checkIsolation(options.isolation);
   return (target, key, descriptor) => {
     // An interceptor of the application may turn an error into a value, or answer before the method has ended.
-    wrapMethod(descriptor, (call) => currentPart()?.nest(call, "the handler") ?? call());
+    wrapMethod(descriptor, (call) => currentPart()?.nest(call, "the handler", true) ?? call());
     SetMetadata(JOINS, options)(target, key, descriptor);
   };
 }
@@ -71,7 +73,17 @@ function join(joining, [request, response], next, options) {
     if (!isAnswered) reject(asException(error));
     else sendProblem(response, error instanceof Rejection ? error : new Rejection("part-failed", describe(error)));
   });
-  return from(promise);
+  // Outer interceptors see the value while the part holds its rows.
+  return new Observable((subscriber) => {
+    const emit = (/** @type {unknown} */ value) => {
+      subscriber.next(value);
+      subscriber.complete();
+    };
+    promise.then(
+      (value) => joining.afterWork(response, () => emit(value)),
+      (error) => subscriber.error(error),
+    );
+  });
 }
 
 /** @param {InstanceType<typeof Joining>} joining @returns {NestInterceptor} */
@@ -80,7 +92,7 @@ const interceptorOf = (joining) => ({
     if (context.getType() !== "http") return next.handle();
     const [request, response] = context.getArgs();
     const options = Reflect.getMetadata(JOINS, context.getHandler());
-    if (xidOf(request) === undefined) return options ? runUnjoined(request, () => next.handle()) : next.handle();
+    if (xidOf(request) === undefined) return runUnjoined(request, () => next.handle());
     if (!options) throw asException(notListed());
     return join(joining, [request, response], next, options);
   },

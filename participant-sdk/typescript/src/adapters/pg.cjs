@@ -1,6 +1,6 @@
 // A store on pg.
-const { PG, leaseFrom, openBeside, outliveConnections, queryValue } = require("../postgres/pg_driver.cjs");
-const { forbidInParts } = require("../shared/stores/ambient.cjs");
+const { PG, hookPgPool, leaseFrom, openBeside, outliveConnections, queryValue } = require("../postgres/pg_driver.cjs");
+const { loanOf } = require("../shared/lending/loan.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
@@ -26,8 +26,9 @@ class PgStore extends DriverStore {
     super(PG, {
       hooks,
       lease: () => leaseFrom(pool),
-      async begin(control) {
-        /** @type {PgControl} */ (control).owesBegin = true;
+      async begin(control, { client }) {
+        if (loanOf(client)) await control.query("BEGIN", []);
+        else /** @type {PgControl} */ (control).owesBegin = true;
         return control.guarded;
       },
       queryIn: queryValue,
@@ -36,7 +37,7 @@ class PgStore extends DriverStore {
     addTraits(this, { isAutocommit: isPoolOrIdle });
     this.connections = pool.options.max;
     outliveConnections(pool);
-    if (hooks.inspect({ pool })) forbidInParts(this, pool, "connect");
+    if (hooks.inspect({ pool })) hookPgPool(pool).stores.set(this, true);
   }
 
   openConnection() {

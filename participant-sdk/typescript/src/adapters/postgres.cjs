@@ -1,19 +1,24 @@
 // A store on postgres.js.
+const { PgReal } = require("../postgres/pg_real.cjs");
 const { PING, transactionEnding } = require("../postgres/statements.cjs");
-const { readFileSync } = require("../shared/builtins.cjs");
+const { currentContext } = require("../shared/context.cjs");
 const { serverError, showsLoss } = require("../shared/failures.cjs");
+const { Lender } = require("../shared/lending/lender.cjs");
+const { loanOf, register } = require("../shared/lending/loan.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
+const { beginOn, handleOn, hidden, watchClient } = require("./postgres_handles.cjs");
 
-/** @import { Connection, Store, TransactionControl, Value } from "../index.cjs" */
+/** @import { Loan } from "../shared/lending/loan.cjs" */
+/** @import { Connection, Store, Value } from "../index.cjs" */
 
 const HOOKS = {
   tested: "postgres 3.4 and 4.3",
   members: {
     sql: ["options.shared"],
-    query: ["handler()", "resolve()", "reject()", "strings", "args"],
+    query: ["handler()", "resolve()", "reject()", "handle()", "strings", "args"],
     batch: ["handler()", "parts"],
   },
 };
@@ -24,69 +29,11 @@ const LOST = ["CONNECTION_CLOSED", "CONNECTION_ENDED", "CONNECTION_DESTROYED", "
 const queryValue = async (sql, text, /** @type {Value[]} */ values) =>
   (await sql.unsafe(text, values).values())[0]?.[0];
 
-/** Returns the text of a query, with its fragments and the parts of a batch. @param {any} query @returns {string} */
-function textOf(query) {
-  if (query?.parts) return query.parts.map(textOf).join(";");
-  if (!Array.isArray(query?.strings)) return " ";
-  return query.strings
-    .map((/** @type {string} */ part, /** @type {number} */ at) => part + textOf(query.args?.[at]))
-    .join("");
-}
-
-/**
- * A query runs when it is awaited, so the guard checks it then.
- * @param {any} query
- * @param {Guard} guard
- * @param {() => string} [load] returns the text of a query that has none yet
- */
-function guardQuery(query, guard, load) {
-  const send = query?.handler;
-  if (typeof send !== "function") return query;
-  const check = () => {
-    try {
-      if (load) query.strings = [load()];
-      return guard.admit(textOf(query)) ? send(query) : query.resolve([]);
-    } catch (error) {
-      return query.reject(error);
-    }
-  };
-  query.handler = Object.assign(check, send);
-  return query;
-}
-
-/**
- * Returns a handle whose queries pass the guard. The driver keeps them in order, so the ending waits for them.
- * @param {any} sql
- * @param {Guard} guard
- * @returns {any}
- */
-function guardHandle(sql, guard, isOutermost = true) {
-  /** @param {any} arg */
-  const nested = (arg) =>
-    typeof arg === "function" ? (/** @type {any} */ sql) => arg(guardHandle(sql, guard, false)) : arg;
-  /** @type {Record<string, (...args: any[]) => unknown>} */
-  const own = {};
-  for (const name of ["unsafe", "batch"]) own[name] = (...args) => guardQuery(sql[name](...args), guard);
-  own.file = (path, ...args) => {
-    // The driver's handler for files would read the text after the check, and could send it after the ending.
-    const query = Object.assign(sql.file(path, ...args), { handler: sql.unsafe("").handler });
-    return guardQuery(query, guard, () => readFileSync(path, "utf8"));
-  };
-  for (const name of ["savepoint", "begin", "notify"])
-    own[name] = async (...args) => guard.admit() && guard.track(sql[name](...args.map(nested)));
-  own.prepare = () => {
-    throw guard.doom();
-  };
-  if (isOutermost) own.rollback = guard.rollback;
-  return new Proxy(sql, {
-    apply: (_, __, args) => guardQuery(sql(...args), guard),
-    get: (_, name) => (Object.hasOwn(own, name) && name in sql ? own[String(name)] : sql[name]),
-  });
-}
-
 /** Controls one transaction. */
 class PostgresControl {
-  #guard = new Guard(transactionEnding);
+  real = new PgReal((text) => this.script(text));
+  /** @type {Lender} */
+  lender = new Lender(this.real, new Guard(transactionEnding), (loan) => register({ sql: this.#sql }, loan));
   #isBroken = false;
   /** @type {unknown} */
   #thrown;
@@ -97,7 +44,8 @@ class PostgresControl {
   async run(sql, work) {
     this.#sql = sql;
     try {
-      await work(guardHandle(sql, this.#guard));
+      const { root, guard } = this.lender;
+      await work(handleOn(sql, root, { rollback: guard.rollback }));
       await this.close();
     } catch (error) {
       this.#thrown = error;
@@ -121,13 +69,21 @@ class PostgresControl {
     return queryValue(this.#sql, text, values);
   }
 
+  /** Returns the value of the last of several statements. @param {string} text */
+  async script(text) {
+    if (this.#isBroken) throw new Error("the connection is lost");
+    let value = await hidden(this.#sql.unsafe(text).values());
+    while (Array.isArray(value)) value = value.at(-1);
+    return value;
+  }
+
   /** @param {() => boolean} [isExempt] */
   close(isExempt) {
-    return this.#guard.close(isExempt);
+    return this.lender.close(isExempt);
   }
 
   hasLateStatement() {
-    return this.#guard.hasLateStatement;
+    return this.lender.guard.hasLateStatement;
   }
 
   isBroken() {
@@ -135,10 +91,13 @@ class PostgresControl {
   }
 }
 
+/** @param {any} lent what a Lender has returned @param {any[]} args those of begin() */
+const beginOnLoan = (lent, ...args) => beginOn(lent.sql, /** @type {Loan} */ (loanOf(lent)), args);
+
 /** @implements {Store<any>} */
 class PostgresStore {
   [PRIVATE_HOOKS] = new PrivateHooks(HOOKS);
-  /** @type {WeakMap<object, TransactionControl>} */
+  /** @type {WeakMap<object, PostgresControl>} */
   #controls = new WeakMap();
   #sql;
 
@@ -154,16 +113,24 @@ class PostgresStore {
       commitsOrFails: (tx) => this.#controls.has(tx),
       isBroken: (tx) => this.control(tx)?.isBroken?.(),
       savepoint: (tx, task) => tx.savepoint(task),
+      lenderOf: (tx) => this.#controls.get(tx)?.lender,
+      inner: (lent, work) => beginOnLoan(lent, work),
+      openerOf: (name, _, isInWork) => {
+        const lender = currentContext()?.lender;
+        return isInWork && name === "begin" ? (...args) => beginOnLoan(lender?.lend(), ...args) : undefined;
+      },
     });
     const query = sql.unsafe(""); // is never awaited, so it does not run
-    if (this[PRIVATE_HOOKS].inspect({ sql, query }) && sql.batch)
-      this[PRIVATE_HOOKS].inspect({ batch: sql.batch([sql`SELECT 1`]) });
+    if (!this[PRIVATE_HOOKS].inspect({ sql, query })) return;
+    if (sql.batch) this[PRIVATE_HOOKS].inspect({ batch: sql.batch([sql`SELECT 1`]) });
+    watchClient(sql, query);
   }
 
   /** @param {(tx: any) => Promise<void>} work */
   async transaction(work) {
     await this[PRIVATE_HOOKS].demand();
     const control = new PostgresControl();
+    control.lender.store = this;
     const controlled = (/** @type {any} */ tx) => {
       this.#controls.set(tx, control);
       return work(tx);

@@ -1,15 +1,19 @@
 // A store on Sequelize 6. Inside a function, queries that name no transaction join that of the branch.
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
-const { currentContext, outsideBranch, runInContext } = require("../shared/context.cjs");
+const { currentContext } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { serverError } = require("../shared/failures.cjs");
+const { inBlock } = require("../shared/lending/blocks.cjs");
+const { loanOf } = require("../shared/lending/loan.cjs");
+const { hookOf, hookReturn, hookTaking } = require("../shared/lending/pools.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
 
 const HOOKS = {
@@ -42,12 +46,10 @@ async function inheritsConnection(sequelize) {
   return savepoint.connection === connection;
 }
 
-/** Returns the transaction that the running code has on this instance. @param {any} sequelize */
+/** Returns the context if the running code has a transaction on this instance. @param {any} sequelize */
 function ambient(sequelize) {
   const context = currentContext();
-  let tx = context?.store instanceof SequelizeStore && context.tx.sequelize === sequelize ? context.tx : undefined;
-  while (tx?.finished && tx.parent) tx = tx.parent;
-  return tx;
+  return context?.store instanceof SequelizeStore && context.tx.sequelize === sequelize ? context : undefined;
 }
 
 /** Makes queries, model hooks and new transactions join the branch. @param {any} sequelize */
@@ -55,16 +57,19 @@ function joinBranches(sequelize) {
   if (joined.has(sequelize)) return;
   joined.add(sequelize);
   const [query, transaction] = [sequelize.query.bind(sequelize), sequelize.transaction.bind(sequelize)];
-  const joining = (/** @type {any} */ options) =>
-    options?.transaction === undefined && ambient(sequelize)
-      ? { ...options, transaction: ambient(sequelize) }
-      : options;
+  const joining = (/** @type {any} */ options) => {
+    const context = options?.transaction === undefined && ambient(sequelize);
+    if (!context) return options;
+    const named = sequelize.constructor._cls?.get("transaction");
+    const isOpen = named && !named.finished && loanOf(named.connection)?.lender === context.lender;
+    return { ...options, transaction: isOpen ? named : context.tx };
+  };
   sequelize.query = (/** @type {unknown} */ sql, /** @type {unknown} */ options) => query(sql, joining(options));
   sequelize.transaction = (/** @type {any[]} */ ...args) => {
-    const [given, callback] = typeof args[0] === "function" ? [undefined, args[0]] : args;
-    const options = joining(given);
-    const control = controls.get(options?.transaction?.connection);
-    return control ? nest(control, transaction, options, callback) : transaction(...args);
+    const [options, callback] = typeof args[0] === "function" ? [undefined, args[0]] : args;
+    if (loanOf(options?.transaction?.connection)) return nest(transaction, options, callback);
+    const lender = options?.transaction === undefined && ambient(sequelize)?.lender;
+    return lender ? beginInner(lender, transaction, options, callback) : transaction(...args);
   };
   if (driverOf(sequelize) === PG) avoidTemporaryFunctions(sequelize);
   // The hooks of models find the transaction in their options.
@@ -74,23 +79,35 @@ function joinBranches(sequelize) {
     });
 }
 
+/** @typedef {(options: any, callback?: (transaction: any) => unknown) => Promise<any>} Begin Sequelize's method */
+
 /**
- * Begins a savepoint. Queries of its callback that name no transaction join the savepoint.
- * @param {DriverControl} control
- * @param {(options: any, callback?: (savepoint: any) => unknown) => Promise<any>} transaction Sequelize's method
- * @param {any} options
- * @param {(savepoint: any) => unknown} [callback]
+ * Begins a transaction on a loan. Its commit hooks wait for the outcome.
+ * @param {Lender} lender
+ * @param {Begin} begin
+ * @param {unknown} options
+ * @param {(transaction: any) => unknown} [callback]
  */
-async function nest({ nesting }, transaction, options, callback) {
-  const context = ambient(options.transaction.sequelize) && currentContext();
-  const start = async (/** @type {typeof callback} */ work) => {
-    if (options.isolationLevel) await nesting.checkLevel(options.isolationLevel);
-    return transaction(options, work);
+function beginInner(lender, begin, options, callback) {
+  /** @param {any} transaction */
+  const putHooksOff = (transaction) => {
+    const hooks = loanOf(transaction.connection)?.hooks.afterCommit;
+    transaction.afterCommit = (/** @type {(transaction: unknown) => unknown} */ hook) =>
+      void hooks?.push(() => hook.call(transaction, transaction));
+    return transaction;
   };
-  if (!callback) return adopt(await start(undefined));
-  const work = (/** @type {unknown} */ tx) =>
-    context ? runInContext({ ...context, tx }, () => callback(tx)) : callback(tx);
-  return nesting.run(() => start((savepoint) => work(adopt(savepoint))));
+  return inBlock({ lender, refusesLevels: true, hasNoCallback: !callback }, () =>
+    callback ? begin(options, (inner) => callback(putHooksOff(inner))) : begin(options).then(putHooksOff),
+  );
+}
+
+/** Begins a savepoint of a transaction that the options name. @param {Begin} begin @param {any} options */
+async function nest(begin, options, /** @type {((savepoint: any) => unknown) | undefined} */ callback) {
+  const control = controls.get(options.transaction.connection);
+  if (options.isolationLevel) await control?.lender.demandLevel(options.isolationLevel);
+  if (!callback) return adopt(await begin(options));
+  const run = () => begin(options, (savepoint) => callback(adopt(savepoint)));
+  return control?.nesting.run(run) ?? run();
 }
 
 /**
@@ -122,9 +139,19 @@ function adopt(savepoint) {
   return savepoint;
 }
 
-/** @param {any} sequelize @returns {Promise<Lease>} */
-async function lease({ connectionManager }) {
-  const client = await connectionManager.getConnection({ useMaster: true });
+/** @param {any} sequelize */
+function hookPool(sequelize) {
+  const { connectionManager } = sequelize;
+  return hookOf(connectionManager, driverOf(sequelize), (hook) => {
+    hookTaking(connectionManager, "getConnection", hook, (options) => lease(sequelize, options));
+    hookReturn(connectionManager, "releaseConnection", false);
+    hookReturn(connectionManager, "destroyConnection", true);
+  });
+}
+
+/** @param {any} sequelize @param {object} [options] @returns {Promise<Lease>} */
+async function lease({ connectionManager }, options = { useMaster: true }) {
+  const client = await connectionManager.getConnection(options);
   const release = (/** @type {boolean} */ isUnusable) => {
     client.uuid = undefined;
     return isUnusable ? connectionManager.destroyConnection(client) : connectionManager.releaseConnection(client);
@@ -138,7 +165,7 @@ async function begin(sequelize, control) {
   controls.set(guarded, control);
   const transaction = new sequelize.Sequelize.Transaction(sequelize, {});
   transaction.connection = Object.assign(guarded, { uuid: transaction.id });
-  await outsideBranch(() => transaction.begin());
+  await transaction.begin();
   return Object.assign(transaction, {
     commit: guard.commit,
     rollback: guard.rollback,
@@ -179,6 +206,7 @@ class SequelizeStore extends DriverStore {
     if (!hooks.inspect({ connectionManager, queryInterface: sequelize.getQueryInterface(), transaction })) return;
     hooks.probe(sequelize);
     this.connections = connectionManager.config.pool.max;
+    hookPool(sequelize).stores.set(this, false);
     joinBranches(sequelize);
   }
 

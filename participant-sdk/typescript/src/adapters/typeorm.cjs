@@ -1,15 +1,20 @@
 // A store on TypeORM. Inside a function, the repositories of the data source join the transaction of the branch.
+const { leaseOf } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
 const { withRecovery } = require("../recovery/with_recovery.cjs");
 const { currentContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
+const { inBlock } = require("../shared/lending/blocks.cjs");
+const { loanOf } = require("../shared/lending/loan.cjs");
+const { hookOf } = require("../shared/lending/pools.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
-/** @import { ParticipantOptions, Store, Value } from "../index.cjs" */
+/** @import { Hooks, ParticipantOptions, Store, Value } from "../index.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
 
 /** @typedef {Lease & { runner: any }} RunnerLease */
@@ -18,8 +23,8 @@ const HOOKS = {
   tested: "typeorm 0.3 and 1.1",
   members: {
     queryRunner: ["broadcaster.broadcast()", "driver", "isReleased", "isTransactionActive", "transactionDepth"],
-    postgresDriver: ["connectedQueryRunners", "createPool()"],
-    mysqlDriver: ["createConnectionOptions()", "mysql.createPool()"],
+    postgresDriver: ["connectedQueryRunners", "createPool()", "obtainMasterConnection()"],
+    mysqlDriver: ["obtainMasterConnection()", "createConnectionOptions()", "mysql.createPool()"],
   },
   probes: { "queryRunner.databaseConnection": usesGivenConnection },
 };
@@ -33,8 +38,6 @@ const MIGRATES_UNATTENDED =
 const joined = new WeakSet();
 /** Data sources that initializeWithRecovery() has started. @type {WeakSet<object>} */
 const attended = new WeakSet();
-/** The transactions of the store, by their query runners. @type {WeakMap<object, DriverControl>} */
-const controls = new WeakMap();
 
 /** @param {any} dataSource */
 const isMysql = (dataSource) => ["mysql", "mariadb"].includes(dataSource.options.type);
@@ -45,11 +48,12 @@ async function usesGivenConnection(runner) {
   return (await Object.assign(runner, { databaseConnection, driver: {} }).connect()) === databaseConnection;
 }
 
-/** Returns the runner that the running code has on this data source. @param {any} dataSource */
+/** Returns the context if the running code has a transaction on this data source. @param {any} dataSource */
 function ambient(dataSource) {
   const context = currentContext();
-  const runner = context?.store instanceof TypeOrmStore ? context.tx.queryRunner : undefined;
-  return runner?.driver === dataSource.driver ? runner : undefined;
+  return context?.store instanceof TypeOrmStore && context.tx.queryRunner?.driver === dataSource.driver
+    ? context
+    : undefined;
 }
 
 /** Repositories, query builders and transactions all get their runner from this one method. @param {any} dataSource */
@@ -57,15 +61,92 @@ function joinBranches(dataSource) {
   if (joined.has(dataSource)) return;
   joined.add(dataSource);
   const create = dataSource.createQueryRunner.bind(dataSource);
-  dataSource.createQueryRunner = (/** @type {unknown} */ mode) => ambient(dataSource) ?? create(mode);
-  watchNesting(dataSource.manager, () => controls.get(ambient(dataSource)));
+  dataSource.createQueryRunner = (/** @type {unknown} */ mode) => {
+    const { tx, lender } = ambient(dataSource) ?? {};
+    return lender ? runnerInWork(dataSource, tx.queryRunner, lender) : create(mode);
+  };
+  const transaction = dataSource.manager.transaction.bind(dataSource.manager);
+  dataSource.manager.transaction = (/** @type {unknown[]} */ ...args) =>
+    ambient(dataSource) ? inBlock({}, () => transaction(...args)) : transaction(...args);
 }
 
-/** @param {any} manager @param {() => DriverControl | undefined} control */
-function watchNesting(manager, control) {
-  const transaction = manager.transaction.bind(manager);
-  manager.transaction = (/** @type {unknown[]} */ ...args) =>
-    control()?.nesting.run(() => transaction(...args)) ?? transaction(...args);
+/**
+ * Returns a runner that is the one of the work until it starts a transaction, and then one of its own.
+ * @param {any} dataSource
+ * @param {any} shared
+ * @param {Lender} lender
+ */
+function runnerInWork(dataSource, shared, lender) {
+  /** @type {any} */
+  let [current, manager] = [shared, undefined];
+  /** @param {unknown} level */
+  const startTransaction = (level) => {
+    if (current === shared) current = innerRunner(dataSource, lender, runner);
+    return current.startTransaction(level);
+  };
+  /** @type {any} */
+  const runner = new Proxy(shared, {
+    get(_, name) {
+      if (name === "manager") return (manager ??= dataSource.createEntityManager(runner));
+      return name === "startTransaction" ? startTransaction : current[name];
+    },
+    set: (_, name, value) => (name === "manager" ? Boolean((manager = value)) : Reflect.set(current, name, value)),
+  });
+  return runner;
+}
+
+/**
+ * Returns a runner on a loan. Subscribers hear of its commit with the outcome.
+ * @param {any} dataSource
+ * @param {Lender} lender
+ */
+function innerRunner(dataSource, lender, /** @type {any} */ outer) {
+  const runner = outsideBranch(() => dataSource.createQueryRunner("master"));
+  const { broadcaster } = runner;
+  const broadcast = broadcaster.broadcast.bind(broadcaster);
+  Object.assign(runner, {
+    databaseConnection: lender.lend({ refusesLevels: true, mustEnd: true }),
+    data: { ...outer.data },
+  });
+  broadcaster.queryRunner = outer;
+  broadcaster.broadcast = async (/** @type {string} */ event, /** @type {unknown[]} */ ...args) => {
+    const hooks = loanOf(runner.databaseConnection)?.hooks;
+    if (hooks && event === "BeforeTransactionCommit" && runner.transactionDepth === 1)
+      reportOutcome(dataSource, outer, broadcast, hooks);
+    return event === "AfterTransactionCommit" ? undefined : broadcast(event, ...args);
+  };
+  return runner;
+}
+
+/**
+ * @param {any} dataSource
+ * @param {any} runner
+ * @param {(event: string) => Promise<void>} broadcast
+ * @param {Hooks} hooks
+ */
+function reportOutcome(dataSource, runner, broadcast, hooks) {
+  /** @param {string[]} events */
+  const report = async (...events) => {
+    // Subscribers know the transaction by its runner. The connection is gone, so they query through the pool.
+    Object.assign(runner, { isTransactionActive: false, transactionDepth: 0, manager: dataSource.manager });
+    for (const event of events) await broadcast(event);
+  };
+  hooks.afterCommit.push(() => report("AfterTransactionCommit"));
+  hooks.afterAbort.push(() => report("BeforeTransactionRollback", "AfterTransactionRollback"));
+}
+
+/** The driver of PostgreSQL returns a connection together with its release. @param {any} dataSource */
+function hookPool(dataSource) {
+  const { driver } = dataSource;
+  hookOf(driver, isMysql(dataSource) ? MYSQL : PG, (hook) => {
+    const obtain = driver.obtainMasterConnection.bind(driver);
+    const take = async () => {
+      const taken = await obtain();
+      return isMysql(dataSource) ? leaseOf(taken) : { client: taken[0], release: taken[1] };
+    };
+    driver.obtainMasterConnection = () =>
+      hook.borrow(take)?.then((client) => (isMysql(dataSource) ? client : [client, client.release])) ?? obtain();
+  });
 }
 
 /** @param {any} dataSource @returns {Promise<RunnerLease>} */
@@ -93,28 +174,21 @@ async function begin(dataSource, control, runner) {
   broadcaster.broadcast = async (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
     OUTERMOST_EVENTS.test(event) ? undefined : broadcast(event, ...args);
   keepOpen(runner, control);
-  controls.set(runner, control);
-  watchNesting(runner.manager, () => control);
+  const transaction = runner.manager.transaction.bind(runner.manager);
+  runner.manager.transaction = (/** @type {unknown[]} */ ...args) => control.nesting.run(() => transaction(...args));
   control.beforeCommit = async () => {
     await broadcast("BeforeTransactionCommit");
     control.nesting.checkEnded(runner.transactionDepth > 1);
   };
-  /** @param {string[]} events */
-  const report = async (...events) => {
-    // Subscribers know the transaction by its runner. The connection is gone, so they query through the pool.
-    Object.assign(runner, { isTransactionActive: false, transactionDepth: 0, manager: dataSource.manager });
-    for (const event of events) await broadcast(event);
-  };
-  control.ormHooks.afterCommit.push(() => report("AfterTransactionCommit"));
-  control.ormHooks.afterAbort.push(() => report("BeforeTransactionRollback", "AfterTransactionRollback"));
+  reportOutcome(dataSource, runner, broadcast, control.ormHooks);
   return runner.manager;
 }
 
 /** Lets the work end its savepoints, but neither the transaction nor the runner. @param {any} runner */
-function keepOpen(runner, /** @type {DriverControl} */ { guard, nesting }) {
+function keepOpen(runner, /** @type {DriverControl} */ { guard, lender }) {
   const start = runner.startTransaction.bind(runner);
   runner.startTransaction = async (/** @type {string | undefined} */ level) => {
-    if (level) await nesting.checkLevel(level);
+    if (level) await lender.demandLevel(level);
     return start(level);
   };
   const [commit, rollback] = [runner.commitTransaction.bind(runner), runner.rollbackTransaction.bind(runner)];
@@ -158,7 +232,8 @@ class TypeOrmStore extends DriverStore {
     super(isMysql(dataSource) ? MYSQL : PG, {
       hooks,
       lease: () => lease(dataSource),
-      begin: (control, { runner }) => begin(dataSource, control, runner),
+      begin: (control, { runner }) =>
+        begin(dataSource, control, runner ?? outsideBranch(() => dataSource.createQueryRunner("master"))),
       queryIn: isMysql(dataSource) ? queryInMysql : queryIn,
     });
     const { extra, poolSize, migrationsRun, synchronize } = dataSource.options;
@@ -178,7 +253,9 @@ class TypeOrmStore extends DriverStore {
     if (options.type !== "postgres" && !isMysql(dataSource)) return; // other drivers may share one runner
     const queryRunner = driver.createQueryRunner("master");
     const kind = isMysql(dataSource) ? "mysqlDriver" : "postgresDriver";
-    if (hooks.inspect({ queryRunner, [kind]: driver })) hooks.probe(queryRunner);
+    if (!hooks.inspect({ queryRunner, [kind]: driver })) return;
+    hooks.probe(queryRunner);
+    hookPool(dataSource);
   }
 
   /** Also works before the data source is initialized. */

@@ -35,6 +35,7 @@ class Client {
   #deadline;
   #json;
   #reservesRuns;
+  #isStrict;
   #requiresOutside;
   #hasWarned = false;
 
@@ -46,6 +47,7 @@ class Client {
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
+    this.#isStrict = options.strict;
     this.#reservesRuns = reserveRetryXids;
     this.#requiresOutside = requireOutside;
   }
@@ -84,7 +86,7 @@ class Client {
 
   /** @param {string} name */
   joining(name) {
-    return new Joining(name, new Interactive(this.#exchange));
+    return new Joining(name, new Interactive(this.#exchange), { strict: this.#isStrict });
   }
 
   /** @param {string} xid */

@@ -86,7 +86,7 @@ class Groups {
 
   /** @param {string} name */
   joining(name) {
-    return new Joining(name, this.#list.joinedRequests(this.#options));
+    return new Joining(name, this.#list.joinedRequests(this.#options), { strict: this.#options.strict });
   }
 
   /** @param {Listed} group */

@@ -77,7 +77,8 @@ class Cursor {
     const work = async (tx) => {
       const values = [...this.#place, offset, offset, this.checkpoint];
       checkpoint = String(await this.#inbox.call(tx, "inbox_advance", values));
-      return parks ? this.#park(tx, delivery, message) : this.#inbox.process(tx, delivery, noted, { strict: true });
+      if (parks) return this.#park(tx, delivery, message);
+      return this.#inbox.process(tx, delivery, noted, { strict: true, log: this.#settings.log });
     };
     /** @type {unknown} */
     let handle;

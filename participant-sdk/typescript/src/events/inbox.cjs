@@ -1,10 +1,10 @@
 // Stores the id of a record in the transaction of its effect.
 const { revisionsOf } = require("../mysql/revisions.cjs");
 const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE } = require("../postgres/statements.cjs");
-const { currentContext } = require("../shared/context.cjs");
+const { Doubts } = require("../shared/doubts.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
-const { withTransaction } = require("../shared/stores/ambient.cjs");
+const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { Delivery } = require("./records.cjs");
@@ -60,7 +60,7 @@ class Inbox {
 
   /** Returns the label of the result. @param {Delivery} delivery @param {Effect} effect @param {OnceOptions} options */
   async once(delivery, effect, options) {
-    const context = currentContext();
+    const context = contextOf(this.#store);
     /** @param {(task: (tx: any) => Promise<string>) => Promise<string>} atomically */
     const run = async (atomically) => {
       try {
@@ -76,9 +76,9 @@ class Inbox {
         Number(await this.call(tx, "seen", delivery.forSeen())) ? "duplicate" : this.#apply(tx, effect),
       );
     };
-    if (context?.store !== this.#store || !context.tx) return run((task) => this.transaction(task));
+    if (!context) return run((task) => this.transaction(task));
     // The query for the revisions fixes the snapshot, so it follows the effect. A savepoint fails in autocommit mode.
-    return withTransaction(this.#store, () =>
+    return inOpenTransaction(context, () =>
       run((task) =>
         inSavepoint(context, async (tx) => {
           const result = await task(tx);
@@ -96,7 +96,7 @@ class Inbox {
    * @param {Effect} effect
    * @param {OnceOptions} options
    */
-  async process(tx, delivery, effect, { strict, log = console }) {
+  async process(tx, delivery, effect, options) {
     const verdict = await this.#receive(tx, delivery);
     if (verdict === 0) return this.#apply(tx, effect);
     if (verdict === 1) return "duplicate";
@@ -104,13 +104,7 @@ class Inbox {
     const [consumer, topic, partition, offset] = delivery.place;
     const record = `offset ${offset} of ${topic}[${partition}]`;
     const problem = `the inbox cannot know whether ${consumer} has processed ${record}: run \`concordat inbox settle\``;
-    if (strict) throw new UnknownRecord(problem);
-    warnOnce(
-      this.#store,
-      log,
-      `${problem}. Without \`strict\` such records are skipped`,
-      `${partition} ${topic} ${consumer}`,
-    );
+    new Doubts(this.#store, options, "once()").raise("unknown-record", problem, { Kind: UnknownRecord });
     return "unknown";
   }
 

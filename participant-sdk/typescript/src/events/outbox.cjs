@@ -2,6 +2,8 @@
 const { literal } = require("../mysql/mysql_statements.cjs");
 const { functionCall } = require("../postgres/statements.cjs");
 const { randomUUID } = require("../shared/builtins.cjs");
+const { currentContext, currentPart } = require("../shared/context.cjs");
+const { Doubts } = require("../shared/doubts.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
 const { traceHeaders } = require("../shared/tracing.cjs");
 const { askForAutocommit, knownAutocommit } = require("./autocommit.cjs");
@@ -28,6 +30,7 @@ const sizeOf = (/** @type {unknown} */ value) => toBytes(value)?.length ?? 0;
 class OutboxEvent {
   #store;
   #log;
+  #doubts;
   #isStrict;
   #row;
   /** The event is one of 0.5.0, which concordat_publish() checks and writes. */
@@ -38,7 +41,10 @@ class OutboxEvent {
     const { id, key = null, headers = {}, json = DEFAULT_JSON } = options;
     this.#store = store;
     this.#log = options.log ?? console;
-    this.#isStrict = options.strict || payload instanceof Payload;
+    const { store: ofWork, work } = currentContext() ?? {};
+    const doubts = ofWork === store ? (currentPart()?.doubts ?? work?.doubts) : undefined;
+    this.#doubts = doubts ?? new Doubts(store, options, "publish()");
+    this.#isStrict = options.strict || doubts?.isStrict || payload instanceof Payload;
     if (asBytes(payload)) this.#object(new TypeError(BARE_BYTES));
     for (const name of RESERVED.filter((name) => Object.hasOwn(headers, name)))
       this.#object(new TypeError(`the relay drops the reserved header ${name}: rename it, or use the option \`id\``));
@@ -58,6 +64,10 @@ class OutboxEvent {
   #object(problem, isFatal = false) {
     if (this.#isStrict || isFatal) throw problem;
     warnOnce(this.#store, this.#log, problem.message);
+  }
+
+  #doubtAutocommit() {
+    this.#doubts.raise("autocommit", AUTOCOMMIT, { isStrict: this.#isStrict, Kind: TypeError });
   }
 
   /** @param {number | undefined} ownLimit */
@@ -84,12 +94,12 @@ class OutboxEvent {
   async write(tx, schema) {
     const store = this.#store;
     const known = knownAutocommit(store, tx);
-    if (known ?? (this.#isStrict && (await askForAutocommit(store, tx)))) this.#object(new TypeError(AUTOCOMMIT));
+    if (known ?? (this.#isStrict && (await askForAutocommit(store, tx)))) this.#doubtAutocommit();
     const id = await this.#insert(tx, schema);
     // A mere warning must neither delay the INSERT, nor fail it, nor cost round trips for each event.
     if (known === undefined && !this.#isStrict && !asked.has(store)) {
       asked.add(store);
-      if (await askForAutocommit(store, tx).catch(() => false)) this.#object(new TypeError(AUTOCOMMIT));
+      if (await askForAutocommit(store, tx).catch(() => false)) this.#doubtAutocommit();
     }
     return id;
   }

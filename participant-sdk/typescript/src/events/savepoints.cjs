@@ -3,7 +3,9 @@ const { runInContext } = require("../shared/context.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
-/** @import { Context } from "../shared/context.cjs" */
+/** @import { Store } from "../index.cjs" */
+
+/** @typedef {import("../shared/context.cjs").Context & { store: Store<any> }} Context */
 
 /** The last task of each context. Savepoints cannot overlap. @type {WeakMap<Context, Promise<unknown>>} */
 const queues = new WeakMap();

@@ -5,11 +5,11 @@ const MOST_SUBJECTS = 10_000;
 const byStore = new WeakMap();
 
 /** @param {object} store @param {import("../index.cjs").Log} log @param {string} text */
-function warnOnce(store, log, text, subject = text) {
+function warnOnce(store, log, text) {
   const warned = byStore.get(store) ?? new Set();
-  if (warned.has(subject)) return;
+  if (warned.has(text)) return;
   if (warned.size >= MOST_SUBJECTS) warned.clear();
-  byStore.set(store, warned.add(subject));
+  byStore.set(store, warned.add(text));
   log.warn(`concordat: ${text}`);
 }
 

@@ -21,16 +21,17 @@ function headersFor(part, given) {
 /** Tests and instrumentations may replace the global function later. @type {typeof fetch} */
 const globalFetch = (input, init) => fetch(input, init);
 
-/** @type {typeof import("../index.cjs").wrapFetch} */
-function wrapFetch(send = globalFetch) {
+/** @param {typeof fetch} [send] @param {{ strict?: boolean | undefined }} [options] @returns {typeof fetch} */
+function wrapFetch(send = globalFetch, { strict } = {}) {
   return async (input, init) => {
     const request = typeof input === "object" && "url" in input ? input : undefined;
     const method = (init?.method ?? request?.method ?? "GET").toUpperCase();
     const what = `${method} ${pathOf(request?.url ?? String(input))}`;
     const scope = currentScope();
     const part = scope?.part;
+    const mayGoAlone = isRead(method) && !strict;
     if (!part || (part.isClosed && isRead(method))) {
-      if (isRead(method) || (scope && !scope.opened)) return send(input, init);
+      if (mayGoAlone || (!part && scope && !scope.opened)) return send(input, init);
       throw new Error(`${what} has no transaction, and would commit by itself: if it should, use outsideTransaction()`);
     }
     const call = async () => {
@@ -38,12 +39,18 @@ function wrapFetch(send = globalFetch) {
       // Following a redirect would lose its receipt, and could show the xid to another host.
       const redirect = (init?.redirect ?? request?.redirect) === "error" ? "error" : "manual";
       const headers = headersFor(part, init?.headers ?? request?.headers);
-      const response = await send(input, { ...init, headers, redirect });
-      const hasReceipt = response.status < 400 && part.collect(response.headers.get("Concordat-Steps"));
-      if (!hasReceipt && !isRead(method)) part.fail(`${what} answered ${response.status} without a receipt`);
+      const response = await (async () => send(input, { ...init, headers, redirect }))().catch((error) => {
+        if (isRead(method) && !part.isClosed) part.doubtReceipt(`${what} has failed`, strict);
+        throw error;
+      });
+      const mayHaveReceipt = response.status < 400 || (response.status === 404 && isRead(method));
+      if (mayHaveReceipt && part.collect(response.headers.get("Concordat-Steps"))) return response;
+      const problem = `${what} answered ${response.status} without a receipt`;
+      if (!isRead(method)) part.fail(problem);
+      else if (!part.isClosed) part.doubtReceipt(problem, strict);
       return response;
     };
-    return isRead(method) ? call() : part.nest(call, what);
+    return isRead(method) ? part.read(call, what) : part.nest(call, what);
   };
 }
 

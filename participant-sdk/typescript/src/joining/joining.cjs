@@ -1,20 +1,18 @@
 // The two ways into a joined transaction: as its caller, and as an endpoint.
 const { AsyncResource, randomUUID } = require("../shared/builtins.cjs");
-const {
-  currentContext,
-  currentScope,
-  currentTransaction,
-  outsideBranch,
-  runInScope,
-} = require("../shared/context.cjs");
+const { currentContext, currentScope, outsideBranch, runInScope, within } = require("../shared/context.cjs");
 const { checkCommitted } = require("../shared/coordinators/interactive.cjs");
+const { Doubts } = require("../shared/doubts.cjs");
+const { checkIsolation } = require("../shared/lending/statement.cjs");
+const { beforeResponse } = require("../shared/lending/watch.cjs");
 const { Aborted, NotBegun, XID } = require("../shared/outcomes.cjs");
+const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
 const { HeldResponse, override, sendProblem } = require("./held_response.cjs");
-const { NAME, Part, Rejection, isRead } = require("./part.cjs");
+const { NAME, Part, Rejection } = require("./part.cjs");
 
-/** @import { EndpointOptions, Joining as Declared, TransactionOptions } from "../index.cjs" */
+/** @import { EndpointOptions, Isolation, Joining as Declared, Log, TransactionOptions } from "../index.cjs" */
 /** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
 /** @import { JoinedWork } from "./joined_work.cjs" */
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
@@ -42,32 +40,62 @@ const notListed = () => new Rejection("endpoint-does-not-join", "this endpoint d
  * @param {IncomingMessage} request
  * @param {() => T} task
  */
-const runUnjoined = (request, task) =>
-  runInScope({ opened: 0 }, () => {
-    bindEvents(request);
-    return task();
-  });
+function runUnjoined(request, task) {
+  const [scope, emit] = [{ opened: 0 }, request.emit.bind(request)];
+  // This costs less than bindEvents().
+  request.emit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
+    runInScope(scope, () => emit(event, ...args));
+  return runInScope(scope, task);
+}
 
 /** Listeners for the body would run in the context of the socket. @param {IncomingMessage} request */
 const bindEvents = (request) => override(request, { emit: AsyncResource.bind(request.emit.bind(request)) });
 
 /** @implements {Declared<any>} */
 class Joining {
-  /** @param {string} name @param {Interactive} [group] @param {JoinedWork} [local] none without a database */
-  constructor(name, group, local) {
+  #options;
+
+  /**
+   * @param {string} name
+   * @param {Interactive} [group]
+   * @param {{ strict?: boolean | undefined, log?: Log }} [options]
+   * @param {JoinedWork} [local] none without a database
+   */
+  constructor(name, group, options = {}, local = undefined) {
     if (typeof name !== "string" || !NAME.test(name))
       throw new TypeError(`the name ${JSON.stringify(name)} does not match [a-z0-9-]{1,63}`);
     this.name = name;
     this.group = group;
     this.local = local;
+    this.#options = options;
+  }
+
+  /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request */
+  #newPart(xid, request) {
+    return new Part(
+      xid,
+      this.name,
+      request,
+      new Doubts(this.local?.protocol.store ?? this, this.#options, request.endpoint),
+    );
+  }
+
+  /**
+   * Runs code that comes between the work and its response.
+   * @template T
+   * @param {ServerResponse} response
+   * @param {() => T} task
+   */
+  afterWork(response, task) {
+    return within({ ...currentContext(), watch: beforeResponse(response, this.#options.log ?? console) }, task);
   }
 
   /** @param {(tx: any) => any} work @param {TransactionOptions} [options] */
   async transaction(work, options = {}) {
-    const scope = currentScope();
-    if (scope?.part) return scope.part.nest(() => awaitQueries(work(this.#enclosingTransaction())));
+    const [scope, isolation] = [currentScope(), checkIsolation(options.isolation)];
+    if (scope?.part) return this.#nest(scope.part, (tx) => awaitQueries(work(tx)), isolation);
     const xid = this.group?.newXid() ?? randomUUID();
-    if (currentContext())
+    if (currentContext()?.store)
       throw new NotBegun(xid, "a joined transaction cannot be part of a branch or a local transaction: open it first");
     if (scope?.opened !== undefined) scope.opened += 1;
     try {
@@ -77,18 +105,24 @@ class Joining {
     }
   }
 
-  #enclosingTransaction() {
-    const tx = this.local && currentTransaction(this.local.protocol.store);
-    if (this.local && !tx) throw new Error(`the enclosing transaction does not use the store of ${this.name}`);
-    return tx;
+  /** @param {Part} part @param {(tx: any) => Promise<unknown>} work @param {Isolation | undefined} isolation */
+  #nest(part, work, isolation) {
+    const store = this.local?.protocol.store;
+    if (!store) return part.nest(() => work(undefined));
+    const context = contextOf(store);
+    if (context)
+      return part.isOne ? inOpenTransaction(context, work, isolation) : withTransaction(store, work, { isolation });
+    return part.nest(() =>
+      Promise.reject(new Error(`the enclosing transaction does not use the store of ${this.name}`)),
+    );
   }
 
   /** @param {string} xid @param {(tx: any) => unknown} work @param {TransactionOptions} options */
-  async #call(xid, work, { timeout, metadata, name = work.name || "transaction" }) {
+  async #call(xid, work, { timeout, metadata, isolation, name = work.name || "transaction" }) {
     const { group } = this;
     if (!group) throw new NotBegun(xid, NO_COORDINATORS);
     await group.open(xid, { timeout, metadata, joined: true });
-    const part = new Part(xid, this.name, { endpoint: name, access: "write", headers: {} });
+    const part = this.#newPart(xid, { endpoint: name, isolation, headers: {} });
     const value = await this.#run(part, work).catch(async (error) => {
       // No commit was sent, so the outcome is certain without an answer.
       await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
@@ -104,6 +138,7 @@ class Joining {
   async #run(part, work) {
     /** @type {Promise<any> | undefined} */
     let result;
+    const { group, local } = this;
     const run = async (/** @type {unknown} */ tx) => {
       result = (async () => awaitQueries(work(tx)))();
       await result.catch((error) => {
@@ -112,11 +147,12 @@ class Joining {
       });
     };
     try {
-      if (!this.local) await runInScope({ part }, () => run(undefined).then(() => part.close()));
-      else if (this.group) await this.local.run(this.group, part, run);
+      if (!local) await runInScope({ part }, () => run(undefined).then(() => part.close()));
+      else if (group) await outsideBranch(() => local.run(group, part, run));
       else throw new Rejection("unavailable", NO_COORDINATORS);
     } catch (error) {
       part.isClosed = true;
+      if (part.doubts.failure) part.check();
       await result; // the error of the work comes first
       throw error;
     }
@@ -131,44 +167,52 @@ class Joining {
    * @param {(fail: Next) => unknown} handler
    * @param {EndpointOptions} options
    */
-  async serve(request, response, handler, { independent, route = routeOf(request) }) {
-    const [xid, { method, headers }] = [xidOf(request) ?? "", request];
+  async serve(request, response, handler, { independent, isolation, route = routeOf(request) }) {
+    const [xid, { method = "", headers }] = [xidOf(request) ?? "", request];
     if (!XID.test(xid) || xid === "." || xid === "..")
       throw new Rejection("invalid-xid", "Concordat-Transaction is no xid");
-    const access = isRead(method) ? "read" : "write";
-    const part = new Part(xid, this.name, {
-      endpoint: `${method} ${route}`,
-      access: independent ? "independent" : access,
-      headers,
-    });
+    const part = this.#newPart(xid, { endpoint: `${method} ${route}`, method, independent, isolation, headers });
     const held = new HeldResponse(response);
+    /** The error with which the framework will answer 404. @type {{ error: unknown } | undefined} */
+    let notFound;
     /** @type {Next} */
     const fail = (error) => {
-      part.fail("the handler has failed");
+      if (!part.excuses(error)) part.fail("the handler has failed");
       held.fail(error);
     };
+    let isErrorStatus = false;
     const work = async () => {
       const unbind = bindEvents(request);
-      await held.complete(() => handler(fail)).finally(unbind);
-      // MySQL cannot tell whether the handler has written before a redirect.
-      if (held.status >= (this.local?.protocol.store.dialect === "mysql" ? 300 : 400)) throw new ErrorStatus();
+      await held
+        .complete(() => handler(fail))
+        .catch((error) => (part.excuses(error) ? (notFound = { error }) : Promise.reject(error)))
+        .finally(unbind);
+      isErrorStatus = !notFound && held.status >= 400;
+      if (isErrorStatus && !part.excuses(held)) throw new ErrorStatus();
     };
     try {
       await inSpan("join transaction", { "concordat.xid": xid }, headers, () =>
         outsideBranch(() => this.#run(part, work)),
       );
     } catch (error) {
-      if (error instanceof ErrorStatus) return held.release();
+      if (isErrorStatus && !part.doubts.failure) return held.release();
       held.discard();
-      throw error;
+      throw notFound && !part.doubts.failure ? notFound.error : error;
+    }
+    if (notFound) {
+      held.discard();
+      response.setHeader("Concordat-Steps", "-").setHeader("Cache-Control", "no-store");
+      throw notFound.error;
     }
     // A redirect without a step may lead to a login page.
-    held.release(held.status >= 300 && part.receipts.size === 0 ? undefined : part.receipts);
+    const isBareRedirect = held.status >= 300 && held.status < 400 && part.receipts.size === 0;
+    this.afterWork(response, () => held.release(isBareRedirect ? undefined : part.receipts));
   }
 
   /** @param {(request: any, response: any, next: any) => unknown} handler @param {EndpointOptions} [options] */
   endpoint(handler, options = {}) {
     if (typeof handler !== "function") throw new TypeError("endpoint() takes the handler of a route");
+    checkIsolation(options.isolation);
     /** @param {IncomingMessage} request @param {ServerResponse} response @param {Next} [next] */
     return async (request, response, next) => {
       // Error handlers run after the rollback, so that no answer of theirs gets a receipt.
@@ -187,7 +231,7 @@ class Joining {
 
   /** @type {Declared["rejectOthers"]} */
   rejectOthers = (request, response, next) =>
-    xidOf(request) === undefined ? next() : sendProblem(response, notListed());
+    xidOf(request) === undefined ? runUnjoined(request, next) : sendProblem(response, notListed());
 }
 
 exports.Joining = Joining;

@@ -1,11 +1,15 @@
 // One service's share of a joined transaction: its calls, their receipts, and why it must not commit.
 // docs/internals/joining.md has the protocol.
 
+/** @import { Isolation } from "../index.cjs" */
+/** @import { Doubts } from "../shared/doubts.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
 /** @import { IncomingHttpHeaders } from "node:http" */
 
 const NAME = /^[a-z0-9-]{1,63}$/;
 const RECEIPT = /^[a-z0-9-]{1,32}$/;
 const MOST_CALLERS = 16;
+const NO_RECEIPT = "let its endpoint join, or call it in outsideTransaction()";
 const STATUSES = {
   "invalid-xid": 400,
   "endpoint-does-not-join": 400,
@@ -35,7 +39,13 @@ class Part {
   /** @type {Set<string>} */
   receipts = new Set();
   isClosed = false;
-  /** Calls that may write, and nested transactions. @type {Set<{ what: string }>} */
+  /** A GET has found nothing. It gets a receipt only if it has done nothing but read. */
+  isNotFound = false;
+  /** The locks whose fence it has passed. @type {Set<string>} */
+  fenced = new Set();
+  /** @type {Lender | undefined} */
+  lender;
+  /** Calls and nested transactions. @type {Set<{ what: string, isRead?: boolean }>} */
   #underWay = new Set();
   /** @type {string | undefined} */
   #failure;
@@ -43,13 +53,24 @@ class Part {
   /**
    * @param {string} xid
    * @param {string} participant
-   * @param {{ endpoint: string, access: "read" | "write" | "independent", headers: IncomingHttpHeaders }} request
+   * @param {object} request
+   * @param {string} request.endpoint
+   * @param {string} [request.method] none for a caller
+   * @param {boolean | undefined} [request.independent]
+   * @param {Isolation | undefined} [request.isolation]
+   * @param {IncomingHttpHeaders} request.headers
+   * @param {Doubts} doubts
    */
-  constructor(xid, participant, { endpoint, access, headers }) {
+  constructor(xid, participant, { endpoint, method, independent, isolation, headers }, doubts) {
     this.xid = xid;
     this.participant = participant;
     this.endpoint = endpoint;
-    this.access = access;
+    this.isRead = isRead(method);
+    this.access = independent ? "independent" : this.isRead ? "read" : "write";
+    this.isolation = isolation;
+    /** Its work is one transaction, and no series of them. */
+    this.isOne = method === undefined || isolation !== undefined;
+    this.doubts = doubts;
     this.headers = headers;
     this.callers = split(this.header("concordat-callers") ?? "")
       .filter((name) => NAME.test(name))
@@ -68,13 +89,29 @@ class Part {
 
   /** Throws if the part has failed. */
   check() {
-    if (this.#failure) throw new Rejection("part-failed", this.#failure);
+    const failure = this.doubts.failure?.message ?? this.#failure;
+    if (failure) throw new Rejection("part-failed", failure);
+  }
+
+  /** Tells whether an error only makes the framework answer a GET with 404, and notes that. @param {any} error */
+  excuses(error) {
+    const isNotFound = this.isRead && (error?.status ?? error?.statusCode) === 404;
+    this.isNotFound ||= isNotFound;
+    return isNotFound;
+  }
+
+  /** @param {string} problem of a GET or HEAD @param {boolean | undefined} [isStrict] its hook is strict */
+  doubtReceipt(problem, isStrict) {
+    this.doubts.raise("no-receipt", `${problem}: ${NO_RECEIPT}`, { isStrict });
   }
 
   /** Ends the work, and throws if the part has failed. */
   close() {
     this.isClosed = true;
-    for (const { what } of this.#underWay) this.fail(`${what} was still under way when the work ended: await it`);
+    for (const { what, isRead } of this.#underWay)
+      if (isRead) this.doubtReceipt(`${what} was still under way when the work ended`);
+      else this.fail(`${what} was still under way when the work ended: await it`);
+    if (this.isNotFound && this.receipts.size > 0) this.fail("the handler has answered 404 after a call that wrote");
     this.check();
   }
 
@@ -84,18 +121,31 @@ class Part {
    * @param {() => T | PromiseLike<T>} task
    * @returns {Promise<T>}
    */
-  async nest(task, what = "a nested transaction") {
+  async nest(task, what = "a nested transaction", isHandler = false) {
     const entry = { what };
     this.#underWay.add(entry);
     try {
       if (!this.isClosed) return await task();
       throw new Error(`${what} came after the end of the joined work: await it, or use outsideTransaction()`);
     } catch (error) {
-      this.fail(`${what} has failed`);
+      if (!isHandler || !this.excuses(error)) this.fail(`${what} has failed`);
       throw error;
     } finally {
       this.#underWay.delete(entry);
     }
+  }
+
+  /** Returns a function that tells whether the running part has committed a write or got a receipt since this call. */
+  async watchEffects() {
+    const [receipts, hasWritten] = [this.receipts.size, await this.lender?.watchWrites()];
+    return async () => !this.isClosed && (this.receipts.size > receipts || (await hasWritten?.()) === true);
+  }
+
+  /** Runs a GET or HEAD. @template T @param {() => Promise<T>} call @param {string} what */
+  read(call, what) {
+    const entry = { what, isRead: true };
+    this.#underWay.add(entry);
+    return call().finally(() => this.#underWay.delete(entry));
   }
 
   /**

@@ -1,7 +1,11 @@
 // A granted claim, and the error of all calls about locks.
+const { currentPart } = require("../shared/context.cjs");
 
 /** @import { Lock as Declared } from "../index.cjs" */
 /** @import { LockSession } from "./lock_session.cjs" */
+
+const EARLY_UNLOCK =
+  "a lock ends before the joined work under it commits: pass its token to fence(), or release it in afterCommit()";
 
 class LockError extends Error {
   name = "LockError";
@@ -18,6 +22,8 @@ class Lock {
   #lost = new AbortController();
   signal = this.#lost.signal;
   #isReleasedInTime = false;
+  /** Raises the doubt of an early release. @type {(() => Promise<void>) | undefined} */
+  #checkRelease;
   #session;
   #id;
 
@@ -56,10 +62,29 @@ class Lock {
     return !lock.isHeld && !lock.#isReleasedInTime;
   }
 
+  /** Watches what the running part does under a new lock. @param {Lock} lock */
+  static async watch(lock) {
+    const part = currentPart();
+    const hasActed = await part?.watchEffects();
+    if (!part || !hasActed) return lock;
+    lock.#checkRelease = async () => {
+      const isFenced = Object.keys(lock.tokens).some((name) => part.fenced.has(name));
+      if (!isFenced && (await hasActed())) part.doubts.raise("early-unlock", EARLY_UNLOCK);
+    };
+    return lock;
+  }
+
+  /** The caller has a doubt of its own. @param {Lock} lock */
+  static unwatch(lock) {
+    lock.#checkRelease = undefined;
+  }
+
   release() {
     this.#isReleasedInTime ||= this.isHeld;
     this.#lost.abort(new LockError("lock-lost", "the lock was released"));
-    return this.#session.release(this.#id);
+    const [check, release] = [this.#checkRelease, () => this.#session.release(this.#id)];
+    this.#checkRelease = undefined;
+    return check ? check().finally(release) : release();
   }
 
   [Symbol.asyncDispose]() {

@@ -1,5 +1,6 @@
 // Locks between services. docs/guides/locks.md has their rules.
 const { AsyncLocalStorage, randomUUID } = require("../shared/builtins.cjs");
+const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
 const { ignore, unlessAborted } = require("../shared/waiting.cjs");
 const { Lease, sleepAwareClock } = require("./lease.cjs");
@@ -14,6 +15,7 @@ const { LockSession } = require("./lock_session.cjs");
 
 const LONGEST_POLL = 5; // seconds, so that a dead node is noticed
 const LEAST_PATIENCE = 5000; // an election fits in
+const ONCE = "once() would record joined work that can still abort: open the transaction inside once()";
 const NAME = /^[A-Za-z0-9._:/-]{1,128}$/;
 
 /** @param {unknown} error @param {string[]} codes */
@@ -139,7 +141,11 @@ class Locks {
       });
       if (done) return false;
       checkHeld(lock);
+      const part = currentPart();
+      const hasActed = await part?.watchEffects();
       await work(lock);
+      Lock.unwatch(/** @type {Lock} */ (lock));
+      if (await hasActed?.()) part?.doubts.raise("once", ONCE);
       checkHeld(lock);
       await this.#request({ method: "POST", path, body: JSON.stringify({ name: key }), expects: "done" });
       return true;
@@ -252,7 +258,7 @@ class Locks {
         const wait = Math.min(Math.max(Math.ceil((end - performance.now()) / 1000), 0), LONGEST_POLL);
         const request = { method: "POST", path: "/v1/locks", body, expects: "locks", wait, signal };
         const answer = await this.#request(request, this.#patience(wish));
-        if (answer.state === "held") return new Lock(session, claim, answer.locks, locks[0]?.name);
+        if (answer.state === "held") return Lock.watch(new Lock(session, claim, answer.locks, locks[0]?.name));
       } while (performance.now() < end);
       throw new LockError("lock-taken", `${locks.map(({ name }) => name).join(", ")} was not free in time`);
     } catch (error) {

@@ -89,11 +89,11 @@ const corePool = (pool) => [pool?.pool, pool].find((one) => one?.config?.connect
 /** Recognises a pool of mysql2 by its documented methods, if corePool() does not. @param {any} pool */
 const changedPool = (pool) => (pool?.getConnection && pool.releaseConnection ? (pool.pool ?? pool) : undefined);
 
-/** @param {any} pool of mysql2 @returns {Promise<Lease>} */
-async function leaseFrom(pool) {
-  const client = await promisify(pool.getConnection).call(pool);
-  return { client, release: (isUnusable) => (isUnusable ? client.destroy() : client.release()) };
-}
+/** @param {any} client of a pool @returns {Lease} */
+const leaseOf = (client) => ({ client, release: (isUnusable) => (isUnusable ? client.destroy() : client.release()) });
+
+/** @param {any} pool of mysql2 */
+const leaseFrom = async (pool) => leaseOf(await promisify(pool.getConnection).call(pool));
 
 /** Opens a connection as the pool would, but outside it. @param {any} pool of mysql2 */
 async function openBeside(pool) {
@@ -110,6 +110,7 @@ exports.asConnection = asConnection;
 exports.changedPool = changedPool;
 exports.corePool = corePool;
 exports.leaseFrom = leaseFrom;
+exports.leaseOf = leaseOf;
 exports.openBeside = openBeside;
 exports.queryRows = queryRows;
 exports.queryValue = queryValue;

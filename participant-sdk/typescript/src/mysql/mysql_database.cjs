@@ -12,6 +12,7 @@ const { revisionsOf } = require("./revisions.cjs");
 /** @import { Refusal } from "../shared/failures.cjs" */
 /** @import { Store, TransactionControl, Value } from "../index.cjs" */
 /** @import { MysqlConnection } from "./mysql_connection.cjs" */
+/** @import { MysqlReal } from "./mysql_real.cjs" */
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
 /** @import { Revisions } from "./revisions.cjs" */
 
@@ -141,8 +142,14 @@ class MysqlDatabase {
     return problem ?? `the database does not answer: ${known?.message ?? describe(error)}`;
   }
 
-  joiningProblem() {
-    return this.info().then(() => undefined, describe);
+  async joiningProblem() {
+    try {
+      await this.info();
+      if (!this.#revisions.has("open_part")) await this.#readRevisions();
+      return this.#revisions.has("open_part") ? undefined : `joined transactions need newer procedures: ${INSTALL}`;
+    } catch (error) {
+      return describe(error);
+    }
   }
 
   async isCurrent() {
@@ -196,10 +203,11 @@ class MysqlDatabase {
     return entered === null ? this.answer(entry) : null;
   }
 
-  /** @param {TransactionControl & { mysql?: MysqlTransaction }} control */
-  workIn({ mysql }) {
-    if (!mysql || !this.#info) throw new TypeError("the store must hand the work its own transaction, unchanged");
-    return new MysqlWork(mysql, this.#info, this.#revisions);
+  /** @param {TransactionControl & { mysql?: MysqlTransaction, real?: MysqlReal }} control */
+  workIn({ mysql, real }) {
+    if (!mysql || !real || !this.#info)
+      throw new TypeError("the store must hand the work its own transaction, unchanged");
+    return new MysqlWork({ mysql, real }, this.#info, this.#revisions);
   }
 
   /** @param {Entry} entry */
@@ -227,6 +235,7 @@ class MysqlDatabase {
 
   /** @param {unknown} tx @param {string} lock @param {string} token */
   async fence(tx, lock, token) {
+    if (!this.#info && this.#revisions.isStale) await outsideBranch(() => this.#readRevisions());
     await outsideBranch(() => this.#fences.query(this.#revisions.call("fence", [lock, token]), [])).catch((error) => {
       throw error instanceof Unavailable || showsLoss(serverError(error)) ? unavailable(this.store, error) : error;
     });

@@ -1,12 +1,15 @@
 // What the stores on the drivers mysql2 and mariadb have in common: a transaction whose handle is guarded.
-const { EventEmitter } = require("../shared/builtins.cjs");
+const { Lender } = require("../shared/lending/lender.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
-const { asConnection, leaseFrom, openBeside, queryValue, send } = require("./mysql_connection.cjs");
+const { asConnection, leaseFrom, openBeside, queryValue } = require("./mysql_connection.cjs");
+const { hookPool, standIn } = require("./mysql_lending.cjs");
+const { MysqlReal } = require("./mysql_real.cjs");
 const { mysqlEnding } = require("./mysql_statements.cjs");
 const { MysqlTransaction } = require("./mysql_transaction.cjs");
 
+/** @import { Loan } from "../shared/lending/loan.cjs" */
 /** @import { Driver, Lease } from "../shared/stores/driver_store.cjs" */
-/** @import { Value } from "../index.cjs" */
+/** @import { Isolation, Value } from "../index.cjs" */
 
 /** A prepared statement would outlive the handle. */
 function prepare() {
@@ -18,58 +21,38 @@ class MysqlControl extends Control {
 
   /** @param {any} client */
   constructor(client) {
-    // The ORM's own BEGIN passes.
-    super((sql) => (this.isBegun ? mysqlEnding(sql) : undefined));
+    const mysql = new MysqlTransaction(client);
+    const real = new MysqlReal(mysql);
+    super(
+      (sql) => (this.isBegun ? mysqlEnding(sql) : undefined), // the ORM's own BEGIN passes
+      (guard) => new Lender(real, guard, (loan) => this.#standIn(loan)),
+    );
     this.#client = client;
-    this.mysql = new MysqlTransaction(client);
+    this.mysql = mysql;
+    this.real = real;
     if (client.promise) client.on("error", this.#break);
-    /** @type {Record<string | symbol, unknown>} */
-    const own = {
-      query: this.#guardedCall.bind(this, "query"),
-      execute: this.#guardedCall.bind(this, "execute"),
-      prepare,
-    };
-    for (const name of ["release", "end", "close", "destroy"]) own[name] = this.giveUp;
-    for (const name of ["reset", "changeUser"])
-      own[name] = () => {
-        throw this.guard.doom();
-      };
-    // The other methods of mysql2 must call those above. The methods of mariadb need its private fields.
-    const original = (/** @type {any} */ member) => (client.promise ? member : (member?.bind?.(client) ?? member));
-    this.guarded = new Proxy(client, {
-      get: (_, name) => (Object.hasOwn(own, name) ? own[name] : original(client[name])),
-    });
+    const { giveUp } = this;
+    this.guarded = this.#standIn(this.lender.root, { release: giveUp, end: giveUp, close: giveUp, destroy: giveUp });
   }
 
   #break = () => (this.mysql.isBroken = true);
 
-  /** Has three forms: with a callback, with a promise, and with events. @param {string} method @param {any[]} args */
-  #guardedCall(method, ...args) {
+  /** @param {Loan} loan @param {object} [own] */
+  #standIn(loan, own) {
+    const refuse = () => {
+      throw this.guard.doom();
+    };
+    const members = { prepare, reset: refuse, changeUser: refuse, ...own };
+    return standIn(this.#client, loan, { transmit: this.#transmit, members });
+  }
+
+  /** @param {string} sql @param {() => Promise<any[]>} task */
+  #transmit = async (sql, task) => {
     this.nesting.noteStatement();
-    const callback = typeof args.at(-1) === "function" ? args.pop() : undefined;
-    const sql = args[0]?.sql ?? args[0];
-    if (!callback && this.#client.promise) return this.#stream(method, sql, args);
-    const result = this.#send(method, sql, args);
-    if (!callback) return result.then(([rows]) => rows);
-    result.then(
-      (results) => process.nextTick(callback, null, ...results),
-      (error) => process.nextTick(callback, error),
-    );
-    return new EventEmitter(); // Sequelize expects the driver's command
-  }
-
-  /** @param {string} method @param {string} sql @param {unknown[]} args */
-  async #send(method, sql, args) {
-    if (!this.guard.admit(sql)) return [{ affectedRows: 0 }];
-    return this.guard.track(this.mysql.run(sql, () => send(this.#client, method, args)));
-  }
-
-  /** @param {string} method @param {string} sql @param {unknown[]} args */
-  #stream(method, sql, args) {
-    if (!this.guard.admit(sql)) return new EventEmitter();
-    this.mysql.check();
-    return this.#client[method](...args).on(EventEmitter.errorMonitor, this.mysql.noteError.bind(this.mysql));
-  }
+    if (!this.putsOff(sql)) return this.mysql.run(sql, task);
+    this.mysql.owesBegin = true;
+    return [{ affectedRows: 0 }];
+  };
 
   /** @param {string} sql @param {Value[]} values */
   query(sql, values) {
@@ -81,8 +64,9 @@ class MysqlControl extends Control {
     return super.close(isExempt).finally(() => this.mysql.check());
   }
 
-  isolationLevel() {
-    return this.mysql.isolationLevel();
+  /** @param {Isolation} level */
+  setLevel(level) {
+    return this.mysql.beginAt(level.toUpperCase());
   }
 
   isBroken() {
@@ -112,7 +96,11 @@ class MysqlControl extends Control {
 }
 
 /** @type {Driver} */
-const MYSQL = { dialect: "mysql", Control: MysqlControl, asConnection, leaseFrom, openBeside, queryValue };
+const MYSQL = { dialect: "mysql", Control: MysqlControl, asConnection, leaseFrom, openBeside, queryValue, standIn };
+
+/** @param {any} pool of mysql2 */
+const hookMysqlPool = (pool) => hookPool(pool, MYSQL);
 
 exports.MYSQL = MYSQL;
 exports.MysqlControl = MysqlControl;
+exports.hookMysqlPool = hookMysqlPool;

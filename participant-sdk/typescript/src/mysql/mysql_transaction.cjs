@@ -19,6 +19,8 @@ class MysqlTransaction {
   hasSentEnding = false;
   /** The isolation level that the ORM has set for this transaction. @type {string | undefined} */
   level;
+  /** The ORM's BEGIN was put off, and the next statement needs it. */
+  owesBegin = false;
   #isReadOnly = false;
   #hasWritten = false;
   #isEnded = false;
@@ -42,6 +44,11 @@ class MysqlTransaction {
     return this.isBroken || this.#isReadOnly;
   }
 
+  /** The server has rolled the transaction back. */
+  get isLost() {
+    return this.#loss !== undefined;
+  }
+
   /** Throws if a statement would run outside the transaction. */
   check() {
     if (this.#loss) throw this.#loss;
@@ -59,6 +66,7 @@ class MysqlTransaction {
     this.#hasWritten ||= mayWrite(sql);
     const result = this.#queue.then(async () => {
       this.check();
+      if (this.owesBegin) await this.#sendOrBreak("START TRANSACTION").finally(() => (this.owesBegin = false));
       return send().catch((error) => this.noteError(error).then(() => Promise.reject(error)));
     });
     this.#queue = result.catch(ignore);
@@ -79,15 +87,39 @@ class MysqlTransaction {
     return this.run(sql, () => queryValue(this.#client, sql, values));
   }
 
+  /** @param {string} sql */
+  rows(sql) {
+    return this.run(sql, () => queryRows(this.#client, sql));
+  }
+
   async isolationLevel() {
     const sql = "SHOW VARIABLES WHERE variable_name IN ('transaction_isolation', 'tx_isolation')";
-    return this.level ?? (await this.run(sql, () => queryRows(this.#client, sql)))[0]?.[1].replace("-", " ");
+    return this.level ?? (await this.rows(sql))[0]?.[1].replace("-", " ");
   }
 
   /** Ends the ORM's empty transaction, in which XA START would fail. */
   async leaveLocal() {
     if (this.#hasWritten) throw new Refused(WROTE_EARLY);
-    await this.query("ROLLBACK");
+    if (this.owesBegin) this.owesBegin = false;
+    else await this.query("ROLLBACK");
+  }
+
+  /** Replaces the ORM's empty transaction. @param {string} level */
+  async beginAt(level) {
+    await this.leaveLocal();
+    this.level = level;
+    await this.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+    await this.query("START TRANSACTION");
+  }
+
+  /** Rolls the XA transaction back, also after a deadlock, and begins it anew. @param {string | undefined} level */
+  async restartXa(level, /** @type {string[]} */ statements) {
+    const id = this.#id;
+    this.#loss = undefined;
+    await this.query(`XA END ${id}`).catch(ignore);
+    await this.query(`XA ROLLBACK ${id}`);
+    [this.#id, this.#loss, this.level] = [undefined, undefined, level];
+    await this.startXa(statements);
   }
 
   /** @param {string[]} statements one of them is XA START */

@@ -5,6 +5,7 @@ const { XID } = require("../shared/outcomes.cjs");
 /** @import { Claim, Entry } from "../participant/database.cjs" */
 /** @import { Value } from "../index.cjs" */
 /** @import { Readiness } from "./mysql_database.cjs" */
+/** @import { MysqlReal } from "./mysql_real.cjs" */
 /** @import { MysqlTransaction } from "./mysql_transaction.cjs" */
 /** @import { Revisions } from "./revisions.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
@@ -12,7 +13,7 @@ const { XID } = require("../shared/outcomes.cjs");
 const DUPLICATE_KEY = 1062;
 const DUPLICATE_XID = 1440;
 
-/** Returns false after the error with this number. @param {number} errno @param {Promise<void>} task */
+/** Returns false after the error with this number. @param {number} errno @param {Promise<unknown>} task */
 const succeedsUnless = (errno, task) =>
   task.then(
     () => true,
@@ -22,14 +23,19 @@ const succeedsUnless = (errno, task) =>
 class MysqlWork {
   /** The result of claim(). @type {Claim | null} */
   claimed = null;
-  #part = "";
+  #real;
   #transaction;
   #readiness;
   #revisions;
 
-  /** @param {MysqlTransaction} transaction @param {Readiness} readiness @param {Revisions} revisions */
-  constructor(transaction, readiness, revisions) {
-    this.#transaction = transaction;
+  /**
+   * @param {{ mysql: MysqlTransaction, real: MysqlReal }} control
+   * @param {Readiness} readiness
+   * @param {Revisions} revisions
+   */
+  constructor({ mysql, real }, readiness, revisions) {
+    this.#transaction = mysql;
+    this.#real = real;
     this.#readiness = readiness;
     this.#revisions = revisions;
   }
@@ -63,11 +69,12 @@ class MysqlWork {
   }
 
   /** @param {Part} part */
-  async join({ xid, participant, access }) {
+  async join({ xid, participant, access, isolation }) {
     await this.#transaction.leaveLocal();
-    const joined = await this.#call("join", [xid, participant, access]);
-    this.#part = joined?.part;
-    return joined !== null && succeedsUnless(DUPLICATE_KEY, this.#transaction.startXa(joined.begin));
+    if (isolation) this.#transaction.level = isolation.toUpperCase();
+    const opened = (this.#real.opened = await this.#call("open_part", [xid, participant, access]));
+    if (!opened || !(await succeedsUnless(DUPLICATE_KEY, this.#transaction.startXa(opened.begin)))) return null;
+    return { missesWrite: opened.misses_write };
   }
 
   prepare() {
@@ -85,14 +92,18 @@ class MysqlWork {
   }
 
   /** @param {Part} part @param {boolean} hasHooks */
-  async needsStep({ access }, hasHooks) {
-    if (access === "read" && hasHooks) throw new Error("on MySQL a joined GET cannot register hooks: use POST");
-    return access !== "read";
+  async needsStep({ access, lender }, hasHooks) {
+    const { writes = 0, locks = 0 } = lender?.seen ?? {};
+    const lock = this.#real.opened?.lock;
+    if (access !== "read" && (hasHooks || locks > 0)) return true;
+    if (writes === 0 && !(await this.#real.hasWritten())) return hasHooks;
+    if (lock) await this.#transaction.query(lock);
+    return true;
   }
 
   /** @param {string} xid @param {number} branch */
   async claimJoined(xid, branch) {
-    return (await this.#call("claim_joined", [xid, branch, this.#part])) !== null;
+    return (await this.#call("claim_joined", [xid, branch, this.#real.opened?.part ?? ""])) !== null;
   }
 
   mayHaveEnded() {

@@ -5,7 +5,7 @@ const { literal } = require("./mysql_statements.cjs");
 
 const LONGEST_AGE = 30_000;
 /** @type {Record<string, number>} */
-const FIRST_REVISIONS = { receive: 19, inbox_resume: 19, inbox_advance: 19, inbox_park: 19 };
+const FIRST_REVISIONS = { receive: 19, inbox_resume: 19, inbox_advance: 19, inbox_park: 19, open_part: 20 };
 const LATER_REVISIONS = `SELECT CAST(JSON_ARRAYAGG(routine_name) AS CHAR) FROM information_schema.routines
  WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE'
    AND LEFT(routine_name, 10) = 'concordat_' AND RIGHT(routine_name, 2) <> '_1'`;
@@ -17,6 +17,11 @@ class Revisions {
 
   get isStale() {
     return performance.now() - this.#readAt >= LONGEST_AGE;
+  }
+
+  /** Tells whether the database has a procedure that came after the first release. @param {string} name */
+  has(name) {
+    return this.#highest.has(name);
   }
 
   /** A slow answer does not replace a later one. @param {(sql: string) => Promise<unknown>} query */

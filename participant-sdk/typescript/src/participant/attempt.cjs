@@ -1,12 +1,14 @@
 // One transaction of the store, from the claim to the ending. It notes how far it got, whatever the store reports.
 const { PING } = require("../postgres/statements.cjs");
 const { AsyncLocalStorage } = require("../shared/builtins.cjs");
-const { runInContext, runInScope } = require("../shared/context.cjs");
+const { runInContext, runInScope, within } = require("../shared/context.cjs");
 const { Refused, TryLater, Unavailable } = require("../shared/errors.cjs");
 const { explain, showsLoss } = require("../shared/failures.cjs");
+const { traitsOf } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Scope } from "../shared/context.cjs" */
+/** @import { Doubts } from "../shared/doubts.cjs" */
 /** @import { Database, WorkCalls } from "./database.cjs" */
 /** @import { CurrentBranch, Hooks, Store, TransactionControl } from "../index.cjs" */
 
@@ -17,6 +19,7 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
  * @property {(tx: any) => Promise<void>} work
  * @property {(calls: WorkCalls) => Promise<unknown>} [leave] comes before the commit
  * @property {(calls: WorkCalls, attempt: Attempt) => Promise<boolean>} [needsPrepare] Default: true without `leave`
+ * @property {Doubts} doubts
  * @property {Scope} [scope] of the outgoing calls of the work
  */
 /** @typedef {"connecting" | "claiming" | "unclaimed" | "working" | "ending" | "prepared" | "committed"} Stage */
@@ -61,6 +64,7 @@ class Attempt {
   constructor(database, plan) {
     this.#database = database;
     this.#plan = plan;
+    this.doubts = plan.doubts;
   }
 
   /** The work has registered a hook, with the library or with the ORM. Valid until the transaction ends. */
@@ -96,12 +100,14 @@ class Attempt {
     const begun = deferred();
     let isAbandoned = false;
     let body = Promise.resolve();
-    const transaction = storeCode.run(this, async () =>
+    const transact = async () =>
       this.#database.store.transaction((tx) => {
         begun.resolve();
         if (isAbandoned) return Promise.reject(new NothingToCommit());
         return (body = storeCode.run(undefined, () => this.#body(tx)));
-      }),
+      });
+    const transaction = storeCode.run(this, () =>
+      this.#plan.scope ? within({ opensPart: true }, transact) : transact(),
     );
     isAbandoned = !(await this.#database.waits.wait(Promise.race([begun.promise, transaction])));
     if (isAbandoned) throw new Unavailable("the pool has no free connection");
@@ -146,20 +152,25 @@ class Attempt {
   /** @param {any} tx @param {TransactionControl} control */
   async #work(tx, control) {
     const isStoreCode = () => storeCode.getStore() === this;
+    const [{ store }, part] = [this.#database, this.#plan.scope?.part];
+    const lender = traitsOf(store).lenderOf?.(tx);
+    lender?.start(this.doubts, part);
+    if (part) part.lender = lender;
     this.isWorking = true;
     try {
-      await runInContext({ store: this.#database.store, tx, branch: this.#plan.branch(this, tx) }, async () => {
+      await runInContext({ store, tx, branch: this.#plan.branch(this, tx), lender, work: lender }, async () => {
         await this.#plan.work(tx);
         await control.beforeCommit?.();
-        this.#plan.scope?.part?.close();
+        part?.close();
       });
     } catch (error) {
       this.isWorking = false;
       await control.close(isStoreCode).catch(ignore);
-      throw error;
+      throw this.doubts.failure ?? error;
     }
     this.isWorking = false;
     await control.close(isStoreCode);
+    if (this.doubts.failure) throw this.doubts.failure;
   }
 
   /**

@@ -1,6 +1,8 @@
 // What a function knows of its branch, and can do with it.
 const { OutboxEvent } = require("../events/outbox.cjs");
 const { isObject } = require("../shared/json.cjs");
+const { asLibrary } = require("../shared/lending/blocks.cjs");
+const { runFence } = require("./fence.cjs");
 
 /** @import { Attempt } from "./attempt.cjs" */
 /** @import { Database } from "./database.cjs" */
@@ -45,11 +47,17 @@ function branchOf(call, { participant, attempt, tx, database, json, log }) {
     afterAbort: (hook) => add(attempt.hooks.afterAbort, hook),
     async fence(lock, token) {
       checkWorking();
-      await database.fence(tx, lock, String(token));
+      await runFence(lock, () => database.fence(tx, lock, String(token)));
     },
     async publish(topic, event, options) {
       checkWorking();
-      return database.publish(tx, new OutboxEvent(database.store, topic, event, { json, log, ...options }));
+      const checked = new OutboxEvent(database.store, topic, event, {
+        json,
+        log,
+        strict: attempt.doubts.isStrict,
+        ...options,
+      });
+      return asLibrary("plain", () => database.publish(tx, checked));
     },
   };
 }

@@ -16,7 +16,7 @@ const nameOf = ({ xid, branch }) => `${xid}/${branch}`;
 class PreparedBranches {
   /** Hooks that have begun. */
   running = new Pending();
-  /** @type {Map<string, { id: BranchId, hooks: Hooks }>} */
+  /** @type {Map<string, { id: BranchId, hooks: Hooks, since: number }>} */
   #branches = new Map();
   #emptied = deferred();
   #log;
@@ -35,11 +35,18 @@ class PreparedBranches {
     return this.#branches.has(nameOf(id));
   }
 
-  /** @param {BranchId} id @param {Hooks} hooks */
-  add({ xid, branch }, hooks) {
-    this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks });
+  /** @param {BranchId} id @param {Hooks} hooks @param {boolean} [isPart] the process fetches its decision */
+  add({ xid, branch }, hooks, isPart = false) {
+    const since = isPart ? performance.now() : Infinity;
+    this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks, since });
     const [oldest] = this.#branches.values();
     if (oldest && this.size > MOST_BRANCHES) this.#forget(oldest.id);
+  }
+
+  /** Returns the names of the parts that have at least this age. @param {number} milliseconds */
+  partsOlderThan(milliseconds) {
+    const latest = performance.now() - milliseconds;
+    return new Set([...this.#branches].filter(([, { since }]) => since <= latest).map(([name]) => name));
   }
 
   /** Runs the hooks of a branch, if this process still has them. @param {BranchId} id @param {unknown} outcome */

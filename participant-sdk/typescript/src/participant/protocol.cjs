@@ -1,4 +1,5 @@
 // A participant's side of the protocol. Each answer is the JSON text of a response.
+const { Doubts } = require("../shared/doubts.cjs");
 const { Refused, TryLater, Unavailable, describe } = require("../shared/errors.cjs");
 const { classify, explain, summarize, unavailable } = require("../shared/failures.cjs");
 const { stringifyExactly } = require("../shared/integers.cjs");
@@ -49,10 +50,11 @@ class Protocol {
 
   /** @param {Store<any>} store @param {ParticipantOptions} options @param {number} maxPrepares */
   constructor(store, options, maxPrepares) {
-    const { log = console, json = DEFAULT_JSON } = options;
+    const { log = console, json = DEFAULT_JSON, strict } = options;
     this.store = store;
     this.log = log;
     this.json = json;
+    this.strict = strict;
     this.metrics = metricsOf(store);
     this.database = databaseOf(store, { ...options, maxPrepares, log });
     this.identity = new Identity(this.database, log);
@@ -171,14 +173,15 @@ class Protocol {
     throw new Refused(`this service has no ${this.functions.names().includes(name) ? "undo" : "participant"} ${name}`);
   }
 
-  /** Runs a function in a transaction of the store. @param {Call} call @param {Omit<Plan, "branch">} plan */
+  /** Runs a function in a transaction of the store. @param {Call} call @param {Omit<Plan, "branch" | "doubts">} plan */
   async attempt(call, plan) {
     const { database, json } = this;
     await database.info();
     const participant = call.body.participant ?? this.functions.resolve(undefined);
     /** @type {Plan["branch"]} */
     const branch = (attempt, tx) => branchOf(call, { participant, attempt, tx, database, json, log: this.log });
-    const attempt = await new Attempt(database, { ...plan, branch }).run();
+    const doubts = plan.scope?.part?.doubts ?? new Doubts(this.store, this, participant);
+    const attempt = await new Attempt(database, { ...plan, branch, doubts }).run();
     if (attempt.failure && attempt.stage === "working") this.prepared.runHooks(call, attempt.hooks, "aborted");
     return attempt;
   }

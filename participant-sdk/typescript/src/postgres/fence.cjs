@@ -4,7 +4,6 @@ const { unavailable } = require("../shared/failures.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 const { fenceStatements } = require("./statements.cjs");
 
-/** @import { PgDatabase } from "./pg_database.cjs" */
 /** @import { Store, Value } from "../index.cjs" */
 
 /**
@@ -21,14 +20,14 @@ async function runApart(store, sql, values) {
 
 /**
  * The newest token must outlive a rollback, so another connection raises it, once for each holder.
- * @param {PgDatabase} database
+ * @param {Store<any>} store
+ * @param {string | undefined} schema quoted
  * @param {unknown} tx
  * @param {string} lock
  * @param {string} token
  */
-async function fence(database, tx, lock, token) {
-  const { store } = database;
-  const { isRaised, raise, check } = fenceStatements((await database.info()).schema);
+async function fence(store, schema, tx, lock, token) {
+  const { isRaised, raise, check } = fenceStatements(schema);
   const values = [lock, token];
   if (!(await store.query(isRaised, values, tx))) await outsideBranch(() => runApart(store, raise, values));
   await store.query(check, values, tx);

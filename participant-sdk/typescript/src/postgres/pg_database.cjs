@@ -3,6 +3,7 @@ const { Unavailable, describe, otherDatabase } = require("../shared/errors.cjs")
 const { explain, isUnavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
+const { CatalogCache } = require("./catalog.cjs");
 const { fence } = require("./fence.cjs");
 const { PgWork } = require("./pg_work.cjs");
 const {
@@ -33,6 +34,11 @@ const INSTALL = "run schemaSql() in a migration, or: concordat schema apply --da
 const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
 class PgDatabase {
+  catalog = new CatalogCache(() =>
+    this.call("catalog", [], (sql) => this.#decide(`${sql} || $1::text`, [""])).catch((error) =>
+      explain(this.store, error)?.sqlstate === "42883" ? undefined : Promise.reject(error),
+    ),
+  );
   /** @type {SchemaInfo | undefined} */
   #info;
   #hasTransactions;
@@ -134,7 +140,9 @@ class PgDatabase {
   /** Returns what keeps endpoints from joining, with the remedy. An upgrade needs no restart. */
   async joiningProblem() {
     try {
-      this.#canJoin ||= Boolean(await this.#decide(HAS_FUNCTION, [`${(await this.info()).schema}.concordat_join`]));
+      this.#canJoin ||= Boolean(
+        await this.#decide(HAS_FUNCTION, [`${(await this.info()).schema}.concordat_open_part`]),
+      );
       return this.#canJoin ? undefined : `joined transactions need newer SQL functions: ${INSTALL}`;
     } catch (error) {
       return describe(error);
@@ -256,8 +264,8 @@ class PgDatabase {
   }
 
   /** @param {unknown} tx @param {string} lock @param {string} token */
-  fence(tx, lock, token) {
-    return fence(this, tx, lock, token);
+  async fence(tx, lock, token) {
+    return fence(this.store, (await this.info()).schema, tx, lock, token);
   }
 
   /** @param {unknown} tx @param {import("../events/outbox.cjs").OutboxEvent} event */

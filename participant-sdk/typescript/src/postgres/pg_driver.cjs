@@ -1,12 +1,16 @@
 // What the stores on the driver pg have in common: connections, and a transaction whose handle is guarded.
 const { promisify } = require("../shared/builtins.cjs");
 const { isStalePlan, keepMessage, serverError } = require("../shared/failures.cjs");
+const { Lender } = require("../shared/lending/lender.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
-const { BEGIN, COMMIT, ISOLATION_LEVEL, PING, ROLLBACK, transactionEnding } = require("./statements.cjs");
+const { hookPool, standIn } = require("./pg_lending.cjs");
+const { PgReal } = require("./pg_real.cjs");
+const { BEGIN, COMMIT, PING, ROLLBACK, transactionEnding } = require("./statements.cjs");
 
 /** @import { Driver, Lease } from "../shared/stores/driver_store.cjs" */
-/** @import { Connection, Value } from "../index.cjs" */
+/** @import { Loan } from "../shared/lending/loan.cjs" */
+/** @import { Connection, Isolation, Value } from "../index.cjs" */
 
 const LONGEST_RESET = 1000; // for the statements that listeners of "release" send
 
@@ -103,45 +107,43 @@ class PgControl extends Control {
   owesBegin = false;
   #isBroken = false;
   #hasStalePlan = false;
+  #isEnded = false;
   #client;
 
   /** @param {any} client */
   constructor(client) {
-    super(transactionEnding);
+    const real = new PgReal((sql) => this.script(sql));
+    super(transactionEnding, (guard) => new Lender(real, guard, (loan) => this.#standIn(loan)));
     this.#client = client;
+    this.real = real;
     client.on("error", this.#break);
-    /** @type {Record<string | symbol, unknown>} */
-    const own = { query: this.#guardedQuery, release: this.giveUp, end: this.giveUp };
-    // The handle is in its transaction even while BEGIN is owed.
-    if (client.getTransactionStatus)
-      own.getTransactionStatus = () => (client.getTransactionStatus() === "E" ? "E" : "T");
-    this.guarded = new Proxy(client, { get: (_, name) => (Object.hasOwn(own, name) ? own[name] : client[name]) });
+    this.guarded = this.#standIn(this.lender.root, { release: this.giveUp, end: this.giveUp });
   }
 
   #break = () => (this.#isBroken = true);
 
-  /** Has the three forms of pg's query(): with a promise, with a callback, and with a cursor. @param {any[]} args */
-  #guardedQuery = (...args) => {
-    const [config] = args;
+  /** @param {Loan} loan @param {object} [own] */
+  #standIn(loan, own) {
+    const client = this.#client;
+    // The handle is in its transaction even while BEGIN is owed.
+    const status = () => (client.getTransactionStatus() === "E" ? "E" : own || loan.inner ? "T" : "I");
+    const members = client.getTransactionStatus ? { ...own, getTransactionStatus: status } : { ...own };
+    return standIn(client, loan, { transmit: this.#transmit, members });
+  }
+
+  /** @param {any[]} args */
+  #transmit = (args) => {
     this.nesting.noteStatement();
-    const sql = typeof config === "string" ? config : (config?.text ?? config?.cursor?.text);
-    if (typeof config?.submit === "function") return this.guard.admit(sql) ? this.#begun().query(...args) : config;
-    const callback = typeof args.at(-1) === "function" ? args.pop() : config?.callback;
-    if (config?.callback) args[0] = { ...config, callback: undefined };
-    const result = this.#send(sql, args);
-    if (!callback) return result;
-    result.then(
-      (value) => process.nextTick(callback, null, value),
-      (error) => process.nextTick(callback, error),
-    );
-    return undefined;
+    if (typeof args[0]?.submit === "function") return this.#begun().query(...args);
+    if (!this.putsOff(args[0]?.text ?? args[0])) return this.#send(args);
+    this.owesBegin = true;
+    return Promise.resolve({ command: BEGIN, rowCount: null, rows: [], fields: [] });
   };
 
-  /** @param {string | undefined} sql @param {unknown[]} args */
-  async #send(sql, args) {
-    if (!this.guard.admit(sql)) return { command: ROLLBACK, rowCount: null, rows: [], fields: [] };
+  /** @param {unknown[]} args */
+  async #send(args) {
     try {
-      return await this.guard.track(this.#begun().query(...args));
+      return await this.#begun().query(...args);
     } catch (error) {
       keepMessage(error);
       this.#hasStalePlan ||= isStalePlan(serverError(error)); // pg would use that plan for ever
@@ -151,6 +153,7 @@ class PgControl extends Control {
 
   /** Returns the client for a statement in the transaction. The driver keeps statements in order. */
   #begun() {
+    if (this.#isEnded) throw this.guard.doom(new Error("the transaction has ended, so it takes no more statements"));
     // A closed connection rejects the next statement, which would otherwise commit by itself.
     if (this.owesBegin) this.#client.query(BEGIN, (/** @type {unknown} */ error) => error && this.#close());
     this.owesBegin = false;
@@ -163,14 +166,15 @@ class PgControl extends Control {
   }
 
   /** @param {string} sql @param {Value[]} values */
-  query(sql, values) {
+  async query(sql, values) {
     return queryValue(this.#begun(), sql, values);
   }
 
-  /** Sends the BEGIN that is owed and a query in one message. @param {string} sql @returns {Promise<any>} */
-  async beginWith(sql) {
+  /** Sends statements and any BEGIN that is owed in one message. @param {string} sql @returns {Promise<any>} */
+  async script(sql) {
+    const text = this.owesBegin ? `${BEGIN}; ${sql}` : sql;
     this.owesBegin = false;
-    return firstValue((await this.#client.query(`${BEGIN}; ${sql}`))[1]);
+    return firstValue([await this.#begun().query(text)].flat().at(-1));
   }
 
   /** Sends the ending of a prepare. Its last BEGIN follows only if another statement does. @param {string} ending */
@@ -179,8 +183,9 @@ class PgControl extends Control {
     this.owesBegin = true;
   }
 
-  isolationLevel() {
-    return this.query(ISOLATION_LEVEL, []);
+  /** @param {Isolation} level */
+  async setLevel(level) {
+    await this.script(`SET TRANSACTION ISOLATION LEVEL ${level}`);
   }
 
   isBroken() {
@@ -197,6 +202,7 @@ class PgControl extends Control {
   }
 
   async rollBack() {
+    this.#isEnded = true;
     if (!this.owesBegin) await this.#client.query(ROLLBACK).catch(this.#break);
   }
 
@@ -209,10 +215,14 @@ class PgControl extends Control {
 }
 
 /** @type {Driver} */
-const PG = { dialect: "postgresql", Control: PgControl, asConnection, leaseFrom, openBeside, queryValue };
+const PG = { dialect: "postgresql", Control: PgControl, asConnection, leaseFrom, openBeside, queryValue, standIn };
+
+/** @param {any} pool of pg */
+const hookPgPool = (pool) => hookPool(pool, PG);
 
 exports.PG = PG;
 exports.PgControl = PgControl;
+exports.hookPgPool = hookPgPool;
 exports.leaseFrom = leaseFrom;
 exports.openBeside = openBeside;
 exports.outliveConnections = outliveConnections;

@@ -7,18 +7,27 @@ const { literalCall } = require("./statements.cjs");
 /** @import { Explanation, TransactionControl, Value } from "../index.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
 /** @import { PgDatabase } from "./pg_database.cjs" */
+/** @import { Opened, PgReal } from "./pg_real.cjs" */
+
+/**
+ * @typedef {TransactionControl & { real?: PgReal, script?(sql: string): Promise<any> }} Control only the package's
+ * have more
+ */
 
 class PgWork {
   /** The result of claim(). @type {Claim | null} */
   claimed = null;
   #ending = "";
+  /** @type {Opened | undefined} */
+  #opened;
   #database;
   #control;
 
-  /** @param {PgDatabase} database @param {TransactionControl} control */
+  /** @param {PgDatabase} database @param {Control} control */
   constructor(database, control) {
     this.#database = database;
     this.#control = control;
+    if (control.real) control.real.catalog = database.catalog;
   }
 
   /** @param {string} name @param {Value[]} values */
@@ -35,7 +44,7 @@ class PgWork {
   async #claim(name, values) {
     const control = this.#control;
     this.#ending = await (control instanceof PgControl && control.owesBegin
-      ? control.beginWith(await this.#literalCall(name, values))
+      ? control.script(await this.#literalCall(name, values))
       : this.#call(name, values));
     return this.#ending !== null;
   }
@@ -59,9 +68,16 @@ class PgWork {
     return this.#ending ? claim : null;
   }
 
-  /** Returns false if the service already takes part. @param {Part} part */
-  join({ xid, participant, access }) {
-    return this.#claim("join", [xid, participant, access]);
+  /** Returns null if the service already takes part. @param {Part} part */
+  async join({ xid, participant, access, isolation }) {
+    const [control, values] = [this.#control, [xid, participant, access]];
+    const setLevel = isolation && `SET TRANSACTION ISOLATION LEVEL ${isolation}`;
+    if (setLevel && !control.script) await control.query(setLevel, []);
+    const call = [setLevel, await this.#literalCall("open_part", values)].filter(Boolean).join("; ");
+    const opened = JSON.parse(await (control.script?.(call) ?? this.#call("open_part", values)));
+    [this.#opened, this.#ending] = [opened, opened?.closing];
+    if (control.real) control.real.opened = opened;
+    return opened && { missesWrite: opened.misses_write };
   }
 
   async #end() {
@@ -85,9 +101,14 @@ class PgWork {
   }
 
   /** Ends the work of a part. @param {Part} part @param {boolean} hasHooks @returns {Promise<boolean>} */
-  async needsStep({ xid }, hasHooks) {
-    await this.#end();
-    return (await this.#call("has_written", [xid])) || hasHooks;
+  async needsStep({ xid, access, lender }, hasHooks) {
+    const control = this.#control;
+    const question = `${this.#ending}; ${await this.#literalCall("has_written", [xid])}`;
+    const hasWritten = await (control.script?.(question) ?? this.#end().then(() => this.#call("has_written", [xid])));
+    // The server refuses to prepare a notification, which a rollback would lose unnoticed.
+    if (hasWritten || lender?.seen.notifies) return true;
+    if (hasHooks && access === "read") await control.query(`ROLLBACK; BEGIN; ${this.#opened?.rejoin_unlocked}`, []);
+    return hasHooks;
   }
 
   /** Returns false if the transaction is aborted. @param {string} xid @param {number} branch */

@@ -1,4 +1,5 @@
 // The SQL that the library sends to PostgreSQL, and what it must know about the SQL of the work.
+const { tokensOf } = require("../shared/lending/statement.cjs");
 
 /** @import { Value } from "../index.cjs" */
 
@@ -43,54 +44,14 @@ const literalCall = (name, values, schema) => `SELECT ${schema}.concordat_${name
 const finishPrepared = (decision, prefix, xid, branch) =>
   `${decision === "commit" ? COMMIT : ROLLBACK} PREPARED '${`${prefix}:${xid}:${branch}`.replaceAll("'", "''")}'`;
 
-/** Each takes a lock and a token. Prisma cannot read the type void. @param {string} schema quoted */
-const fenceStatements = (schema) => ({
-  isRaised: `SELECT true AS raised FROM ${schema}.concordat_fence WHERE name = $1 AND token >= $2::text::bigint`,
-  raise: `SELECT ${schema}.concordat_fence($1, $2::text::bigint)::text FROM set_config('lock_timeout', '5s', true)`,
-  check: `SELECT ${schema}.concordat_fenced($1, $2::text::bigint)::text`,
+/** Each takes a lock and a token. Prisma cannot read the type void. @param {string} [schema] quoted */
+const fenceStatements = (schema, prefix = schema ? `${schema}.` : "") => ({
+  isRaised: `SELECT true AS raised FROM ${prefix}concordat_fence WHERE name = $1 AND token >= $2::text::bigint`,
+  raise: `SELECT ${prefix}concordat_fence($1, $2::text::bigint)::text FROM set_config('lock_timeout', '5s', true)`,
+  check: `SELECT ${prefix}concordat_fenced($1, $2::text::bigint)::text`,
 });
 
 const MAY_END = /\b(commit|rollback|abort|end|prepare)\b/i;
-const TOKEN = new RegExp(
-  [
-    /--[^\n\r]*|\/\*/,
-    /e'(?:[^'\\]+|\\[^]|'')*'?|'[^']*'?|"[^"]*"?/,
-    /\$(?:[a-z_\x80-\uffff][\w\x80-\uffff]*)?\$/,
-    /[\w\x80-\uffff][\w$\x80-\uffff]*|\S/,
-  ]
-    .map(({ source }) => source)
-    .join("|"),
-  "gi",
-);
-
-/** Returns the position after a comment that opens before `from`. Comments nest. @param {string} sql */
-function endOfComment(sql, from = 0) {
-  const marks = /\/\*|\*\//g;
-  marks.lastIndex = from;
-  for (let depth = 1; depth > 0;) {
-    const mark = marks.exec(sql);
-    if (!mark) return sql.length;
-    depth += mark[0] === "/*" ? 1 : -1;
-  }
-  return marks.lastIndex;
-}
-
-/** Returns the first three tokens of each statement, in lower case. @param {string} sql */
-function beginnings(sql) {
-  /** @type {string[][]} */
-  const statements = [[]];
-  TOKEN.lastIndex = 0;
-  for (let token; (token = TOKEN.exec(sql)?.[0]);) {
-    const words = statements.at(-1) ?? [];
-    if (token === ";") statements.push([]);
-    else if (token === "/*") TOKEN.lastIndex = endOfComment(sql, TOKEN.lastIndex);
-    else if (token.length > 1 && token.startsWith("$")) {
-      const end = sql.indexOf(token, TOKEN.lastIndex);
-      TOKEN.lastIndex = end < 0 ? sql.length : end + token.length;
-    } else if (!token.startsWith("--") && words.length < 3) words.push(token.toLowerCase());
-  }
-  return statements.filter((words) => words.length > 0).map((words) => words.join(" "));
-}
 
 /**
  * Tells whether SQL would end the open transaction. Functions and procedures cannot end it, so statements suffice.
@@ -99,7 +60,7 @@ function beginnings(sql) {
  */
 function transactionEnding(sql) {
   if (!MAY_END.test(sql)) return undefined;
-  const statements = beginnings(sql);
+  const statements = tokensOf(sql, "postgresql").map((tokens) => tokens.slice(0, 3).join(" "));
   const ending = statements.find((one) =>
     /^(commit|end|abort|rollback(?!( \w+)? to\b)|prepare transaction)\b/.test(one),
   );
@@ -120,5 +81,6 @@ exports.SET_PROBE = SET_PROBE;
 exports.fenceStatements = fenceStatements;
 exports.finishPrepared = finishPrepared;
 exports.functionCall = functionCall;
+exports.literal = literal;
 exports.literalCall = literalCall;
 exports.transactionEnding = transactionEnding;

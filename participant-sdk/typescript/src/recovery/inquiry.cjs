@@ -66,6 +66,12 @@ class Inquiry {
     return decision(await this.#queryCoordinators(doubt, { "Concordat-Peers": "undecided" }), "coordinator");
   }
 
+  /** Asks only the coordinators, for a part that is not in doubt yet. @param {Doubt} part */
+  async decisionOf(part) {
+    const known = await this.#queryCoordinators(part, {});
+    return known === "aborted" || (known === "committed" && part.context) ? known : undefined;
+  }
+
   /**
    * The group may have moved to the configured nodes. Only a stamp keeps another group there from answering.
    * @param {Doubt} doubt

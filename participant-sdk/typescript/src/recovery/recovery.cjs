@@ -14,6 +14,7 @@ const { Registration, checkUrl } = require("./registration.cjs");
 /** @import { Protocol } from "../participant/protocol.cjs" */
 
 const PAUSE = 1000;
+const PART_PAUSE = 250;
 const HOUR = 3_600_000;
 const REPORTED_AFTER = 60_000;
 const TOO_LONG = "in_doubt_too_long: no coordinator or participant knows the outcome after a minute";
@@ -59,10 +60,11 @@ class Recovery {
     this.#addRegistrations();
     const { database, prepared } = this.#protocol;
     /** @param {string} subject @param {() => Promise<void>} task */
-    const loop = (subject, task) => repeat(() => untraced(() => this.#try(subject, task)), PAUSE);
+    const loop = (subject, task, pause = PAUSE) => repeat(() => untraced(() => this.#try(subject, task)), pause);
     this.#loops = outsideBranch(() => [
       loop("registration", () => this.#register()),
       loop("branches in doubt", () => this.#endPrepared()),
+      loop("decisions of parts", () => this.#fetchDecisions(), PART_PAUSE),
       loop("reservations in doubt", () => this.#endReservations()),
       loop("outcomes of prepared branches", () => prepared.poll(database, this.isStopping)),
     ]);
@@ -121,6 +123,21 @@ class Recovery {
     await this.#endAll("prepared", doubts, (operation, doubt) => this.#protocol.finish(operation, doubt));
     if (performance.now() - this.#forgottenAt >= HOUR && Number(await database.call("forget", [KEPT_DAYS])) < 1000)
       this.#forgottenAt = performance.now();
+  }
+
+  /** Requests that wait for the rows of a part can keep the coordinator's call from being served. */
+  async #fetchDecisions() {
+    const { database, prepared } = this.#protocol;
+    const own = prepared.partsOlderThan(PART_PAUSE);
+    if (own.size === 0) return;
+    const inquiry = new Inquiry(this.#protocol, this.#settings);
+    /** @type {Doubt[]} */
+    const listed = JSON.parse(await database.inDoubt(0));
+    for (const part of listed) {
+      if (this.#loops.length === 0 || !own.has(nameOf(part)) || !prepared.has(part)) continue;
+      const outcome = await inquiry.decisionOf(part);
+      if (outcome) await this.#protocol.finish(outcome === "committed" ? "commit" : "abort", part);
+    }
   }
 
   async #endReservations() {

@@ -3,8 +3,24 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
 
 /** @import { CurrentBranch, Store } from "../index.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
+/** @import { Block } from "./lending/blocks.cjs" */
+/** @import { Lender } from "./lending/lender.cjs" */
+/** @import { Watch } from "./lending/watch.cjs" */
 
-/** @typedef {{ store: Store<any>, tx: any, branch?: CurrentBranch }} Context */
+/**
+ * @typedef {object} Context
+ * @property {Store<any>} [store]
+ * @property {any} [tx]
+ * @property {CurrentBranch | undefined} [branch]
+ * @property {Lender | undefined} [lender] of `tx`. Stores that the application has written have none
+ * @property {Lender | undefined} [work] of the function or the part around the running code
+ * @property {Block | undefined} [block]
+ * @property {Lender} [lendsAll] serves each request to the pool
+ * @property {Lender} [lendsBatches] serves the batches that extensions of Prisma begin
+ * @property {"plain" | "locking"} [library] the statements are the library's own
+ * @property {Watch | undefined} [watch] for connections from any pool
+ * @property {boolean} [opensPart] the store's transaction begins with the library's first statement
+ */
 
 /** @type {import("node:async_hooks").AsyncLocalStorage<Context | undefined>} */
 const storage = new AsyncLocalStorage();
@@ -27,7 +43,10 @@ const runInScope = (scope, task) => scopes.run(scope, task);
 
 const currentContext = () => storage.getStore();
 
-/** Awaits inside the context, because ORMs return lazy queries. @param {Context} context @param {() => unknown} task */
+/** @template T @param {Context} context @param {() => T} task */
+const within = (context, task) => storage.run(context, task);
+
+/** Awaits inside the context, because ORMs return lazy queries. @param {Context} context @param {() => any} task */
 const runInContext = (context, task) => storage.run(context, async () => await task());
 
 /** @type {typeof import("../index.cjs").outsideBranch} */
@@ -49,7 +68,9 @@ function currentBranch() {
 /** @type {typeof import("../index.cjs").currentTransaction} */
 function currentTransaction(store) {
   const context = currentContext();
-  return context?.store === store ? context.tx : undefined;
+  if (!context || context.store !== store) return undefined;
+  context.lender?.keepHandle();
+  return context.tx;
 }
 
 exports.currentBranch = currentBranch;
@@ -62,3 +83,4 @@ exports.outsideBranch = outsideBranch;
 exports.outsideTransaction = outsideTransaction;
 exports.runInContext = runInContext;
 exports.runInScope = runInScope;
+exports.within = within;

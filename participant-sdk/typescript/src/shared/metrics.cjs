@@ -21,6 +21,7 @@ const DEFINITIONS = /** @type {const} */ ({
   inquiries: ["branch_inquiries_total", "Requests for the outcome of a branch in doubt.", [], []],
   ballots: ["branch_ballots_total", "Ballots that this participant has started.", [], []],
   alarms: ["branch_alarms_total", "Alarms that need an operator.", [], []],
+  doubts: ["doubts_total", "Doubts that work does what it would do alone.", ["kind"], []],
   inDoubt: ["branches_in_doubt", "Prepared branches that wait for their outcome.", [], []],
   oldestInDoubt: ["branch_oldest_in_doubt_seconds", "Age of the oldest branch in doubt.", [], []],
   records: ["inbox_records_total", "Kafka records.", ["consumer", "result"], []],

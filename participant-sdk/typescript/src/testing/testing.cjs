@@ -71,7 +71,7 @@ class Rehearsal {
    * @param {Record<string, string>} [headers]
    */
   async #call(operation, xid, branch, members, headers = {}) {
-    if (currentContext())
+    if (currentContext()?.store)
       throw new Error(
         "a rehearsal cannot run inside a transaction: its branch would wait for that transaction's locks",
       );

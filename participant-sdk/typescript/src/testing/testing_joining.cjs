@@ -22,7 +22,11 @@ class StandIn {
     if (!operation) return answer(201, {});
     const { name, steps: receipts } = JSON.parse(body);
     if (operation === "steps")
-      return answer(200, { phase: "prepared", branch: [...steps.set(name, protocol).keys()].indexOf(name) });
+      return answer(200, {
+        phase: "prepared",
+        is_rehearsed: true,
+        branch: [...steps.set(name, protocol).keys()].indexOf(name),
+      });
     const commits = operation === "commit" && receipts.sort().join() === [...steps.keys()].sort().join();
     await this.#finish(xid, commits ? "commit" : "abort");
     return answer(200, commits ? { outcome: "committed" } : { outcome: "aborted", detail: "the receipts differ" });

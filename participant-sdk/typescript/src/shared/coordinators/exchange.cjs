@@ -12,6 +12,7 @@ const { traceHeaders } = require("../tracing.cjs");
  * @property {string} [body]
  * @property {string} [expects] a member that a node's answer has. Default: those of a transaction
  * @property {number} [wait] seconds for which a node may hold its answer back. Default: 2
+ * @property {string | undefined} [prefer] a preference after that for the wait
  * @property {number} [timeout] milliseconds for one attempt
  * @property {AbortSignal | undefined} [signal] ends the attempts
  */
@@ -64,8 +65,8 @@ class Exchange {
    * @param {Request} what
    * @param {{ wait: number, timeout: number, node?: number }} how
    */
-  async send({ method, path, body, expects, signal }, { wait, timeout, node = this.#preferred }) {
-    const headers = { ...this.#headers, ...traceHeaders(), Prefer: `wait=${wait}` };
+  async send({ method, path, body, expects, prefer, signal }, { wait, timeout, node = this.#preferred }) {
+    const headers = { ...this.#headers, ...traceHeaders(), Prefer: `wait=${wait}${prefer ? `, ${prefer}` : ""}` };
     const response = await request(method, this.#nodes[node] + path, {
       headers,
       body,

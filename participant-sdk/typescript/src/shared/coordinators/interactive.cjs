@@ -56,10 +56,16 @@ class Interactive {
     return this.#exchange.request({ method: "GET", path: `/v1/transactions/${xid}`, wait: 0 });
   }
 
-  /** Returns when the step is durable. @param {string} xid @param {string} body @param {AbortSignal} [signal] */
-  addStep(xid, body, signal, wait = 0) {
+  /**
+   * Returns when the step is durable.
+   * @param {string} xid
+   * @param {string} body
+   * @param {AbortSignal} [signal]
+   * @param {string} [prefer]
+   */
+  addStep(xid, body, signal, prefer, wait = 0) {
     const path = `/v1/transactions/${xid}/steps`;
-    return this.#exchange.request({ method: "POST", path, body, expects: "phase", wait, signal });
+    return this.#exchange.request({ method: "POST", path, body, expects: "phase", wait, prefer, signal });
   }
 
   /**
@@ -67,10 +73,11 @@ class Interactive {
    * @param {string} xid
    * @param {string} body
    * @param {AbortSignal} [signal]
+   * @param {string} [prefer]
    */
-  async awaitStep(xid, body, signal) {
+  async awaitStep(xid, body, signal, prefer) {
     for (;;) {
-      const answer = await this.addStep(xid, body, signal, 2);
+      const answer = await this.addStep(xid, body, signal, prefer, 2);
       if (!answer.ok || answer.status !== 202) return answer;
     }
   }

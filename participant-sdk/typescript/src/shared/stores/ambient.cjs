@@ -1,41 +1,38 @@
-// Leads the application's queries into the running transaction, and stops those that would bypass a joined one.
-const { currentContext, currentPart, currentTransaction, runInContext } = require("../context.cjs");
+// Leads the application's queries and transactions into the running transaction.
+const { currentContext, currentPart, runInContext } = require("../context.cjs");
+const { inBlock } = require("../lending/blocks.cjs");
+const { checkIsolation, rankOf } = require("../lending/statement.cjs");
+const { traitsOf } = require("./traits.cjs");
 
-const BYPASS =
-  "this query would bypass the joined transaction: use ambient() or withTransaction(), or else outsideTransaction()";
+/** @import { Isolation, Store } from "../../index.cjs" */
+/** @import { Context } from "../context.cjs" */
 
-/** The stores on each pool or client. @type {WeakMap<object, WeakSet<object>>} */
-const storesOn = new WeakMap();
+/** @param {Store<any>} store */
+function contextOf(store) {
+  const context = currentContext();
+  return context?.store === store && context.tx ? /** @type {Context & { store: Store<any> }} */ (context) : undefined;
+}
 
 /**
- * Makes a method that takes a connection from the pool fail in joined work on this store.
- * @param {object} store
- * @param {any} pool
- * @param {string} method returns a promise, or takes a callback. The store has checked that it exists.
- * @param {(receiver: any, tx: any) => boolean} [isOwn] tells whether the call uses the transaction after all
+ * The running code is directly in a function or a part, so its transactions are inner ones.
+ * @param {Context} context
  */
-function forbidInParts(store, pool, method, isOwn) {
-  const original = pool[method];
-  if (storesOn.get(pool)?.add(store)) return;
-  const stores = new WeakSet([store]);
-  storesOn.set(pool, stores);
-  pool[method] = function (/** @type {any[]} */ ...args) {
-    const [part, context] = [currentPart(), currentContext()];
-    if (!part || !context || !stores.has(context.store) || isOwn?.(this, context.tx)) return original.apply(this, args);
-    part.fail(BYPASS);
-    const error = new Error(BYPASS);
-    return typeof args[0] === "function" ? process.nextTick(args[0], error) : Promise.reject(error);
-  };
-}
+const isInWork = ({ lender, work }) => lender !== undefined && lender === work;
 
 /** @type {typeof import("../../index.cjs").ambient} */
 function ambient(store, database) {
-  const current = () => currentTransaction(store) ?? database;
   return new Proxy(database, {
-    apply: (_, __, args) => current()(...args),
+    apply: (_, __, args) => (contextOf(store)?.tx ?? database)(...args),
     get(_, name) {
+      const context = contextOf(store);
+      const opener = context && traitsOf(store).openerOf?.(name, context.tx, isInWork(context));
+      if (opener)
+        return (/** @type {unknown[]} */ ...args) =>
+          name === "$extends" ? opener(...args) : inBlock({ lender: context.lender }, () => opener(...args));
+      const primary = context && name === "$primary" && /** @type {any} */ (database).$primary;
+      if (primary) return ambient(store, primary);
       // A client of pg has another connect() than its pool. A transaction of postgres.js 3 has no begin().
-      const owner = name === "connect" || name === "getConnection" ? database : current();
+      const owner = name === "connect" || name === "getConnection" ? database : (context?.tx ?? database);
       const member = name === "begin" ? (owner.begin ?? owner.savepoint) : owner[name];
       if (typeof member !== "function" || name === "constructor") return member;
       return new Proxy(member, { apply: (_, __, args) => member.apply(owner, args) });
@@ -43,16 +40,76 @@ function ambient(store, database) {
   });
 }
 
-/** @type {typeof import("../../index.cjs").withTransaction} */
-async function withTransaction(store, work) {
-  const [open, part] = [currentTransaction(store), currentPart()];
-  if (open) return part ? part.nest(() => work(open)) : work(open);
+/**
+ * Fails unless the open transaction has this level, or a stronger one.
+ * @param {Context} context
+ * @param {Isolation} wanted
+ */
+async function demandLevel({ store, tx, lender }, wanted) {
+  if (lender) return lender.demandLevel(wanted);
+  const level = /** @type {any} */ (await store?.query("SELECT current_setting($1)", ["transaction_isolation"], tx));
+  if (rankOf(level) < rankOf(wanted)) throw new Error(`a nested transaction asks for ${wanted}, but runs at ${level}`);
+}
+
+/**
+ * Runs the work in the open transaction. Its error fails a joined one.
+ * @template T
+ * @param {Context} context
+ * @param {(tx: any) => T | PromiseLike<T>} work
+ * @param {Isolation} [isolation]
+ */
+async function inOpenTransaction(context, work, isolation) {
+  const task = async () => {
+    if (isolation) await demandLevel(context, isolation);
+    return work(context.tx);
+  };
+  return currentPart()?.nest(task) ?? task();
+}
+
+/**
+ * @template T
+ * @param {Store<any>} store
+ * @param {(body: (tx: any) => Promise<void>) => Promise<unknown>} transaction
+ * @param {(tx: any) => T | PromiseLike<T>} work
+ * @param {Isolation | undefined} isolation
+ */
+async function inNewTransaction(store, transaction, work, isolation) {
+  const { lenderOf, setLevel } = traitsOf(store);
+  const { store: outer, branch, work: lender, block, watch } = currentContext() ?? {};
   /** @type {any} */
   let result;
-  await store.transaction(async (tx) => void (await (result = runInContext({ store, tx }, () => work(tx)))));
-  return result;
+  await transaction(async (tx) => {
+    if (isolation)
+      await (setLevel?.(tx, isolation) ?? store.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`, [], tx));
+    const kept = { branch: outer === store ? branch : undefined, work: lender, block, watch };
+    result = await runInContext({ ...kept, store, tx, lender: lenderOf?.(tx) }, () => work(tx));
+  });
+  return /** @type {T} */ (result);
+}
+
+/**
+ * @template T
+ * @param {Store<any>} store
+ * @param {(tx: any) => T | PromiseLike<T>} work
+ * @param {{ isolation?: Isolation | undefined }} [options]
+ * @returns {Promise<T>}
+ */
+async function withTransaction(store, work, options) {
+  const [context, isolation] = [contextOf(store), checkIsolation(options?.isolation)];
+  if (!context) {
+    const task = () => inNewTransaction(store, (body) => store.transaction(body), work, isolation);
+    return currentContext()?.work ? inBlock({}, task) : task();
+  }
+  const { inner } = traitsOf(store);
+  if (!inner || !isInWork(context)) return inOpenTransaction(context, work, isolation);
+  const task = () =>
+    inBlock({ adopts: true }, () =>
+      inNewTransaction(store, (body) => inner(context.lender?.lend(), body), work, isolation),
+    );
+  return currentPart()?.nest(task) ?? task();
 }
 
 exports.ambient = ambient;
-exports.forbidInParts = forbidInParts;
+exports.contextOf = contextOf;
+exports.inOpenTransaction = inOpenTransaction;
 exports.withTransaction = withTransaction;

@@ -1,14 +1,18 @@
 // The base of the stores that hold a connection of the driver, and give the ORM a guarded stand-in for it.
+const { currentContext } = require("../context.cjs");
 const { serverError, showsLoss } = require("../failures.cjs");
+const { loanOf } = require("../lending/loan.cjs");
 const { deferred, ignore } = require("../waiting.cjs");
 const { Guard } = require("./guard.cjs");
 const { Nesting } = require("./nesting.cjs");
 const { PRIVATE_HOOKS } = require("./private_hooks.cjs");
 const { addTraits } = require("./traits.cjs");
 
-/** @import { Connection, Dialect, Hooks, TransactionControl, Value } from "../../index.cjs" */
+/** @import { Connection, Dialect, TransactionControl, Value } from "../../index.cjs" */
 /** @import { MysqlControl } from "../../mysql/mysql_driver.cjs" */
 /** @import { PgControl } from "../../postgres/pg_driver.cjs" */
+/** @import { Lender } from "../lending/lender.cjs" */
+/** @import { Line } from "../lending/loan.cjs" */
 /** @import { PrivateHooks } from "./private_hooks.cjs" */
 
 /** @typedef {{ client: any, release(isUnusable: boolean): unknown }} Lease a client of the application's pool */
@@ -20,31 +24,41 @@ const { addTraits } = require("./traits.cjs");
  * @property {(client: any) => Connection | Promise<Connection>} asConnection
  * @property {(pool: any) => Promise<Lease>} leaseFrom
  * @property {(pool: any) => Promise<Connection>} openBeside
+ * @property {(client: any, line: Line) => any} standIn
  * @property {(client: any, sql: string, values: Value[]) => Promise<unknown>} queryValue
  */
 
+const PLAIN_BEGIN = /^(begin|start transaction);?$/i;
+
 /** Controls one transaction. The ORM and the work get a subclass's `guarded`, the library uses the client itself. */
 class Control {
-  /** @type {Nesting} */
-  nesting = new Nesting(/** @type {any} */ (this));
   /** The ORM has begun its transaction. */
   isBegun = false;
   /** The library ends the work and runs the hooks, because the transaction is a branch. */
   isBranch = false;
-  /** @type {Hooks} */
-  ormHooks = { afterCommit: [], afterAbort: [] };
+  isCommitted = false;
   beforeCommit = async () => {};
+  afterRelease = ignore;
   giveUp = () => void this.guard.doom(new Error("the work must neither release nor close its connection"));
+  #opensPart = currentContext()?.opensPart === true;
 
-  /** @param {ConstructorParameters<typeof Guard>[0]} endingOf */
-  constructor(endingOf) {
+  /** @param {ConstructorParameters<typeof Guard>[0]} endingOf @param {(guard: Guard) => Lender} makeLender */
+  constructor(endingOf, makeLender) {
     this.guard = new Guard(endingOf);
+    this.nesting = new Nesting(this.guard);
+    this.lender = makeLender(this.guard);
+    this.ormHooks = this.lender.root.hooks;
+  }
+
+  /** A part begins its transaction itself, which saves round trips. @param {string} sql of the ORM */
+  putsOff(sql) {
+    return this.#opensPart && !this.isBegun && PLAIN_BEGIN.test(sql);
   }
 
   /** @param {() => boolean} [isExempt] */
   close(isExempt) {
     this.nesting.checkEnded();
-    return this.guard.close(isExempt);
+    return this.lender.close(isExempt);
   }
 
   hasLateStatement() {
@@ -73,7 +87,8 @@ class DriverStore {
    * @param {object} orm
    * @param {PrivateHooks} orm.hooks
    * @param {() => Promise<Leased>} orm.lease
-   * @param {(control: DriverControl, lease: Leased) => Promise<Tx>} orm.begin returns a handle on `control.guarded`
+   * @param {(control: DriverControl, lease: Lease & Partial<Leased>) => Promise<Tx>} orm.begin
+   *   returns a handle on `control.guarded`. The lease of a loan has only the members of Lease
    * @param {(tx: Tx, sql: string, values: Value[]) => Promise<unknown>} orm.queryIn for any of the ORM's handles
    */
   constructor(driver, orm) {
@@ -86,6 +101,9 @@ class DriverStore {
       commitsOrFails: (tx) => this.#controls.has(tx),
       isBroken: (tx) => this.#controls.get(tx)?.isBroken(),
       discard: (tx) => this.#controls.get(tx)?.discard(),
+      lenderOf: (tx) => this.#controls.get(tx)?.lender,
+      inner: (client, work) => this.#run(/** @type {Leased} */ ({ client, release: client.release }), work),
+      setLevel: (tx, level) => this.#controls.get(tx)?.setLevel(level),
       watch: (tx, savepoint) => this.#controls.get(tx)?.nesting.run(savepoint) ?? savepoint(),
     });
   }
@@ -93,8 +111,13 @@ class DriverStore {
   /** @param {(tx: Tx) => Promise<void>} work */
   async transaction(work) {
     await this.#orm.hooks.demand();
-    const lease = await this.#orm.lease();
-    const control = new this.#driver.Control(lease.client);
+    return this.#run(await this.#orm.lease(), work);
+  }
+
+  /** @param {Leased} lease @param {(tx: Tx) => Promise<void>} work */
+  async #run(lease, work) {
+    const [control, loan] = [new this.#driver.Control(lease.client), loanOf(lease.client)];
+    control.lender.store = this;
     /** @type {{ error: unknown } | undefined} */
     let failure;
     try {
@@ -104,14 +127,17 @@ class DriverStore {
       await work(tx);
       if (!control.isBranch) await control.beforeCommit();
       await control.close();
+      loan?.hooks.afterCommit.push(...control.ormHooks.afterCommit);
+      loan?.hooks.afterAbort.push(...control.ormHooks.afterAbort);
       await control.commit();
+      control.isCommitted = true;
     } catch (error) {
       failure = { error };
       await control.close().catch(ignore);
       await control.rollBack();
     }
-    await control.release(lease);
-    if (!control.isBranch && !(failure && control.isBroken()))
+    await control.release(lease).finally(control.afterRelease);
+    if (!control.isBranch && (failure ? !control.isBroken() : !loan))
       for (const hook of control.ormHooks[failure ? "afterAbort" : "afterCommit"]) await hook();
     if (failure) throw failure.error;
   }

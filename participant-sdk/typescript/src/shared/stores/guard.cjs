@@ -37,10 +37,15 @@ class Guard {
     const ending = this.#endingOf(sql);
     if (ending) this.doom();
     if (ending === "rollback") return false;
-    if (this.#violation) throw this.#violation;
+    this.check();
     this.hasLateStatement ||= this.isClosedToCaller;
     if (this.isClosedToCaller) throw new Error("the function has ended, so its transaction takes no more statements");
     return true;
+  }
+
+  /** Throws if the transaction can no longer commit. */
+  check() {
+    if (this.#violation) throw this.#violation;
   }
 
   /** Makes all later statements fail, and with them the branch. @param {Error} [why] */
@@ -71,7 +76,7 @@ class Guard {
     this.#isExempt = this.#isClosed ? undefined : isExempt;
     this.#isClosed = true;
     await this.#underWay.drained();
-    if (this.#violation) throw this.#violation;
+    this.check();
   }
 }
 

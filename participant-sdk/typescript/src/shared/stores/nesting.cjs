@@ -1,14 +1,11 @@
-// TypeORM and Sequelize turn a new transaction inside a function into a savepoint. The branch fails where a savepoint
-// cannot do what the application expects of a transaction.
+// Savepoints on one handle share its connection, so the driver cannot keep their statements apart. The transaction
+// fails if the rollback of one has undone another task's statement.
 const { AsyncLocalStorage } = require("../builtins.cjs");
+const { STILL_OPEN, UNDOES_OTHERS } = require("../lending/lender.cjs");
 
-/** @import { DriverControl } from "./driver_store.cjs" */
+/** @import { Guard } from "./guard.cjs" */
 
 /** @typedef {{ hasForeignStatements: boolean }} Nested */
-
-const LEVELS = ["READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
-const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
-const OVERLAPS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
 
 /**
  * The nested transactions around the running code.
@@ -19,11 +16,11 @@ const enclosing = new AsyncLocalStorage();
 class Nesting {
   /** @type {Set<Nested>} */
   #open = new Set();
-  #control;
+  #guard;
 
-  /** @param {DriverControl} control */
-  constructor(control) {
-    this.#control = control;
+  /** @param {Guard} guard */
+  constructor(guard) {
+    this.#guard = guard;
   }
 
   /** Runs the ORM's method for a transaction with a callback. @template T @param {() => Promise<T>} transaction */
@@ -33,7 +30,7 @@ class Nesting {
     try {
       return await enclosing.run([...(enclosing.getStore() ?? []), nested], transaction);
     } catch (error) {
-      if (nested.hasForeignStatements) this.#control.guard.doom(new Error(OVERLAPS));
+      if (nested.hasForeignStatements) this.#guard.doom(new Error(UNDOES_OTHERS));
       throw error;
     } finally {
       this.#open.delete(nested);
@@ -45,18 +42,9 @@ class Nesting {
     for (const nested of this.#open) nested.hasForeignStatements ||= !enclosing.getStore()?.includes(nested);
   }
 
-  /** A savepoint has the isolation level of its transaction, and the ORMs ignore another one. @param {string} wanted */
-  async checkLevel(wanted) {
-    const { guard } = this.#control;
-    guard.admit();
-    const level = String(await guard.track(this.#control.isolationLevel())).toUpperCase();
-    if (LEVELS.indexOf(wanted) > LEVELS.indexOf(level))
-      throw guard.doom(new Error(`a nested transaction asks for ${wanted}, but the branch runs at ${level}`));
-  }
-
   /** Keeps half of a nested transaction from committing. @param {boolean} [isOpen] the ORM knows of one */
   checkEnded(isOpen = this.#open.size > 0) {
-    if (isOpen) this.#control.guard.doom(new Error(STILL_OPEN));
+    if (isOpen) this.#guard.doom(new Error(STILL_OPEN));
   }
 }
 

@@ -1,5 +1,9 @@
-// What the outbox and the inbox know about the package's own stores.
+// What the library knows about the package's own stores.
 
+/** @import { Isolation } from "../../index.cjs" */
+/** @import { Lender } from "../lending/lender.cjs" */
+
+/** @typedef {(...args: any[]) => unknown} Opener */
 /**
  * @typedef {object} Traits
  * @property {(tx: any) => boolean | undefined} [isAutocommit] undefined if only the server knows
@@ -9,6 +13,11 @@
  * @property {(tx: any) => void} [discard] keeps the connection from returning to its pool
  * @property {<T>(tx: any, task: (tx: any) => Promise<T>) => Promise<T>} [savepoint] replaces the library's statements
  * @property {<T>(tx: any, savepoint: () => Promise<T>) => Promise<T>} [watch] notices statements of other tasks
+ * @property {(tx: any) => Lender | undefined} [lenderOf]
+ * @property {(client: any, work: (tx: any) => Promise<void>) => Promise<unknown>} [inner] runs a transaction on a loan
+ * @property {(tx: any, level: Isolation) => Promise<void> | undefined} [setLevel] of a transaction that is still empty
+ * @property {(name: string | symbol, tx: any, isInWork: boolean) => Opener | undefined} [openerOf]
+ *   returns what ambient() calls in place of a method of the handle, such as the one for transactions
  * @property {string} [nul] what the ORM sends to PostgreSQL for U+0000
  */
 

@@ -1,0 +1,38 @@
+// Keeps what concordat_catalog() says for a while, because that function reads all functions and constraints.
+const { outsideBranch } = require("../shared/context.cjs");
+
+/** @import { Catalog } from "./pg_real.cjs" */
+
+const LONGEST_AGE = 10_000;
+/** @type {Catalog} */
+const EMPTY = { settings: [], unclear: [], defer: null };
+
+class CatalogCache {
+  /** @type {Promise<Catalog> | undefined} */
+  #catalog;
+  #readAt = 0;
+  #load;
+
+  /** @param {() => Promise<string | undefined>} load returns undefined if the database lacks the function */
+  constructor(load) {
+    this.#load = load;
+  }
+
+  /** Without `strict` an error stops no work. @param {boolean} isStrict */
+  read(isStrict) {
+    if (!this.#catalog || performance.now() - this.#readAt >= LONGEST_AGE) {
+      this.#readAt = performance.now();
+      this.#catalog = outsideBranch(this.#load).then((text) => (text ? JSON.parse(text) : EMPTY));
+    }
+    return this.#catalog.catch((error) => {
+      this.drop();
+      return isStrict ? Promise.reject(error) : EMPTY;
+    });
+  }
+
+  drop() {
+    this.#catalog = undefined;
+  }
+}
+
+exports.CatalogCache = CatalogCache;

@@ -1,0 +1,222 @@
+// The SQL with which a Lender runs the application's transactions inside the real one, on PostgreSQL.
+const { serverError } = require("../shared/failures.cjs");
+const { ISOLATION_LEVEL, literal } = require("./statements.cjs");
+
+/** @import { Doubts } from "../shared/doubts.cjs" */
+/** @import { Inner } from "../shared/lending/loan.cjs" */
+/** @import { Level, Statement } from "../shared/lending/statement.cjs" */
+
+/** @typedef {{ settings: string[], unclear: string[], defer: string | null }} Catalog */
+/** @typedef {{ read(isStrict: boolean): Promise<Catalog>, drop(): void }} CatalogSource */
+/** @typedef {Record<"closing" | "commit" | "rejoin" | "rejoin_unlocked", string> & { level: Level }} Opened */
+/** @typedef {Map<string, string | null>} Settings */
+/**
+ * What the commit of one inner transaction must end.
+ * @typedef {object} Scope
+ * @property {Settings} before
+ * @property {Set<string>} unclear
+ * @property {string | null} defer
+ * @property {boolean} hasConstraints
+ */
+
+const HAS_WRITTEN = "SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL";
+const SAVEPOINT_HAS_WRITTEN =
+  "SELECT count(*) > 1 FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'transactionid'";
+const CHANGED_ROWS =
+  "SELECT coalesce(sum(n_tup_ins + n_tup_upd + n_tup_del), 0)::text FROM pg_catalog.pg_stat_xact_user_tables";
+const RUN_CONSTRAINTS = "SET CONSTRAINTS ALL IMMEDIATE";
+const FIRST_SETTINGS = ["role", "session_authorization"];
+
+/** @param {string} name */
+const current = (name) => `pg_catalog.current_setting(${literal(name)}, true)`;
+
+/** @param {string[]} names */
+const readSettings = (names) => `SELECT pg_catalog.array_to_json(ARRAY[${names.map(current).join(", ")}])::text`;
+
+/** Changes only values that differ, and first those on which the right to do so depends. @param {Settings} settings */
+const setLocally = (settings) =>
+  [...settings]
+    .sort(([one], [other]) => FIRST_SETTINGS.indexOf(other) - FIRST_SETTINGS.indexOf(one))
+    .map(([name, value]) => {
+      const text = literal(value ?? "");
+      const differs = `coalesce(${current(name)}, '') <> ${text}`;
+      return `SELECT pg_catalog.set_config(${literal(name)}, ${text}, true) WHERE ${differs}`;
+    });
+
+class PgReal {
+  dialect = /** @type {const} */ ("postgresql");
+  /** READ UNCOMMITTED is READ COMMITTED here. */
+  lowestRank = 1;
+  /** What concordat_open_part() has returned. @type {Opened | undefined} */
+  opened;
+  /** @type {CatalogSource | undefined} */
+  catalog;
+  /** Statements that wait for the next one of the application. @type {string[]} */
+  #pending = [];
+  #owesConstraints = false;
+  /** The SET CONSTRAINTS that belong to the work's own transaction. @type {Set<string>} */
+  #keptConstraints = new Set();
+  /** @type {WeakMap<Inner, Scope>} */
+  #scopes = new WeakMap();
+  /** The local settings of readers that have stepped aside. @type {WeakMap<Inner, Settings>} */
+  #suspended = new WeakMap();
+  #script;
+
+  /** @param {(sql: string) => Promise<any>} script sends statements in one message, and returns the last one's value */
+  constructor(script) {
+    this.#script = script;
+  }
+
+  get openedLevel() {
+    return this.opened?.level;
+  }
+
+  /** Sends what is pending, and more. @param {string[]} more */
+  async #send(...more) {
+    if (this.#owesConstraints) {
+      this.#owesConstraints = false;
+      // Without `strict` a violation waits for the prepare.
+      await this.#script(`SAVEPOINT concordat_check; ${RUN_CONSTRAINTS}; RELEASE concordat_check`).catch(() =>
+        this.#script("ROLLBACK TO concordat_check; RELEASE concordat_check"),
+      );
+    }
+    const [pending, sql] = [this.#pending.length, [...this.#pending.splice(0), ...more].join("; ")];
+    try {
+      return sql ? await this.#script(sql) : undefined;
+    } catch (error) {
+      if (pending > 0) this.catalog?.drop(); // it may name a constraint that is gone
+      throw error;
+    }
+  }
+
+  /** @param {string[]} names @param {string[]} first @returns {Promise<Settings>} */
+  async #read(names, ...first) {
+    if (names.length === 0) return this.#send(...first).then(() => new Map());
+    const values = JSON.parse(await this.#send(...first, readSettings(names)));
+    return new Map(names.map((name, at) => [name, values[at]]));
+  }
+
+  /**
+   * Opens a transaction if it is new, and reads the settings that it may change.
+   * @param {Inner} inner
+   * @param {Statement} [statement]
+   */
+  async before(inner, statement) {
+    const known = this.#scopes.get(inner);
+    const scope = known ?? (await this.#newScope(inner));
+    const resumed = this.#suspended.get(inner);
+    const names = [...(known ? [] : scope.before.keys()), ...(resumed?.keys() ?? [])];
+    if (inner.endsSettings) names.push(...(statement?.local ?? []).filter((name) => !scope.before.has(name)));
+    const savepoint = !known && inner.savepoint ? [`SAVEPOINT ${inner.savepoint}`] : [];
+    for (const [name, value] of await this.#read([...new Set(names)], ...savepoint)) scope.before.set(name, value);
+    if (this.#suspended.delete(inner) && resumed) await this.#send(...setLocally(resumed));
+    for (const name of statement?.local ?? []) scope.unclear.delete(name);
+    for (const name of statement?.session ?? []) scope.before.delete(name);
+    scope.hasConstraints ||= statement?.constraints !== undefined;
+  }
+
+  /** @param {Inner} inner */
+  async #newScope(inner) {
+    const catalog = inner.endsSettings ? await this.catalog?.read(inner.loan.lender.doubts?.isStrict === true) : null;
+    const names = catalog ? [...catalog.settings, ...catalog.unclear] : [];
+    /** @type {Scope} */
+    const scope = {
+      before: new Map(names.map((name) => [name, null])),
+      unclear: new Set(catalog?.unclear),
+      defer: catalog?.defer ?? null,
+      hasConstraints: false,
+    };
+    this.#scopes.set(inner, scope);
+    return scope;
+  }
+
+  /** Notes a statement whose effect must outlive the commits of inner transactions. @param {Statement} statement */
+  keep({ constraints }) {
+    if (!constraints) return;
+    this.#keptConstraints.delete(constraints);
+    this.#keptConstraints.add(constraints);
+  }
+
+  /** Rejects with a violation under `strict`. @param {Inner} inner @param {Doubts | undefined} doubts */
+  async commit(inner, doubts) {
+    const scope = this.#scopes.get(inner);
+    if (!scope) return;
+    const defer = (inner.hasWritten || inner.isUnsure || scope.hasConstraints) && scope.defer;
+    if (defer && doubts?.isStrict) await this.#send(RUN_CONSTRAINTS);
+    for (const [name, value] of await this.#read([...scope.unclear].filter((name) => scope.before.has(name)))) {
+      const problem = `functions set ${name} both locally and for the session: use one of the two, or SET LOCAL`;
+      if ((value ?? "") !== (scope.before.get(name) ?? "")) doubts?.raise("unclear-setting", problem);
+      scope.before.delete(name);
+    }
+    this.#owesConstraints ||= Boolean(defer) && !doubts?.isStrict;
+    this.#end(inner, scope, defer ? [defer, ...this.#keptConstraints] : []);
+  }
+
+  /** @param {Inner} reader */
+  async suspend(reader) {
+    const scope = this.#scopes.get(reader);
+    if (!scope) return;
+    this.#suspended.set(reader, await this.#read([...scope.before.keys()]));
+    this.#end(reader, scope, []);
+  }
+
+  /** @param {Inner} inner @param {Scope} scope @param {string[]} more */
+  #end(inner, scope, more) {
+    this.#scopes.delete(inner);
+    this.#pending.push(
+      ...setLocally(scope.before),
+      ...more,
+      ...(inner.savepoint ? [`RELEASE ${inner.savepoint}`] : []),
+    );
+  }
+
+  #dropPending() {
+    [this.#pending, this.#owesConstraints] = [[], false];
+  }
+
+  /** @param {string} savepoint */
+  async rollBackTo(savepoint) {
+    this.#dropPending();
+    await this.#script(`ROLLBACK TO ${savepoint}; RELEASE ${savepoint}`);
+  }
+
+  /** @param {"commit" | "rollback"} ending @param {Level} level */
+  async restart(ending, level) {
+    const { commit, rejoin } = /** @type {Opened} */ (this.opened);
+    this.#dropPending();
+    await this.#script(`${ending === "commit" ? commit : "ROLLBACK"}; BEGIN ISOLATION LEVEL ${level}; ${rejoin}`);
+  }
+
+  /** @returns {Promise<Level>} */
+  level() {
+    return this.#script(ISOLATION_LEVEL);
+  }
+
+  /** @returns {Promise<boolean>} */
+  hasWritten() {
+    return this.#script(HAS_WRITTEN);
+  }
+
+  /** @param {Inner} inner @returns {Promise<boolean>} */
+  hasWrittenIn(inner) {
+    return this.#send(inner.savepoint ? SAVEPOINT_HAS_WRITTEN : HAS_WRITTEN);
+  }
+
+  /** Returns a number that grows with each write. */
+  async changes() {
+    return Number(await this.#script(CHANGED_ROWS));
+  }
+
+  /** @param {unknown} error */
+  isAbortedBy(error) {
+    return serverError(error) !== undefined;
+  }
+
+  /** Tells whether an error in a savepoint fails the work. A repetition can cure a deadlock. @param {unknown} error */
+  isFinal(error, isStrict = false) {
+    const sqlstate = serverError(error)?.sqlstate;
+    return sqlstate === "40001" || (isStrict && sqlstate === "40P01");
+  }
+}
+
+exports.PgReal = PgReal;

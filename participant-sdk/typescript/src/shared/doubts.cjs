@@ -1,0 +1,67 @@
+// A doubt means that work may differ from the same work alone. docs/internals/inner-transactions.md lists the kinds.
+const { Refused } = require("./errors.cjs");
+const { metricsOf } = require("./metrics.cjs");
+
+/** @import { Log } from "../index.cjs" */
+
+const MOST_PLACES = 1000;
+const DEEPEST_FRAME = 60;
+const LIBRARY_FRAME = /node_modules|node:|participant-sdk[\\/]typescript[\\/]src/;
+
+/** The kinds and places that each log has got. @type {WeakMap<Log, Set<string>>} */
+const logged = new WeakMap();
+
+/** Returns the innermost place in the application's code. The callbacks of some drivers hide it. */
+function placeOfCaller() {
+  const limit = Error.stackTraceLimit;
+  Error.stackTraceLimit = DEEPEST_FRAME;
+  const frames = String(new Error().stack).split("\n");
+  Error.stackTraceLimit = limit;
+  return frames.find((frame) => /:\d+:\d+/.test(frame) && !LIBRARY_FRAME.test(frame))?.trim();
+}
+
+/** The doubts about one part, one function or one call. */
+class Doubts {
+  /**
+   * With `strict`: the first doubt, which fails the work even if the application catches it.
+   * @type {Error | undefined}
+   */
+  failure;
+  #owner;
+  #log;
+  #subject;
+
+  /**
+   * @param {object} owner the store whose metrics count the doubts
+   * @param {{ strict?: boolean | undefined, log?: Log | undefined }} options
+   * @param {string} subject stands for a place that the stack does not show
+   */
+  constructor(owner, { strict = false, log = console }, subject) {
+    this.isStrict = strict;
+    this.#owner = owner;
+    this.#log = log;
+    this.#subject = subject;
+  }
+
+  /**
+   * Counts and logs a doubt. With `strict` it also throws.
+   * @param {string} kind
+   * @param {string} problem ends with the remedy
+   * @param {{ isStrict?: boolean | undefined, Kind?: new (message: string) => Error }} [options]
+   */
+  raise(kind, problem, { isStrict, Kind = Refused } = {}) {
+    metricsOf(this.#owner).count("doubts", kind);
+    const [message, place] = [`${kind}: ${problem}`, placeOfCaller() ?? `in ${this.#subject}`];
+    const known = logged.get(this.#log) ?? new Set();
+    if (known.size < MOST_PLACES && !known.has(kind + place)) {
+      logged.set(this.#log, known.add(kind + place));
+      this.#log.warn(`concordat: ${message} (${place})`);
+    }
+    if (!this.isStrict && !isStrict) return;
+    const error = new Kind(message);
+    this.failure ??= error;
+    throw error;
+  }
+}
+
+exports.Doubts = Doubts;

@@ -1,0 +1,76 @@
+// Decides what a pool hands out: a loan of the work's connection, a connection under a watch, or its own.
+const { currentContext, outsideBranch } = require("../context.cjs");
+const { lineOf } = require("./loan.cjs");
+const { WatchedLine, currentWatch } = require("./watch.cjs");
+
+/** @import { Driver, Lease } from "../stores/driver_store.cjs" */
+
+/** @type {WeakMap<object, PoolHook>} */
+const hooks = new WeakMap();
+
+class PoolHook {
+  /** The stores on the pool. True: in their parts every request to the pool joins. @type {WeakMap<object, boolean>} */
+  stores = new WeakMap();
+  #driver;
+
+  /** @param {Driver} driver */
+  constructor(driver) {
+    this.#driver = driver;
+  }
+
+  /**
+   * Returns undefined if the pool serves the request as it would without the library.
+   * @param {() => Promise<Lease>} take gets a real connection
+   * @returns {Promise<any> | undefined}
+   */
+  borrow(take) {
+    const context = currentContext();
+    if (!context) return undefined;
+    const { block, work, lendsAll } = context;
+    const chosen = (block?.loan ? undefined : block?.lender) ?? lendsAll;
+    if (chosen?.store && this.stores.has(chosen.store)) return Promise.resolve(chosen.lend());
+    if (work?.isPart && work.store && this.stores.get(work.store)) return Promise.resolve(work.lend());
+    const [watch, { dialect, queryValue, standIn }] = [currentWatch(), this.#driver];
+    if (!watch) return undefined;
+    // A new socket, and the next user of the connection, must not inherit the context.
+    return outsideBranch(take).then(({ client, release }) => {
+      const line = new WatchedLine(watch, dialect, {
+        query: (sql) => queryValue(client, sql, []),
+        release: (isUnusable) => outsideBranch(() => release(isUnusable)),
+      });
+      return standIn(client, line);
+    });
+  }
+}
+
+/** Returns the hook of a pool. @param {object} pool @param {Driver} driver @param {(hook: PoolHook) => void} install */
+function hookOf(pool, driver, install) {
+  const known = hooks.get(pool);
+  if (known) return known;
+  const hook = new PoolHook(driver);
+  hooks.set(pool, hook);
+  install(hook);
+  return hook;
+}
+
+/** Keeps a stand-in from going into the pool. @param {any} pool @param {string} method @param {boolean} isUnusable */
+function hookReturn(pool, method, isUnusable) {
+  const original = pool[method];
+  pool[method] = function (/** @type {unknown} */ client) {
+    const line = lineOf(client);
+    if (line) return Promise.resolve(line.release(isUnusable));
+    return currentContext() ? outsideBranch(() => original.call(this, client)) : original.call(this, client);
+  };
+}
+
+/** Hooks a method that returns a promise. @param {any} pool @param {string} method @param {PoolHook} hook */
+function hookTaking(pool, method, hook, /** @type {(...args: any[]) => Promise<Lease>} */ take) {
+  const original = pool[method];
+  pool[method] = function (/** @type {unknown[]} */ ...args) {
+    return hook.borrow(() => take(...args)) ?? original.apply(this, args);
+  };
+}
+
+exports.hookOf = hookOf;
+exports.hookReturn = hookReturn;
+exports.hookTaking = hookTaking;

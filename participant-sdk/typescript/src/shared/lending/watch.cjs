@@ -1,0 +1,151 @@
+// Watches statements on connections that commit by themselves: those beside the work, and those after its prepare.
+const { currentContext } = require("../context.cjs");
+const { serverError } = require("../failures.cjs");
+const { ignore } = require("../waiting.cjs");
+const { readStatement } = require("./statement.cjs");
+
+/** @import { Dialect, Log } from "../../index.cjs" */
+/** @import { Lender } from "./lender.cjs" */
+/** @import { Line, Order } from "./loan.cjs" */
+/** @import { Statement } from "./statement.cjs" */
+
+/** @typedef {{ before?: string, first?: string, after?: string }} Frame the SQL around a transaction, and in it */
+/**
+ * @typedef {object} Watch
+ * @property {() => boolean} isActive
+ * @property {(statement: Statement) => void} check may throw
+ * @property {Record<Dialect, Frame> | undefined} frames
+ * @property {(error: any) => unknown} explain returns the error for the application
+ */
+
+const BYPASS = "a write commits by itself beside the transaction: use the store's own, or else outsideTransaction()";
+const OWN_ROW =
+  "the request's joined work may hold this row until the response has left: move the statement into the handler";
+const READ_ONLY = {
+  postgresql: { first: "SET TRANSACTION READ ONLY" },
+  mysql: { before: "SET TRANSACTION READ ONLY" },
+};
+const IMPATIENT = {
+  postgresql: { first: "SET LOCAL lock_timeout = '5s'" },
+  mysql: {
+    before: "SET @concordat_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5",
+    after: "SET innodb_lock_wait_timeout = @concordat_wait",
+  },
+};
+
+/** Rule 6. @param {Lender} work @returns {Watch} */
+const besideWork = (work) => ({
+  isActive: () => currentContext()?.work === work && !work.guard.isClosed,
+  check: ({ effect }) => void (effect === "writes" && work.doubts?.raise("bypass", BYPASS)),
+  frames: work.doubts?.isStrict ? READ_ONLY : undefined,
+  explain(error) {
+    try {
+      if (work.doubts?.isStrict && serverError(error)?.sqlstate === "25006") work.doubts.raise("bypass", BYPASS);
+      return error;
+    } catch (doubt) {
+      return doubt;
+    }
+  },
+});
+
+/**
+ * For middleware that holds the response of a joined request back. Its SQL may wait for a row of its own request.
+ * @param {{ writableEnded: boolean }} response
+ * @param {Log} log
+ * @returns {Watch}
+ */
+const beforeResponse = (response, log) => ({
+  isActive: () => !response.writableEnded,
+  check: ignore,
+  frames: IMPATIENT,
+  explain(error) {
+    const known = serverError(error);
+    if (known?.sqlstate !== "55P03" && known?.errno !== 1205) return error;
+    log.warn(`concordat: a statement has waited 5 s for a lock: ${OWN_ROW}`);
+    return Object.assign(error, { message: `${error.message}: ${OWN_ROW}` });
+  },
+});
+
+/** Returns the watch for a connection that the running code takes from a pool. */
+function currentWatch() {
+  const context = currentContext();
+  const watch = context?.work ? besideWork(context.work) : context?.watch;
+  return watch?.isActive() ? watch : undefined;
+}
+
+/** A real connection under a watch. @implements {Line} */
+class WatchedLine {
+  #isInTransaction = false;
+  /** The frame of the open transaction. @type {Frame | undefined} */
+  #frame;
+  /** @type {Promise<unknown>} */
+  #queue = Promise.resolve();
+  #watch;
+  #dialect;
+  #connection;
+
+  /**
+   * @param {Watch} watch
+   * @param {Dialect} dialect
+   * @param {{ query(sql: string): Promise<unknown>, release(isUnusable: boolean): unknown }} connection
+   */
+  constructor(watch, dialect, connection) {
+    this.#watch = watch;
+    this.#dialect = dialect;
+    this.#connection = connection;
+  }
+
+  /** @param {Order} order */
+  run(order) {
+    const result = this.#queue.then(() => this.#run(order));
+    this.#queue = result.catch(ignore);
+    return result;
+  }
+
+  /** @param {Order} order */
+  async #run({ sql, send }) {
+    const [statement, isActive] = [readStatement(sql, this.#dialect), this.#watch.isActive()];
+    const { control, effect } = statement;
+    const frame = isActive ? this.#watch.frames?.[this.#dialect] : undefined;
+    if (isActive) this.#watch.check(statement);
+    const isWrapped =
+      frame && !this.#isInTransaction && effect !== "none" && (control !== "begin" || statement.hasWork);
+    let ending = "ROLLBACK";
+    try {
+      if (isWrapped) await this.#begin(frame, () => this.#connection.query("BEGIN"));
+      const result = await (control === "begin" && !this.#isInTransaction ? this.#begin(frame, send) : send());
+      ending = "COMMIT";
+      return result;
+    } catch (error) {
+      throw isActive ? this.#watch.explain(error) : error;
+    } finally {
+      if (isWrapped && !control) await this.#connection.query(ending).finally(() => this.#end());
+      else if (control === "commit" || control === "rollback") await this.#end();
+    }
+  }
+
+  /** @param {Frame | undefined} frame @param {() => PromiseLike<unknown>} begin */
+  async #begin(frame, begin) {
+    if (frame?.before) await this.#connection.query(frame.before);
+    [this.#frame, this.#isInTransaction] = [frame, true];
+    const result = await begin();
+    if (frame?.first) await this.#connection.query(frame.first);
+    return result;
+  }
+
+  async #end() {
+    const after = this.#frame?.after;
+    [this.#frame, this.#isInTransaction] = [undefined, false];
+    if (after) await this.#connection.query(after);
+  }
+
+  /** @param {unknown} [isUnusable] */
+  release(isUnusable) {
+    if (isUnusable) this.#connection.release(true);
+    else this.#queue.then(() => this.#connection.release(false)).catch(ignore);
+  }
+}
+
+exports.WatchedLine = WatchedLine;
+exports.beforeResponse = beforeResponse;
+exports.currentWatch = currentWatch;
