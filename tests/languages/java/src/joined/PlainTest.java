@@ -16,11 +16,15 @@ import concordat.Participants;
 import concordat.TransactionContext;
 import concordat.http.JoiningHandler;
 import concordat.http.JoiningHttpClient;
+import concordat.spring.SpringTransactions;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.TransactionTemplate;
 
 import store.Databases;
 
@@ -148,9 +152,57 @@ class PlainTest {
     }
 
     @Test
+    void anOutermostNestedTransactionHasItsLevelAndCanRollBack() {
+        DataSource pool = Databases.shared();
+        JdbcTransactionManager manager = SpringTransactions.watch(new JdbcTransactionManager(pool));
+        TransactionTemplate nested = new TransactionTemplate(manager);
+        nested.setPropagationBehavior(TransactionDefinition.PROPAGATION_NESTED);
+        nested.setIsolationLevel(TransactionDefinition.ISOLATION_SERIALIZABLE);
+        JdbcTemplate sql = new JdbcTemplate(pool);
+        try (Participants spring =
+                Participants.builder(pool)
+                        .coordinators(Peer.URL)
+                        .strict(true)
+                        .transactions(new SpringTransactions(manager, pool))
+                        .build()) {
+            Joining joining = spring.joining("nested");
+            try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
+                String level =
+                        joining.transaction(
+                                "nested",
+                                connection -> {
+                                    assertThatThrownBy(
+                                                    () ->
+                                                            nested.execute(
+                                                                    status ->
+                                                                            sql.queryForObject(
+                                                                                    "SELECT 1 / 0",
+                                                                                    int.class)))
+                                            .hasMessageContaining("division by zero");
+                                    return nested.execute(
+                                            status ->
+                                                    sql.queryForObject(
+                                                            "SHOW transaction_isolation",
+                                                            String.class));
+                                });
+                assertThat(level).isEqualTo("serializable");
+            }
+        }
+    }
+
+    @Test
     void olderFunctionsAndBadListsNameTheRemedy() throws SQLException {
         DataSource old = Databases.empty();
         ConcordatSchema.apply(old);
+        new JdbcTemplate(old).execute("DROP FUNCTION concordat_open_part, concordat_catalog");
+        try (Participants released = Participants.builder(old).coordinators(Peer.URL).build()) {
+            Joining joining = released.joining("account");
+            assertThat(released.problem()).isEmpty();
+            try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
+                assertThatThrownBy(() -> joining.transaction("old", none -> 1))
+                        .hasMessageContaining("concordat schema apply");
+            }
+        }
         new JdbcTemplate(old).execute("DROP FUNCTION concordat_join");
         try (Participants outdated = Participants.builder(old).coordinators(Peer.URL).build()) {
             Joining joining = outdated.joining("account");

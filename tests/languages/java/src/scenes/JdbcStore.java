@@ -6,7 +6,9 @@ import com.sun.net.httpserver.HttpServer;
 import com.zaxxer.hikari.HikariDataSource;
 
 import concordat.Client;
+import concordat.Isolation;
 import concordat.Joining;
+import concordat.JoiningDataSource;
 import concordat.Participants;
 import concordat.Reply;
 import concordat.Reservation;
@@ -72,7 +74,7 @@ final class JdbcStore {
         hikari.setJdbcUrl(settings.jdbcUrl());
         hikari.setMaximumPoolSize(6);
         hikari.setConnectionTimeout(8000);
-        Store store = newStore.apply(hikari);
+        Store store = newStore.apply(new JoiningDataSource(hikari));
         Participants.Builder builder = Participants.builder(store.pool);
         if (settings.groups() == null) {
             builder.coordinators(settings.coordinators());
@@ -82,6 +84,7 @@ final class JdbcStore {
         Participants service =
                 builder.grace(Duration.ofMillis(300))
                         .batches(true)
+                        .strict(settings.strict())
                         .stopTimeout(Duration.ofMinutes(1))
                         .json(SceneService.JSON)
                         .transactions(store.transactions())
@@ -98,7 +101,8 @@ final class JdbcStore {
                 (connection, order) -> Store.Receipt.of(order));
         service.reservation(settings.participant() + "-seats", JsonNode.class, new Seats(store));
         Joining joining = service.joining(settings.participant());
-        store.join(new JoinedCalls(store, joining, new Client(settings.coordinators()), sender));
+        Client client = Client.builder(settings.coordinators()).strict(settings.strict()).build();
+        store.join(new JoinedCalls(store, joining, client, sender), service);
         service.startRecovery();
         migrate(store.pool);
         service.start();
@@ -126,7 +130,10 @@ final class JdbcStore {
         server.createContext(
                 "/",
                 new JoiningHandler(
-                        joining.endpoints("/joined").withIndependent("POST /independent"), routes));
+                        joining.endpoints("/joined", "/handler")
+                                .withIsolation(Isolation.SERIALIZABLE, "/serializable")
+                                .withIndependent("POST /independent"),
+                        routes));
         server.start();
     }
 }

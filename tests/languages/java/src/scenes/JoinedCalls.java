@@ -48,6 +48,11 @@ record JoinedCalls(Store store, Joining joining, Client client, Senders.Sender s
         return new Reply(status, answer.toString());
     }
 
+    Reply handleBare(JsonNode body) throws Exception {
+        Object value = store.run(null, body.path("do"));
+        return new Reply(200, JSON.createObjectNode().putPOJO("value", value).toString());
+    }
+
     Reply transaction(JsonNode body) {
         Joining caller = body.path("database").asBoolean(true) ? joining : client.joining(null);
         Duration timeout = Duration.ofSeconds(body.path("brief").asBoolean() ? 1 : 60);

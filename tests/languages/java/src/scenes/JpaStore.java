@@ -67,11 +67,30 @@ class JpaStore extends SpringStore {
     }
 
     @Override
+    Blocks blocks(Blocks.Library library) {
+        return new SpringBlocks(this, library, manager) {
+            @Override
+            String read(Connection connection, String sql) {
+                return (String) entities.createNativeQuery(sql).getSingleResult();
+            }
+
+            /** JPA writes only in a transaction. */
+            @Override
+            Void write(Connection connection, String sql) {
+                if (connection == null) {
+                    return super.write(null, sql);
+                }
+                entities.createNativeQuery(sql).executeUpdate();
+                return null;
+            }
+        };
+    }
+
+    @Override
     void insert(Connection connection, String id) {
         entities.persist(item(id));
     }
 
-    /** Hibernate's own statements do not pass the library's guard. */
     @Override
     void sql(Connection connection, String sql) {
         entities.flush();

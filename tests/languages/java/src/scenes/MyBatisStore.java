@@ -4,6 +4,9 @@ import concordat.Transactions;
 import concordat.spring.SpringTransactions;
 
 import org.apache.ibatis.annotations.Insert;
+import org.apache.ibatis.annotations.Param;
+import org.apache.ibatis.annotations.Select;
+import org.apache.ibatis.annotations.Update;
 import org.apache.ibatis.mapping.Environment;
 import org.apache.ibatis.session.Configuration;
 import org.apache.ibatis.session.ExecutorType;
@@ -24,12 +27,20 @@ final class MyBatisStore extends Store {
     interface Items {
         @Insert("INSERT INTO item (id) VALUES (#{id})")
         void add(String id);
+
+        @Select("${sql}")
+        String read(@Param("sql") String sql);
+
+        @Update("${sql}")
+        void write(@Param("sql") String sql);
     }
 
     private final SqlSessionTemplate session;
+    private final JdbcTransactionManager manager;
 
     MyBatisStore(DataSource pool) {
         super(pool);
+        manager = SpringTransactions.watch(new JdbcTransactionManager(pool));
         Configuration settings =
                 new Configuration(
                         new Environment("scenes", new SpringManagedTransactionFactory(), pool));
@@ -41,7 +52,36 @@ final class MyBatisStore extends Store {
 
     @Override
     Transactions transactions() {
-        return new SpringTransactions(new JdbcTransactionManager(pool), pool);
+        return new SpringTransactions(manager, pool);
+    }
+
+    @Override
+    Blocks blocks(Blocks.Library library) {
+        return new SpringBlocks(this, library, manager) {
+            @Override
+            String read(Connection connection, String sql) {
+                return session.getMapper(Items.class).read(sql);
+            }
+
+            @Override
+            Void write(Connection connection, String sql) {
+                session.getMapper(Items.class).write(sql);
+                return null;
+            }
+
+            /** A savepoint knows nothing of the batch. */
+            @Override
+            Object savepoint(Connection connection, Body body) {
+                session.flushStatements();
+                return super.savepoint(
+                        connection,
+                        own -> {
+                            Object value = body.run(own);
+                            session.flushStatements();
+                            return value;
+                        });
+            }
+        };
     }
 
     @Override

@@ -22,7 +22,8 @@ public final class SceneService {
             String database,
             String participant,
             String[] coordinators,
-            List<Group> groups) {
+            List<Group> groups,
+            boolean strict) {
         boolean isPostgres() {
             return database.startsWith("postgres");
         }
@@ -44,14 +45,17 @@ public final class SceneService {
             for (var store : JSON.readTree(System.getenv("STORES")).properties()) {
                 Settings settings = JSON.treeToValue(store.getValue(), Settings.class);
                 switch (store.getKey().split("-")[0]) {
-                    case "jdbc" -> JdbcStore.start(settings, Store::new, Senders.jdk());
+                    case "jdbc" ->
+                            JdbcStore.start(settings, Store::new, Senders.jdk(settings.strict()));
                     // The library cannot copy a pool behind an unknown wrapper.
                     case "pinned" ->
                             JdbcStore.start(
                                     settings,
                                     pool -> new Store(new DelegatingDataSource(pool)),
-                                    Senders.feign());
-                    case "mybatis" -> JdbcStore.start(settings, MyBatisStore::new, Senders.feign());
+                                    Senders.feign(settings.strict()));
+                    case "mybatis" ->
+                            JdbcStore.start(
+                                    settings, MyBatisStore::new, Senders.feign(settings.strict()));
                     case "spring" -> SpringStore.start(settings, SpringStore.WithJdbc.class);
                     default -> SpringStore.start(settings, JpaStore.Application.class);
                 }

@@ -48,8 +48,8 @@ final class Senders {
 
     private Senders() {}
 
-    static Sender jdk() {
-        HttpClient http = new JoiningHttpClient(Store.HTTP, LOOPBACK);
+    static Sender jdk(boolean isStrict) {
+        HttpClient http = new JoiningHttpClient(Store.HTTP, LOOPBACK.strict(isStrict));
         return (url, body) -> {
             HttpRequest.Builder request = HttpRequest.newBuilder(url).timeout(TIMEOUT);
             if (body != null) {
@@ -64,10 +64,10 @@ final class Senders {
         };
     }
 
-    static Sender feign() {
+    static Sender feign(boolean isStrict) {
         Api api =
                 Feign.builder()
-                        .addCapability(new JoiningCapability(Callees.of("peer")))
+                        .addCapability(new JoiningCapability(Callees.of("peer").strict(isStrict)))
                         .retryer(Retryer.NEVER_RETRY)
                         .options(new Request.Options(TIMEOUT, TIMEOUT, true))
                         .target(Target.EmptyTarget.create(Api.class, "peer"));

@@ -18,6 +18,7 @@ import jakarta.servlet.http.HttpServletResponse;
 
 import liquibase.integration.spring.SpringLiquibase;
 
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.jackson.autoconfigure.JacksonAutoConfiguration;
@@ -32,6 +33,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceUtils;
+import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.event.TransactionPhase;
 import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.web.client.RestClient;
@@ -78,6 +80,7 @@ class SpringStore extends Store {
         @Bean
         JoinedCalls joinedCalls(
                 Store store,
+                Participants service,
                 Joining joining,
                 Client client,
                 RestClient rest,
@@ -88,7 +91,7 @@ class SpringStore extends Store {
                             joining,
                             client,
                             store instanceof JpaStore ? Senders.of(template) : Senders.of(rest));
-            store.join(calls);
+            store.join(calls, service);
             return calls;
         }
 
@@ -131,6 +134,7 @@ class SpringStore extends Store {
     }
 
     private final ApplicationEventPublisher events;
+    @Autowired PlatformTransactionManager manager;
 
     SpringStore(DataSource pool, ApplicationEventPublisher events) {
         super(pool);
@@ -146,7 +150,13 @@ class SpringStore extends Store {
                         "--concordat.coordinators=" + String.join(",", settings.coordinators()),
                         "--spring.flyway.locations=classpath:scenes/"
                                 + (settings.isPostgres() ? "flyway" : "mysql"),
+                        "--concordat.strict=" + settings.strict(),
                         "--participant=" + settings.participant());
+    }
+
+    @Override
+    Blocks blocks(Blocks.Library library) {
+        return new SpringBlocks(this, library, manager);
     }
 
     private Connection connection() {

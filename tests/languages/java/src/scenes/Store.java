@@ -63,6 +63,8 @@ class Store {
     private final List<Thread> detached = new CopyOnWriteArrayList<>();
     private volatile Kept kept;
     private volatile JoinedCalls joined;
+    private volatile Blocks.Library library;
+    private volatile Blocks blocks;
 
     Store(DataSource pool) {
         this.pool = pool;
@@ -73,8 +75,24 @@ class Store {
         return null;
     }
 
-    void join(JoinedCalls calls) {
+    void join(JoinedCalls calls, Participants service) {
         joined = calls;
+        library =
+                new Blocks.Library(
+                        service, calls.joining(), calls.client().locks("scenes").build());
+        blocks = blocks(library);
+    }
+
+    Blocks blocks(Blocks.Library given) {
+        return new Blocks(this, given);
+    }
+
+    /** Returns the store for another thread, which can share only the connection. */
+    Store plain() {
+        Store plain = new Store(pool);
+        plain.joined = joined;
+        plain.blocks = plain.blocks(library);
+        return plain;
     }
 
     static String insertion(String table, String id) {
@@ -141,6 +159,9 @@ class Store {
     }
 
     Object evaluate(Connection connection, JsonNode action) throws Exception {
+        if (Blocks.ACTIONS.contains(action.path(0).asText())) {
+            return blocks.evaluate(connection, action);
+        }
         return switch (action.path(0).asText()) {
             case "describe" -> describe(Branch.current());
             case "echo" -> action.path(1);
@@ -221,13 +242,8 @@ class Store {
         }
     }
 
-    /**
-     * A thread can share only the connection: Spring binds its transaction to one thread, and so
-     * does Hibernate.
-     */
     private void detach(Connection connection, JsonNode actions) {
-        Store plain = new Store(pool);
-        plain.join(joined);
+        Store plain = plain();
         Runnable task =
                 () -> {
                     for (int i = 1; i < actions.size(); i++) {
@@ -249,6 +265,7 @@ class Store {
                                 .map(problem -> new Reply(503, problem))
                                 .orElse(new Reply(200, "ready"));
                 case "/joined", "/independent", "/unlisted" -> joined.handle(query, body);
+                case "/handler", "/serializable" -> joined.handleBare(body);
                 case "/transaction" -> joined.transaction(body);
                 case "/saga" -> SagaCalls.call(body);
                 case "/cut" -> CutCalls.call(body);

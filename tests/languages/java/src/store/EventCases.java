@@ -21,6 +21,7 @@ import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
 import concordat.internal.postgres.Postgres;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Json;
 
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -288,7 +289,12 @@ interface EventCases {
                         new Postgres(store, null, 0),
                         new Mysql(store, null, false, List.of(), System::nanoTime));
         Cursor cursor =
-                new Cursor(new Inbox(dialects, store, new Metrics()), "parking", "order", 0, 2);
+                new Cursor(
+                        new Inbox(dialects, store, new Metrics(), new Doubts(false, kind -> {})),
+                        "parking",
+                        "order",
+                        0,
+                        2);
         InboxRecord record = new InboxRecord("order", 0, 4, 1, Map.of());
         byte[] payload = {-1};
         cursor.resume(null);

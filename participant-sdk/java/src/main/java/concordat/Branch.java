@@ -6,7 +6,6 @@ import concordat.internal.participant.Attempt;
 import concordat.internal.participant.BranchState;
 import concordat.internal.participant.Worker;
 import concordat.internal.shared.Call;
-import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
 
 import java.sql.Connection;
@@ -141,14 +140,7 @@ public final class Branch {
      */
     public void fence(String lock, long token) {
         checkOpen();
-        try {
-            worker.database().fence(connection, lock, token);
-        } catch (Exception e) {
-            Failure failure = Failure.of(e);
-            throw failure.state().equals("LK409")
-                    ? new Refused(failure.reason())
-                    : new IllegalStateException(failure.reason(), e);
-        }
+        worker.fence(connection, lock, token);
     }
 
     /**

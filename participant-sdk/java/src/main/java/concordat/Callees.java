@@ -20,7 +20,11 @@ public final class Callees {
     private final Set<String> names = new HashSet<>();
     private final List<String> bases = new ArrayList<>();
 
-    private Callees() {}
+    private final boolean isStrict;
+
+    private Callees(boolean isStrict) {
+        this.isStrict = isStrict;
+    }
 
     /**
      * Lists base URLs such as `http://stock:8080/api`, and names of hosts or Feign clients.
@@ -28,7 +32,7 @@ public final class Callees {
      * @throws IllegalArgumentException an entry is neither
      */
     public static Callees of(String... entries) {
-        Callees callees = new Callees();
+        Callees callees = new Callees(false);
         for (String entry : entries) {
             if (NAME.matcher(entry).matches()) {
                 callees.names.add(entry.toLowerCase(Locale.ROOT));
@@ -43,6 +47,19 @@ public final class Callees {
             }
         }
         return callees;
+    }
+
+    /** Returns a copy with which a hook also refuses a GET or HEAD that has no context. */
+    public Callees strict(boolean isOn) {
+        Callees copy = new Callees(isOn);
+        copy.names.addAll(names);
+        copy.bases.addAll(bases);
+        return copy;
+    }
+
+    /** Returns the argument for {@link OutgoingCall#begin(String, URI, boolean)}. */
+    public boolean isStrict() {
+        return isStrict;
     }
 
     /** Returns true if the URL is below a listed base URL, or its host is listed. */

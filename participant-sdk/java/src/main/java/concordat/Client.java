@@ -10,6 +10,7 @@ import concordat.internal.client.Runs;
 import concordat.internal.client.States;
 import concordat.internal.client.Submitter;
 import concordat.internal.client.Submitter.Encoded;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
@@ -50,6 +51,7 @@ public final class Client {
     private final PayloadCodec codec;
     private final boolean reservesRuns;
     private final boolean requiresOutside;
+    private final Doubts doubts;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
 
     /**
@@ -72,6 +74,7 @@ public final class Client {
         codec = options.codec;
         reservesRuns = options.reservesRuns;
         requiresOutside = options.requiresOutside;
+        doubts = new Doubts(options.isStrict, kind -> {});
     }
 
     /**
@@ -205,7 +208,11 @@ public final class Client {
      * @throws IllegalArgumentException the name does not match `[a-z0-9-]{1,63}`
      */
     public Joining joining(String service) {
-        return new Joining(service, RemoteCoordination.of(group), null, null);
+        return new Joining(service, RemoteCoordination.of(group), null, null, doubts);
+    }
+
+    Doubts doubts() {
+        return doubts;
     }
 
     /** Runs {@link #saga(String, TransactionOptions, Saga.Program)} with the default options. */
@@ -336,6 +343,7 @@ public final class Client {
         private String token;
         private boolean reservesRuns;
         private boolean requiresOutside;
+        private boolean isStrict;
         private SSLContext tls;
         private Duration deadline = Duration.ofSeconds(30);
         private PayloadCodec codec = JacksonCodec.DEFAULT;
@@ -380,6 +388,15 @@ public final class Client {
          */
         public Builder requireOutside(boolean isOn) {
             requiresOutside = isOn;
+            return this;
+        }
+
+        /**
+         * Makes each doubt in the transactions of {@link Client#joining} an error. The default is
+         * off.
+         */
+        public Builder strict(boolean isOn) {
+            isStrict = isOn;
             return this;
         }
 

@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.inner.InnerTransactions;
 import concordat.internal.joining.Declined;
 import concordat.internal.joining.EndpointPattern;
 import concordat.internal.shared.Failure;
@@ -11,10 +12,14 @@ import concordat.internal.shared.Scopes;
 
 import java.io.IOException;
 import java.lang.System.Logger.Level;
+import java.sql.Connection;
+import java.sql.SQLException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 
@@ -44,13 +49,24 @@ public final class Endpoints {
      * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}
      */
     public Endpoints withIndependent(String... entries) {
-        return with(entries, true);
+        return with(entries, true, Isolation.DEFAULT);
     }
 
-    Endpoints with(String[] entries, boolean areIndependent) {
+    /**
+     * Returns these endpoints and further ones, whose joined work is one transaction at this level.
+     * An entry may repeat an independent endpoint.
+     *
+     * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}
+     */
+    public Endpoints withIsolation(Isolation level, String... entries) {
+        return with(entries, false, Objects.requireNonNull(level));
+    }
+
+    Endpoints with(String[] entries, boolean areIndependent, Isolation level) {
         Objects.requireNonNull(joining, "begin the list with Joining.endpoints()");
         Stream<EndpointPattern> added =
-                Arrays.stream(entries).map(entry -> EndpointPattern.parse(entry, areIndependent));
+                Arrays.stream(entries)
+                        .map(entry -> EndpointPattern.parse(entry, areIndependent, level));
         return new Endpoints(
                 joining,
                 Stream.concat(patterns.stream(), added)
@@ -71,17 +87,26 @@ public final class Endpoints {
      */
     public <E extends Exception> void serve(ServerExchange<E> exchange) throws IOException, E {
         String xid = exchange.header(Part.TRANSACTION);
-        String method = exchange.method();
-        EndpointPattern listed = find(method, exchange.path());
         if (xid == null) {
-            pass(exchange, listed != null);
-        } else if (!Client.isXid(xid)) {
+            pass(exchange);
+            return;
+        }
+        String method = exchange.method();
+        List<EndpointPattern> matching = find(method, exchange.path());
+        if (!Client.isXid(xid)) {
             exchange.reject(Code.INVALID_XID.reply(Part.TRANSACTION + " is no xid"));
-        } else if (listed == null) {
+        } else if (matching.isEmpty()) {
             exchange.reject(
                     Code.ENDPOINT_DOES_NOT_JOIN.reply(
                             "this endpoint does not join transactions: list it, or call it outside the transaction"));
         } else {
+            EndpointPattern listed = matching.get(0);
+            Isolation level =
+                    matching.stream()
+                            .map(EndpointPattern::level)
+                            .filter(one -> one != Isolation.DEFAULT)
+                            .findFirst()
+                            .orElse(Isolation.DEFAULT);
             join(
                     exchange,
                     joining.newPart(
@@ -89,25 +114,19 @@ public final class Endpoints {
                             new Part.Origin(
                                     method + " " + listed.path(),
                                     listed.access(method),
+                                    level,
                                     exchange::header)));
         }
     }
 
-    private EndpointPattern find(String method, String path) {
-        if (patterns.isEmpty()) {
-            return null;
-        }
+    private List<EndpointPattern> find(String method, String path) {
         List<String> segments = EndpointPattern.segmentsOf(path);
-        return patterns.stream()
-                .filter(one -> one.matches(method, segments))
-                .findFirst()
-                .orElse(null);
+        return patterns.stream().filter(one -> one.matches(method, segments)).toList();
     }
 
-    private static <E extends Exception> void pass(ServerExchange<E> exchange, boolean isListed)
+    private static <E extends Exception> void pass(ServerExchange<E> exchange)
             throws IOException, E {
-        Scopes.Scope outer =
-                Scopes.enter(isListed ? new Scopes.Unjoined(new AtomicInteger()) : null);
+        Scopes.Scope outer = Scopes.enter(new Scopes.Unjoined(new AtomicInteger()));
         try {
             exchange.pass();
         } finally {
@@ -118,30 +137,52 @@ public final class Endpoints {
     private <E extends Exception> void join(ServerExchange<E> exchange, Part part)
             throws IOException, E {
         ServerExchange.Body body = new ServerExchange.Body();
+        AtomicBoolean findsNothing = new AtomicBoolean();
         try {
             joining.runCallee(
                     part,
                     connection -> {
                         if (!exchange.hold(body) || body.isTooLarge()) {
+                            findsNothing.set(
+                                    isMissingResource(exchange) && !mayHaveWritten(connection));
                             throw new Declined();
                         }
-                        part.setRedirected(exchange.status() >= 300);
                     });
-        } catch (PartFailure failure) {
-            Log.LOG.log(Level.WARNING, part.xid() + ": " + failure.getMessage());
-            exchange.reject(failure.reply());
-            return;
         } catch (Exception thrown) {
-            if (body.isTooLarge()) {
+            PartFailure failure =
+                    part.doubts().failure().orElse(thrown instanceof PartFailure own ? own : null);
+            if (failure != null) {
+                Log.LOG.log(Level.WARNING, part.xid() + ": " + failure.getMessage());
+                exchange.reject(failure.reply());
+            } else if (body.isTooLarge()) {
                 exchange.reject(Code.RESPONSE_TOO_LARGE.reply(ServerExchange.Body.TOO_LARGE));
             } else if (thrown instanceof Declined) {
-                exchange.release(Map.of(), body.toByteArray());
+                boolean hasReceipt =
+                        findsNothing.get() && !part.hasFailed() && part.receipts().isEmpty();
+                exchange.release(
+                        hasReceipt ? receiptHeaders(part, 404) : Map.of(), body.toByteArray());
             } else {
                 throw Failure.<E>rethrow(thrown);
             }
             return;
         }
+        if (part.hasStep() && Scopes.current() instanceof Scopes.Request request) {
+            request.hasPrepared().set(true);
+        }
         exchange.release(receiptHeaders(part, exchange.status()), body.toByteArray());
+    }
+
+    private static boolean isMissingResource(ServerExchange<?> exchange) {
+        return Part.isRead(exchange.method()) && exchange.status() == 404;
+    }
+
+    private static boolean mayHaveWritten(Connection connection) {
+        Optional<InnerTransactions> inners = InnerTransactions.of(connection);
+        try {
+            return inners.isPresent() && inners.get().flushAndAskForWrites();
+        } catch (SQLException | RuntimeException failed) {
+            return true;
+        }
     }
 
     /** A redirect without a step may lead to a login page, so it must not count as a success. */

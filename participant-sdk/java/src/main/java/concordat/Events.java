@@ -7,6 +7,7 @@ import concordat.internal.events.OutboxRules;
 import concordat.internal.inbox.Inbox;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Tracing;
 
@@ -43,14 +44,14 @@ public final class Events {
             Transactions store,
             PayloadCodec codec,
             Metrics metrics,
-            boolean isStrict,
+            Doubts doubts,
             int maxPayloadBytes) {
         this.dialects = dialects;
         this.store = store;
         this.codec = codec;
-        this.inbox = new Inbox(dialects, store, metrics);
-        this.rules = new OutboxRules(isStrict, maxPayloadBytes);
-        this.isStrict = isStrict;
+        this.inbox = new Inbox(dialects, store, metrics, doubts);
+        this.rules = new OutboxRules(doubts, maxPayloadBytes);
+        this.isStrict = doubts.isStrict();
     }
 
     /**
@@ -136,7 +137,7 @@ public final class Events {
                         });
     }
 
-    private boolean join(Transactions.Body body) throws Exception {
+    boolean join(Transactions.Body body) throws Exception {
         if (store.join(body)) {
             return true;
         }
@@ -151,14 +152,7 @@ public final class Events {
         return unchecked(() -> join((connection, flush) -> {}));
     }
 
-    Void joinOrBegin(Transactions.Body body) throws Exception {
-        if (!join(body)) {
-            store.run(false, body);
-        }
-        return null;
-    }
-
-    private static <T> T unchecked(Callable<T> action) {
+    static <T> T unchecked(Callable<T> action) {
         try {
             return action.call();
         } catch (RuntimeException e) {

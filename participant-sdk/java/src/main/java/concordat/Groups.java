@@ -129,7 +129,7 @@ public final class Groups {
 
     /** Does what {@link Client#joining} does. Each transaction is opened at a random group. */
     public Joining joining(String service) {
-        return new Joining(service, list.coordination(nodes), null, null);
+        return new Joining(service, list.coordination(nodes), null, null, first().doubts());
     }
 
     private static String keyOf(String xid, String key) {

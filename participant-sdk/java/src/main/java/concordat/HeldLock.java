@@ -2,6 +2,7 @@ package concordat;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.internal.joining.LockWatch;
 import concordat.internal.locks.Lease;
 import concordat.internal.shared.Requests;
 
@@ -9,8 +10,10 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 
 /** One or more locks that were granted together. Closing releases them. Thread-safe. */
 public final class HeldLock implements AutoCloseable {
@@ -27,6 +30,7 @@ public final class HeldLock implements AutoCloseable {
     private final Map<String, JsonNode> grants = new HashMap<>();
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
     private final Set<Thread> workers = new HashSet<>(); // guarded by itself
+    private final Optional<LockWatch> watch = LockWatch.begin();
 
     HeldLock(Lease lease, String claim, String firstName, JsonNode locks) {
         this.lease = lease;
@@ -102,10 +106,24 @@ public final class HeldLock implements AutoCloseable {
         checkHeld(null);
     }
 
-    /** Releases the locks, and waits for no answer. It may be called repeatedly. */
+    /**
+     * Releases the locks, and waits for no answer. It may be called repeatedly.
+     *
+     * @throws IllegalStateException with `strict`, joined work has written under the locks without
+     *     a fence
+     */
     @Override
     public void close() {
         lease.release(claim);
+        watch.ifPresent(
+                part ->
+                        part.released(
+                                grants.keySet().stream()
+                                        .collect(Collectors.toMap(name -> name, this::token))));
+    }
+
+    void beforeRecording(String key) {
+        watch.ifPresent(part -> part.beforeRecording(key));
     }
 
     private void checkHeld(Exception cause) {

@@ -1,7 +1,11 @@
 package concordat;
 
 import concordat.internal.client.Coordination;
+import concordat.internal.inner.Levels;
 import concordat.internal.joining.JoinedStore;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.GuardedConnection;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -10,6 +14,7 @@ import concordat.internal.shared.Scopes;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
@@ -32,9 +37,15 @@ public final class Joining {
     private final String service; // or null
     private final Participants participants; // null without a database
     private final JoinedStore store; // null without a database
+    private final Doubts doubts;
     private final AtomicReference<Coordination> coordinators;
 
-    Joining(String service, Coordination group, Participants participants, JoinedStore store) {
+    Joining(
+            String service,
+            Coordination group,
+            Participants participants,
+            JoinedStore store,
+            Doubts doubts) {
         if (service == null ? store != null : !Part.SERVICE_NAME.matcher(service).matches()) {
             throw new IllegalArgumentException(
                     "the name \"" + service + "\" does not match " + Part.SERVICE_NAME);
@@ -42,6 +53,7 @@ public final class Joining {
         this.service = service;
         this.participants = participants;
         this.store = store;
+        this.doubts = doubts;
         this.coordinators = new AtomicReference<>(group);
     }
 
@@ -52,7 +64,7 @@ public final class Joining {
      * @throws IllegalArgumentException an entry has another form
      */
     public Endpoints endpoints(String... entries) {
-        return new Endpoints(this, List.of()).with(entries, false);
+        return new Endpoints(this, List.of()).with(entries, false, Isolation.DEFAULT);
     }
 
     /**
@@ -84,9 +96,19 @@ public final class Joining {
      */
     public <T, E extends Exception> T transaction(
             String name, TransactionOptions options, Work<T, E> work) throws E {
+        return transaction(name, options, Isolation.DEFAULT, work);
+    }
+
+    /** Does the same as {@link #transaction(String, TransactionOptions, Work)} at this level. */
+    public <T, E extends Exception> T transaction(
+            String name, TransactionOptions options, Isolation level, Work<T, E> work) throws E {
         Scopes.Scope scope = Scopes.current();
         if (scope instanceof Part part) {
-            return nest(part, work);
+            return nest(
+                    part,
+                    level == Isolation.DEFAULT || store == null
+                            ? work
+                            : connection -> inPart(connection, level, false, work));
         }
         if (!(scope instanceof Scopes.Outside)
                 && store != null
@@ -104,7 +126,7 @@ public final class Joining {
         Part part =
                 newPart(
                         coordinators.get().newXid(),
-                        new Part.Origin(name, Part.Access.WRITE, header -> null));
+                        new Part.Origin(name, Part.Access.WRITE, level, header -> null));
         open.incrementAndGet();
         try {
             runCaller(part, options, connection -> value.set(work.run(connection)));
@@ -126,21 +148,89 @@ public final class Joining {
      * @throws IllegalStateException the service has no database
      */
     public <T, E extends Exception> T withConnection(Work<T, E> work) throws E, SQLException {
+        return withConnection(Isolation.DEFAULT, work);
+    }
+
+    /**
+     * Does the same as {@link #withConnection(Work)} at this level. Inside another transaction of a
+     * framework, that one's level counts.
+     */
+    public <T, E extends Exception> T withConnection(Isolation level, Work<T, E> work)
+            throws E, SQLException {
         if (store == null) {
             throw new IllegalStateException(
                     "this service has no database: use Participants.joining()");
         } else if (Scopes.current() instanceof Part part) {
-            return nest(part, work);
+            return nest(
+                    part,
+                    connection ->
+                            inPart(
+                                    connection,
+                                    level,
+                                    store.worker().store() instanceof Database,
+                                    work));
         }
         AtomicReference<T> value = new AtomicReference<>();
         Events events = store.worker().events();
         Events.Effect effect = connection -> value.set(work.run(connection));
         try {
-            events.joinOrBegin((connection, flush) -> events.runIntact(connection, flush, effect));
+            if (!events.join(
+                    (connection, flush) -> inOpenTransaction(connection, flush, level, effect))) {
+                store.worker()
+                        .store()
+                        .run(
+                                false,
+                                (connection, flush) -> {
+                                    if (level != Isolation.DEFAULT) {
+                                        Database.execute(
+                                                connection, "SET TRANSACTION " + Levels.sql(level));
+                                    }
+                                    events.runIntact(connection, flush, effect);
+                                });
+            }
         } catch (Exception thrown) {
             throw Failure.<E>rethrow(thrown);
         }
         return value.get();
+    }
+
+    /**
+     * `nestsApart`: alone, a nested call would take a second connection, as it does without a
+     * framework.
+     */
+    private static <T, E extends Exception> T inPart(
+            Connection connection, Isolation level, boolean nestsApart, Work<T, E> work) throws E {
+        try {
+            GuardedConnection guard = GuardedConnection.of(connection).orElseThrow();
+            boolean isSeparate = nestsApart || guard.inners().wouldBeOutermost();
+            return isSeparate ? guard.transact(level, false, work) : work.run(connection);
+        } catch (Exception thrown) {
+            throw Failure.<E>rethrow(thrown);
+        }
+    }
+
+    private void inOpenTransaction(
+            Connection connection, Runnable flush, Isolation level, Events.Effect effect)
+            throws Exception {
+        Events events = store.worker().events();
+        Optional<GuardedConnection> guard = GuardedConnection.of(connection);
+        if (guard.isEmpty() || !guard.get().inners().wouldBeOutermost()) {
+            events.runIntact(connection, flush, effect);
+            return;
+        }
+        boolean isPlain = store.worker().store() instanceof Database;
+        guard.get()
+                .transact(
+                        level,
+                        isPlain,
+                        own -> {
+                            if (isPlain) {
+                                effect.run(own);
+                            } else {
+                                events.runIntact(own, flush, effect);
+                            }
+                            return null;
+                        });
     }
 
     private static <T, E extends Exception> T nest(Part part, Work<T, E> work) throws E {
@@ -203,7 +293,7 @@ public final class Joining {
     }
 
     Part newPart(String xid, Part.Origin origin) {
-        return new Part(xid, service, origin);
+        return new Part(xid, service, origin, doubts.ofNewWork());
     }
 
     Participants participants() {

@@ -1,9 +1,11 @@
 package concordat;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.internal.client.Coordination;
 import concordat.internal.shared.Ids;
+import concordat.internal.shared.Json;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 
@@ -96,12 +98,12 @@ public final class JoiningRehearsal implements AutoCloseable {
         }
 
         @Override
-        public int addStep(Part part, ObjectNode step) {
-            return numberOf(part, step);
+        public JsonNode addStep(Part part, ObjectNode step) {
+            return Json.object().put("branch", numberOf(part, step));
         }
 
         @Override
-        public void awaitVote(Part part, ObjectNode step) {
+        public void awaitVote(Part part, ObjectNode step, String vote) {
             Rehearsal.Branch branch =
                     branches.vote(
                             part.xid(), numberOf(part, step), step.path("participant").asText());

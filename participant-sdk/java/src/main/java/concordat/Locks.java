@@ -125,6 +125,7 @@ public final class Locks implements AutoCloseable {
                 return false;
             }
             lock.run(work);
+            lock.beforeRecording(key);
             calls.request(
                     LockCalls.message("POST", path, Json.object().put("name", key), 0),
                     "done",

@@ -33,20 +33,27 @@ public final class OutgoingCall {
         this.isRead = isRead;
     }
 
+    /** Runs {@link #begin(String, URI, boolean)} without `strict`. */
+    public static Optional<OutgoingCall> begin(String method, URI url) {
+        return begin(method, url, false);
+    }
+
     /**
      * Begins a call in the context of this thread. Returns nothing if the call must be sent
      * unchanged.
      *
-     * @throws IllegalStateException the call may write, and the thread has no context. Do not send
+     * @param isStrict a GET or HEAD needs a context too
+     * @throws IllegalStateException the call needs a context, and the thread has none. Do not send
      *     it
      */
-    public static Optional<OutgoingCall> begin(String method, URI url) {
+    public static Optional<OutgoingCall> begin(String method, URI url, boolean isStrict) {
         String description = method + " " + url.getRawPath();
         boolean isRead = Part.isRead(method);
         Scopes.Scope scope = Scopes.current();
-        if (scope instanceof Part part && (isRead ? part.isRunning() : part.begin(description))) {
+        if (scope instanceof Part part
+                && (isRead ? part.beginRead(description) : part.begin(description))) {
             return Optional.of(new OutgoingCall(part, description, isRead));
-        } else if (isRead
+        } else if ((isRead && !isStrict)
                 || scope instanceof Scopes.Outside
                 || (scope instanceof Scopes.Unjoined endpoint
                         && endpoint.transactions().get() == 0)) {
@@ -83,7 +90,7 @@ public final class OutgoingCall {
                         .flatMap(value -> Arrays.stream(value.split(",", -1)))
                         .map(String::strip)
                         .toList();
-        if (status >= 400) {
+        if (status >= 400 && !(isRead && status == 404 && names.equals(List.of("-")))) {
             finish("has answered " + status);
         } else if (names.isEmpty() || !names.stream().allMatch(RECEIPT.asMatchPredicate())) {
             finish(
@@ -101,7 +108,9 @@ public final class OutgoingCall {
     }
 
     private void finish(String problem) {
-        if (!isRead) {
+        if (isRead) {
+            part.finishRead(description, problem);
+        } else {
             part.finish(description, problem);
         }
     }

@@ -2,12 +2,14 @@ package concordat;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 
+import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.GroupList;
 import concordat.internal.client.RemoteCoordination;
 import concordat.internal.events.OutboxRules;
 import concordat.internal.joining.JoinedStore;
+import concordat.internal.joining.Voter;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Batches;
 import concordat.internal.participant.Database;
@@ -19,6 +21,7 @@ import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
+import concordat.internal.participant.OwnParts;
 import concordat.internal.participant.Places;
 import concordat.internal.participant.Protocol;
 import concordat.internal.participant.Routes;
@@ -27,6 +30,7 @@ import concordat.internal.participant.Worker;
 import concordat.internal.postgres.Postgres;
 import concordat.internal.recovery.Recovery;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
@@ -113,6 +117,7 @@ public final class Participants implements AutoCloseable {
     private final Exchange.Group group;
     private final GroupList groups; // null unless they take the place of `group`
     private final JoinedStore joinedStore;
+    private final Doubts doubts;
     private volatile boolean isStopped;
 
     private Participants(Builder options) {
@@ -135,12 +140,29 @@ public final class Participants implements AutoCloseable {
                                 options.mayPrepare,
                                 options.ignoredTables,
                                 System::nanoTime));
-        events =
-                new Events(
-                        database, store, codec, metrics, options.isStrict, options.maxPayloadBytes);
-        Worker worker = new Worker(database, store, hooks, events, codec, Branch::new);
+        doubts = new Doubts(options.isStrict, metrics::countDoubt);
+        events = new Events(database, store, codec, metrics, doubts, options.maxPayloadBytes);
+        OwnParts ownParts = new OwnParts();
+        Identity identity = new Identity(database);
+        Worker worker =
+                new Worker(
+                        database,
+                        store,
+                        hooks,
+                        events,
+                        codec,
+                        doubts,
+                        Routers.below(pool, options.decisions == null),
+                        ownParts,
+                        Branch::new);
         protocol = new Protocol(worker, functions, metrics);
-        joinedStore = new JoinedStore(worker, places, () -> isStopped, metrics);
+        joinedStore =
+                new JoinedStore(
+                        worker,
+                        places,
+                        () -> isStopped,
+                        metrics,
+                        new Voter(identity, this::answer));
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -156,8 +178,10 @@ public final class Participants implements AutoCloseable {
                         groups == null ? List.of() : groups.all(),
                         options.url,
                         options.grace);
-        Identity identity = new Identity(database);
-        recovery = new Recovery(settings, protocol, database, identity, functions, hooks, metrics);
+        recovery =
+                new Recovery(
+                        settings, protocol, database, identity, functions, hooks, ownParts,
+                        metrics);
         readiness = new Readiness(secrets, database, store, functions);
         routes =
                 new Routes(
@@ -248,7 +272,7 @@ public final class Participants implements AutoCloseable {
      * @throws IllegalStateException no coordinators are set, or it was called before
      */
     public Joining joining(String name) {
-        Joining joining = new Joining(name, coordination(), this, joinedStore);
+        Joining joining = new Joining(name, coordination(), this, joinedStore, doubts);
         functions.addJoined(name);
         return joining;
     }
@@ -272,6 +296,25 @@ public final class Participants implements AutoCloseable {
     /** Returns the outbox and the inbox of the service's database. They need no start(). */
     public Events events() {
         return events;
+    }
+
+    /**
+     * Does what {@link Branch#fence} does in the transaction of this thread, which may be a local
+     * one of Spring.
+     *
+     * @throws IllegalStateException there is no such transaction
+     */
+    public void fence(String lock, long token) {
+        if (!Events.unchecked(
+                () -> events.join((connection, flush) -> fence(connection, lock, token)))) {
+            throw new IllegalStateException(
+                    "a fence needs a transaction: begin one, or pass its connection");
+        }
+    }
+
+    /** Does what {@link Branch#fence} does in the transaction of the connection. */
+    public void fence(Connection connection, String lock, long token) {
+        joinedStore.worker().fence(connection, lock, token);
     }
 
     /** Returns the metrics in the Prometheus text format. */
@@ -553,7 +596,7 @@ public final class Participants implements AutoCloseable {
             return this;
         }
 
-        /** Turns the warnings of {@link Events} into exceptions. The default is off. */
+        /** Makes each doubt, and each warning of {@link Events}, an error. The default is off. */
         public Builder strict(boolean isOn) {
             isStrict = isOn;
             return this;

@@ -38,6 +38,7 @@ public class Inventory {
                         .tls(authorities == null ? null : Tls.trusting(Path.of(authorities)))
                         .secretFile(secret == null ? null : Path.of(secret))
                         .batches(true)
+                        .strict(true)
                         .build();
         service.on(
                 "inventory",

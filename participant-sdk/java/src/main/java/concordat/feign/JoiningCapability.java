@@ -6,6 +6,8 @@ import concordat.OutgoingCall;
 import feign.AsyncClient;
 import feign.Capability;
 import feign.Client;
+import feign.Contract;
+import feign.InvocationHandlerFactory;
 import feign.Request;
 import feign.RequestTemplate;
 import feign.Response;
@@ -15,17 +17,31 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Makes the calls of Feign clients to the listed services carry the thread's joined transaction.
- * Such calls follow no redirects. Thread-safe.
+ * Such calls follow no redirects. The transaction reaches the thread of a circuit breaker, and a
+ * call that the breaker does not send has no receipt. Thread-safe.
  */
 public final class JoiningCapability implements Capability {
     private final Callees callees;
+    private final Invocations invocations;
 
     /** Creates the capability. The list may have base URLs, and names of Feign clients. */
     public JoiningCapability(Callees callees) {
         this.callees = callees;
+        this.invocations = new Invocations(callees);
+    }
+
+    @Override
+    public Contract enrich(Contract contract) {
+        return invocations.watch(contract);
+    }
+
+    @Override
+    public InvocationHandlerFactory enrich(InvocationHandlerFactory factory) {
+        return invocations.watch(factory);
     }
 
     @Override
@@ -33,6 +49,7 @@ public final class JoiningCapability implements Capability {
         return (request, options) -> {
             OutgoingCall call = begin(request);
             if (call == null) {
+                Invocations.ending().set(true);
                 return client.execute(request, options);
             }
             Response response = null;
@@ -40,7 +57,7 @@ public final class JoiningCapability implements Capability {
                 response = client.execute(withHeaders(request, call), withoutRedirects(options));
                 return response;
             } finally {
-                end(call, response);
+                end(call, response, Invocations.ending());
             }
         };
     }
@@ -49,11 +66,13 @@ public final class JoiningCapability implements Capability {
     public AsyncClient<Object> enrich(AsyncClient<Object> client) {
         return (request, options, context) -> {
             OutgoingCall call = begin(request);
+            AtomicBoolean ending = Invocations.ending();
             if (call == null) {
+                ending.set(true);
                 return client.execute(request, options, context);
             }
             return client.execute(withHeaders(request, call), withoutRedirects(options), context)
-                    .whenComplete((response, thrown) -> end(call, response));
+                    .whenComplete((response, thrown) -> end(call, response, ending));
         };
     }
 
@@ -65,7 +84,8 @@ public final class JoiningCapability implements Capability {
                         ? null
                         : template.feignTarget().name();
         return callees.containsName(name) || callees.contains(url)
-                ? OutgoingCall.begin(request.httpMethod().name(), url).orElse(null)
+                ? OutgoingCall.begin(request.httpMethod().name(), url, callees.isStrict())
+                        .orElse(null)
                 : null;
     }
 
@@ -91,7 +111,8 @@ public final class JoiningCapability implements Capability {
                 false);
     }
 
-    private static void end(OutgoingCall call, Response response) {
+    private static void end(OutgoingCall call, Response response, AtomicBoolean ending) {
+        ending.set(true);
         if (response == null) {
             call.failed();
         } else {

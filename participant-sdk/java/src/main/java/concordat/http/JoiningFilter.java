@@ -1,6 +1,8 @@
 package concordat.http;
 
 import concordat.Endpoints;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
 
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
@@ -12,6 +14,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 
 import java.io.IOException;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Lets the endpoints of a servlet container join their callers' transactions. Map it to all paths,
@@ -23,6 +26,26 @@ public final class JoiningFilter implements Filter {
     /** Creates the filter. The paths of the endpoints are those below the context path. */
     public JoiningFilter(Endpoints endpoints) {
         this.endpoints = endpoints;
+    }
+
+    /**
+     * Returns a filter to map before all others. With it, SQL that those send through a {@link
+     * concordat.JoiningDataSource} after the prepare waits at most 5 s for a lock, and names the
+     * cause.
+     */
+    public static Filter outermost() {
+        return (request, response, others) -> {
+            if (((HttpServletRequest) request).getHeader(Part.TRANSACTION) == null) {
+                others.doFilter(request, response);
+                return;
+            }
+            Scopes.Scope outer = Scopes.enter(new Scopes.Request(new AtomicBoolean()));
+            try {
+                others.doFilter(request, response);
+            } finally {
+                Scopes.enter(outer);
+            }
+        };
     }
 
     @Override

@@ -78,7 +78,8 @@ public final class JoiningHttpClient extends HttpClient {
 
     private OutgoingCall begin(HttpRequest request) {
         return callees.contains(request.uri())
-                ? OutgoingCall.begin(request.method(), request.uri()).orElse(null)
+                ? OutgoingCall.begin(request.method(), request.uri(), callees.isStrict())
+                        .orElse(null)
                 : null;
     }
 

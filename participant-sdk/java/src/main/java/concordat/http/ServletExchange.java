@@ -2,6 +2,8 @@ package concordat.http;
 
 import concordat.Reply;
 import concordat.ServerExchange;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
 
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.FilterChain;
@@ -95,6 +97,10 @@ final class ServletExchange implements ServerExchange<ServletException> {
         @Override
         public void setAttribute(String name, Object value) {
             hasFailed |= value != null && EXCEPTION_ATTRIBUTES.contains(name);
+            // Open-in-view sets this attribute when it finds the session of the part.
+            if (name.endsWith(".PARTICIPATE") && Scopes.current() instanceof Part part) {
+                part.noteViewSession();
+            }
             super.setAttribute(name, value);
         }
 

@@ -66,6 +66,7 @@ record ConcordatProperties(
                 .tls(tls())
                 .reserveRetryXids(reserveRetryXids)
                 .requireOutside(requireOutside)
+                .strict(strict)
                 .deadline(deadline);
     }
 
@@ -78,6 +79,7 @@ record ConcordatProperties(
                                 .deadline(deadline)
                                 .reserveRetryXids(reserveRetryXids)
                                 .requireOutside(requireOutside)
+                                .strict(strict)
                                 .codec(codec));
     }
 

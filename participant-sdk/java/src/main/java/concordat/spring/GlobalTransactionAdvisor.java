@@ -130,7 +130,11 @@ final class GlobalTransactionAdvisor extends StaticMethodMatcherPointcutAdvisor 
                         ? type.getSimpleName() + "." + call.getMethod().getName()
                         : annotation.name();
         return beans.getBean(Joining.class)
-                .transaction(name, options(annotation, beans), connection -> proceed(call));
+                .transaction(
+                        name,
+                        options(annotation, beans),
+                        annotation.isolation(),
+                        connection -> proceed(call));
     }
 
     private static Object proceed(MethodInvocation call) throws Exception {

@@ -1,5 +1,7 @@
 package concordat.spring;
 
+import concordat.Isolation;
+
 import java.lang.annotation.Documented;
 import java.lang.annotation.ElementType;
 import java.lang.annotation.Inherited;
@@ -36,4 +38,7 @@ public @interface GlobalTransactional {
 
     /** What operators see. The default is the name of the class and the method. */
     String name() default "";
+
+    /** The level of the method's own database work. By default its first transaction chooses it. */
+    Isolation isolation() default Isolation.DEFAULT;
 }

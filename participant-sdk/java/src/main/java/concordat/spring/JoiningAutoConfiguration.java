@@ -8,6 +8,8 @@ import concordat.Participants;
 import concordat.feign.JoiningCapability;
 import concordat.http.JoiningFilter;
 
+import jakarta.servlet.Filter;
+
 import org.springframework.aop.config.AopConfigUtils;
 import org.springframework.beans.factory.BeanCreationException;
 import org.springframework.beans.factory.ObjectProvider;
@@ -30,6 +32,7 @@ import org.springframework.context.annotation.ImportBeanDefinitionRegistrar;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Role;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 import org.springframework.core.type.AnnotationMetadata;
 
@@ -138,14 +141,13 @@ public class JoiningAutoConfiguration {
             filter.setMatchAfter(true);
             return filter;
         }
-    }
 
-    @Configuration(proxyBeanMethods = false)
-    @ConditionalOnClass(name = "org.springframework.transaction.TransactionExecutionListener")
-    static class LocalTransactions {
         @Bean
-        BypassWarning concordatBypassWarning() {
-            return new BypassWarning();
+        FilterRegistrationBean<Filter> concordatOutermostFilter() {
+            FilterRegistrationBean<Filter> filter =
+                    new FilterRegistrationBean<>(JoiningFilter.outermost());
+            filter.setOrder(Ordered.HIGHEST_PRECEDENCE);
+            return filter;
         }
     }
 
@@ -154,7 +156,7 @@ public class JoiningAutoConfiguration {
     static class RestClients {
         @Bean
         static RestClientHooks concordatRestClientHooks(Environment environment) {
-            return new RestClientHooks(JoiningProperties.of(environment));
+            return new RestClientHooks(environment);
         }
 
         /**
@@ -206,7 +208,7 @@ public class JoiningAutoConfiguration {
     static class FeignClients {
         @Bean
         JoiningCapability concordatJoiningCapability(Environment environment) {
-            return new JoiningCapability(JoiningProperties.of(environment).callees());
+            return new JoiningCapability(JoiningProperties.callees(environment));
         }
     }
 }

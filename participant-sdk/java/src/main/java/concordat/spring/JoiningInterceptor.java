@@ -44,7 +44,10 @@ public final class JoiningInterceptor implements ClientHttpRequestInterceptor, O
             throws IOException {
         OutgoingCall call =
                 callees.contains(request.getURI())
-                        ? OutgoingCall.begin(request.getMethod().name(), request.getURI())
+                        ? OutgoingCall.begin(
+                                        request.getMethod().name(),
+                                        request.getURI(),
+                                        callees.isStrict())
                                 .orElse(null)
                         : null;
         if (call == null) {

@@ -2,6 +2,7 @@ package concordat.spring;
 
 import concordat.Callees;
 import concordat.Endpoints;
+import concordat.Isolation;
 import concordat.Joining;
 
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -14,12 +15,14 @@ import org.springframework.boot.context.properties.source.UnboundElementsSourceF
 import org.springframework.core.env.Environment;
 
 import java.util.List;
+import java.util.Map;
 
 /** The settings concordat.joining.*. They are no bean, because post-processors need them early. */
 record JoiningProperties(
         String name,
         @DefaultValue List<String> endpoints,
         @DefaultValue List<String> independentEndpoints,
+        @DefaultValue Map<Isolation, List<String>> isolation,
         @DefaultValue List<String> clients,
         Boolean database) {
     /** A misspelt `clients` would let calls commit by themselves, so unknown names are errors. */
@@ -38,19 +41,29 @@ record JoiningProperties(
     }
 
     boolean hasEndpoints() {
-        return !endpoints.isEmpty() || !independentEndpoints.isEmpty();
+        return !endpoints.isEmpty() || !independentEndpoints.isEmpty() || !isolation.isEmpty();
     }
 
     boolean excludesDatabase() {
         return Boolean.FALSE.equals(database);
     }
 
-    Callees callees() {
-        return Callees.of(clients.toArray(String[]::new));
+    static boolean isStrict(Environment environment) {
+        return Binder.get(environment).bind("concordat.strict", Boolean.class).orElse(false);
+    }
+
+    static Callees callees(Environment environment) {
+        return Callees.of(of(environment).clients.toArray(String[]::new))
+                .strict(isStrict(environment));
     }
 
     Endpoints endpointsOf(Joining joining) {
-        return joining.endpoints(endpoints.toArray(String[]::new))
-                .withIndependent(independentEndpoints.toArray(String[]::new));
+        Endpoints all =
+                joining.endpoints(endpoints.toArray(String[]::new))
+                        .withIndependent(independentEndpoints.toArray(String[]::new));
+        for (var level : isolation.entrySet()) {
+            all = all.withIsolation(level.getKey(), level.getValue().toArray(String[]::new));
+        }
+        return all;
     }
 }

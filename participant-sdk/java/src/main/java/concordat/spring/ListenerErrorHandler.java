@@ -11,6 +11,7 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
 import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.core.env.Environment;
 import org.springframework.kafka.KafkaException;
 import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.listener.AbstractMessageListenerContainer;
@@ -34,29 +35,32 @@ import java.util.Objects;
 final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final long PAUSE_MS = 1000;
 
-    private ListenerErrorHandler() {
-        super(ListenerErrorHandler::drop);
+    private ListenerErrorHandler(boolean isStrict) {
+        super((record, thrown) -> drop(record, thrown, isStrict));
     }
 
     /** Changes the listeners that have no error handler. They must not have started. */
     static void install(ListableBeanFactory beans) {
+        boolean isStrict = JoiningProperties.isStrict(beans.getBean(Environment.class));
         boolean hasProcessor = beans.getBeanNamesForType(AfterRollbackProcessor.class).length > 0;
         for (var registry : beans.getBeansOfType(KafkaListenerEndpointRegistry.class).values()) {
             for (MessageListenerContainer one : registry.getListenerContainers()) {
                 if (one instanceof AbstractMessageListenerContainer<?, ?> container
                         && container.getCommonErrorHandler() == null) {
-                    install(container, hasProcessor);
+                    install(container, hasProcessor, isStrict);
                 }
             }
         }
     }
 
     private static <K, V> void install(
-            AbstractMessageListenerContainer<K, V> container, boolean hasProcessor) {
+            AbstractMessageListenerContainer<K, V> container,
+            boolean hasProcessor,
+            boolean isStrict) {
         ContainerProperties settings = container.getContainerProperties();
         if (settings.getKafkaAwareTransactionManager() == null
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
-            container.setCommonErrorHandler(new ListenerErrorHandler());
+            container.setCommonErrorHandler(new ListenerErrorHandler(isStrict));
         } else if (!hasProcessor
                 && container.getAfterRollbackProcessor().getClass()
                         == DefaultAfterRollbackProcessor.class) {
@@ -90,7 +94,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         super.handleBatch(thrown, records, consumer, container, listener);
     }
 
-    private static void drop(ConsumerRecord<?, ?> record, Exception thrown) {
+    private static void drop(ConsumerRecord<?, ?> record, Exception thrown, boolean isStrict) {
         if (Outages.isOutage(thrown)) { // it has begun during the retries of a batch
             throw notHandled(thrown);
         }
@@ -98,7 +102,10 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
                 Level.ERROR,
                 "the listener has failed, and Spring drops "
                         + InboxRecord.of(record)
-                        + ". Rewind the group to process it, and set concordat.strict",
+                        + ". Rewind the group to process it, and "
+                        + (isStrict
+                                ? "move the code that fails into once()"
+                                : "set concordat.strict"),
                 thrown);
     }
 

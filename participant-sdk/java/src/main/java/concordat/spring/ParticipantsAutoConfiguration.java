@@ -62,6 +62,16 @@ public class ParticipantsAutoConfiguration {
     }
 
     @Bean
+    static BeanWatching concordatBeanWatching(ConfigurableApplicationContext application) {
+        return new BeanWatching(application.getBeanFactory());
+    }
+
+    @Bean
+    static BranchCaches concordatBranchCaches(ConfigurableApplicationContext application) {
+        return new BranchCaches(application);
+    }
+
+    @Bean
     static EarlyRecovery concordatEarlyRecovery(ConfigurableApplicationContext application) {
         return new EarlyRecovery(application.getBeanFactory());
     }

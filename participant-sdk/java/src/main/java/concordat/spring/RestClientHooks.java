@@ -3,6 +3,7 @@ package concordat.spring;
 import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.core.env.Environment;
 import org.springframework.http.client.ClientHttpRequestInterceptor;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.util.ReflectionUtils;
@@ -27,9 +28,9 @@ final class RestClientHooks implements BeanPostProcessor {
     private final boolean isEnabled;
     private final Set<Field> reported = ConcurrentHashMap.newKeySet();
 
-    RestClientHooks(JoiningProperties settings) {
-        interceptor = new JoiningInterceptor(settings.callees());
-        isEnabled = !settings.clients().isEmpty();
+    RestClientHooks(Environment environment) {
+        interceptor = new JoiningInterceptor(JoiningProperties.callees(environment));
+        isEnabled = !JoiningProperties.of(environment).clients().isEmpty();
     }
 
     JoiningInterceptor interceptor() {

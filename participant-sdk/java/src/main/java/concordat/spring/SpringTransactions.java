@@ -2,6 +2,7 @@ package concordat.spring;
 
 import concordat.Transactions;
 import concordat.internal.adapters.SpringTransaction;
+import concordat.internal.adapters.WatchedManager;
 
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.IllegalTransactionStateException;
@@ -41,6 +42,15 @@ public final class SpringTransactions implements Transactions {
     public SpringTransactions(PlatformTransactionManager manager, DataSource database) {
         this.manager = manager;
         this.database = database;
+    }
+
+    /**
+     * Returns a copy of the manager, to use in its place. It shows the library where
+     * `@Transactional` methods begin and end, so that they keep their levels and settings in joined
+     * work. Spring Boot does that for its beans.
+     */
+    public static <M extends PlatformTransactionManager> M watch(M manager) {
+        return WatchedManager.of(manager);
     }
 
     @Override

@@ -1,8 +1,12 @@
 package concordat.internal.adapters;
 
+import concordat.internal.shared.Reflection;
+
 import org.springframework.util.ReflectionUtils;
 
+import java.lang.reflect.Field;
 import java.lang.reflect.Method;
+import java.sql.Connection;
 import java.util.List;
 
 /** All that {@link HibernateSession} needs beyond Hibernate's public API. */
@@ -10,6 +14,7 @@ final class HibernateHooks {
     private static final PrivateHooks HOOKS = new PrivateHooks("Hibernate", "6.6 or 7.4");
     private static final Method GET_CALLBACKS;
     private static final Method SET_CALLBACKS;
+    private static final Field CONNECTION;
 
     static {
         String session = "org.hibernate.engine.spi.SessionImplementor";
@@ -69,10 +74,28 @@ final class HibernateHooks {
         HOOKS.method(physical, logical, "getPhysicalJdbcTransaction");
         HOOKS.method("void", physical, "rollback");
 
+        String managed = "org.hibernate.resource.jdbc.internal.LogicalConnectionManagedImpl";
+        CONNECTION =
+                HOOKS.needed(
+                        managed + ".physicalConnection",
+                        Reflection.find(managed)
+                                .map(type -> ReflectionUtils.findField(type, "physicalConnection"))
+                                .filter(Field::trySetAccessible));
+        String context = "org.hibernate.engine.spi.PersistenceContext";
+        HOOKS.method(context, session, "getPersistenceContextInternal");
+        HOOKS.method("int", context, "getNumberOfManagedEntities");
+        HOOKS.method("[Ljava.util.Map$Entry;", context, "reentrantSafeEntityEntries");
+        HOOKS.method(
+                "org.hibernate.LockMode", "org.hibernate.engine.spi.EntityEntry", "getLockMode");
+
         String factory = "org.hibernate.engine.spi.SessionFactoryImplementor";
         String cache = "org.hibernate.cache.spi.CacheImplementor";
         HOOKS.method(factory, session, "getFactory");
         HOOKS.method(cache, factory, "getCache");
+        String tenants = "org.hibernate.context.spi.CurrentTenantIdentifierResolver";
+        HOOKS.method(tenants, factory, "getCurrentTenantIdentifierResolver");
+        HOOKS.method("java.lang.Object", tenants, "resolveCurrentTenantIdentifier");
+        HOOKS.method("java.lang.Object", session, "getTenantIdentifierValue");
         HOOKS.method("java.util.Set", cache, "getCacheRegionNames");
     }
 
@@ -80,6 +103,19 @@ final class HibernateHooks {
 
     static void require() {
         HOOKS.require();
+    }
+
+    /**
+     * Gives a session another wrapper of its connection. Returns false if it does not have `from`.
+     */
+    static boolean replaceConnection(Object logical, Connection from, Connection to) {
+        boolean isFound =
+                CONNECTION.getDeclaringClass().isInstance(logical)
+                        && ReflectionUtils.getField(CONNECTION, logical) == from;
+        if (isFound) {
+            ReflectionUtils.setField(CONNECTION, logical, to);
+        }
+        return isFound;
     }
 
     /**

@@ -2,6 +2,7 @@ package concordat.internal.adapters;
 
 import concordat.Transactions.Outcome;
 
+import jakarta.persistence.EntityManager;
 import jakarta.transaction.Status;
 
 import org.hibernate.engine.spi.ActionQueue;
@@ -13,6 +14,7 @@ import org.hibernate.resource.transaction.spi.TransactionStatus;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.Objects;
 
 /**
  * The Hibernate session of a branch, for Hibernate 6.6 and 7. This class is loaded only with
@@ -34,6 +36,8 @@ final class HibernateSession implements TransactionObserver {
     private boolean isEndedByWork;
     private boolean wasAutoCommit;
     private boolean isDeferred;
+    private Connection lent; // or null
+    private Object logicalConnection; // a closed session does not return it
 
     private HibernateSession(SessionImplementor session, Connection connection) {
         this.session = session;
@@ -75,7 +79,7 @@ final class HibernateSession implements TransactionObserver {
         }
     }
 
-    /** Inside XA the server rejects a rollback. */
+    /** The guard rejects a rollback, and so does the server inside XA. */
     void checkNotEnded() {
         if (isEndedByWork
                 || session.getTransaction().getStatus() == TransactionStatus.FAILED_ROLLBACK) {
@@ -97,8 +101,46 @@ final class HibernateSession implements TransactionObserver {
         }
     }
 
+    /** Sends the session's statements through the guard. Returns false if that is impossible. */
+    boolean lend(Connection guarded) {
+        logicalConnection = session.getJdbcCoordinator().getLogicalConnection();
+        lent =
+                HibernateHooks.replaceConnection(logicalConnection, connection, guarded)
+                        ? guarded
+                        : null;
+        return lent != null;
+    }
+
     void endWork() {
         isWorking = false;
+        if (lent != null) {
+            HibernateHooks.replaceConnection(logicalConnection, lent, connection);
+        }
+    }
+
+    boolean hasEntities() {
+        return session.getPersistenceContextInternal().getNumberOfManagedEntities() > 0;
+    }
+
+    /**
+     * Detaches all entities after a flush, unless one has an optimistic lock that waits for the
+     * commit.
+     */
+    void clear() {
+        for (var entity : session.getPersistenceContextInternal().reentrantSafeEntityEntries()) {
+            if (entity.getValue().getLockMode().name().startsWith("OPTIMISTIC")) {
+                return;
+            }
+        }
+        ((EntityManager) session).clear();
+    }
+
+    boolean hasOtherTenant() {
+        var resolver = session.getFactory().getCurrentTenantIdentifierResolver();
+        return resolver != null
+                && !Objects.equals(
+                        resolver.resolveCurrentTenantIdentifier(),
+                        session.getTenantIdentifierValue());
     }
 
     /**
@@ -109,6 +151,11 @@ final class HibernateSession implements TransactionObserver {
         if (mayBePrepared) {
             isDeferred = true;
             HibernateHooks.hideCallbacks(actions, true);
+            session.getJdbcCoordinator()
+                    .getLogicalConnection()
+                    .getPhysicalJdbcTransaction()
+                    .rollback();
+        } else if (session.getTransaction().getStatus() == TransactionStatus.FAILED_ROLLBACK) {
             session.getJdbcCoordinator()
                     .getLogicalConnection()
                     .getPhysicalJdbcTransaction()

@@ -1,5 +1,6 @@
 package concordat.internal.adapters;
 
+import concordat.TransactionContext;
 import concordat.TryLater;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Threads;
@@ -48,7 +49,7 @@ public final class PoolWait {
     public static Connection connect(DataSource source) {
         PoolWait wait = begin();
         try {
-            return source.getConnection();
+            return TransactionContext.callOutside(source::getConnection); // it is no bypass
         } catch (SQLException | RuntimeException e) {
             throw Failure.of(e).noConnection();
         } finally {

@@ -24,19 +24,24 @@ public final class Pools {
     /** Other wrappers may change a connection, for example its role. */
     private static final Set<String> TRANSPARENT_WRAPPERS =
             Set.of(
+                    "concordat.JoiningDataSource",
                     "org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy",
                     "org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy");
 
     private Pools() {}
 
     public static DataSource unwrap(DataSource source) {
-        if (!TRANSPARENT_WRAPPERS.contains(source.getClass().getName())) {
+        if (!(source instanceof WatchedPool)
+                && !TRANSPARENT_WRAPPERS.contains(source.getClass().getName())) {
             return source;
         }
         return target(source).map(Pools::unwrap).orElse(source);
     }
 
-    private static Optional<DataSource> target(DataSource wrapper) {
+    static Optional<DataSource> target(DataSource wrapper) {
+        if (wrapper instanceof WatchedPool watched) {
+            return Optional.of((DataSource) watched.getWrappedObject());
+        }
         return Reflection.get(wrapper, "getTargetDataSource")
                 .filter(DataSource.class::isInstance)
                 .map(DataSource.class::cast);

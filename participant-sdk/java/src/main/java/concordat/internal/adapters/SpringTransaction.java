@@ -2,8 +2,14 @@ package concordat.internal.adapters;
 
 import concordat.Transactions;
 import concordat.Transactions.Outcome;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Orm;
+import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
 
 import org.springframework.jdbc.datasource.ConnectionHolder;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
 import org.springframework.transaction.PlatformTransactionManager;
@@ -20,8 +26,10 @@ import org.springframework.util.ClassUtils;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -42,6 +50,8 @@ public final class SpringTransaction implements Transactions.Completion {
     private static final List<String> CLEANUP_PACKAGES =
             List.of("org.springframework.jdbc.", "org.springframework.orm.", "org.mybatis.spring.");
 
+    private static final String EVENT_PACKAGE = "org.springframework.transaction.event.";
+
     private static final boolean HAS_HIBERNATE =
             Stream.of("org.springframework.orm.jpa.EntityManagerHolder", "org.hibernate.Session")
                     .allMatch(
@@ -61,6 +71,9 @@ public final class SpringTransaction implements Transactions.Completion {
     private final Map<Object, Object> resources = new HashMap<>();
 
     private List<TransactionSynchronization> synchronizations = List.of();
+    private final Set<TransactionSynchronization> flushed =
+            Collections.newSetFromMap(new IdentityHashMap<>());
+    private boolean hadViewSession;
     private HibernateSession hibernate; // or null
     private boolean isCompleting;
     private boolean isFlushed;
@@ -82,6 +95,7 @@ public final class SpringTransaction implements Transactions.Completion {
 
     public void run(Transactions.Body body, UnaryOperator<Connection> guard) throws Exception {
         Map<Object, Object> viewSessions = HAS_HIBERNATE ? BoundSessions.viewSessions() : Map.of();
+        hadViewSession = !viewSessions.isEmpty();
         // Callbacks that run later, on another thread, need a session of their own.
         Map<Object, Object> unbound = usesViewSession ? Map.of() : viewSessions;
         unbound.keySet().forEach(TransactionSynchronizationManager::unbindResource);
@@ -162,7 +176,17 @@ public final class SpringTransaction implements Transactions.Completion {
         Connection connection = DataSourceUtils.getConnection(database);
         try {
             hibernate = HAS_HIBERNATE ? BoundSessions.begun(outer, connection) : null;
-            ConnectionHolder guarded = new ConnectionHolder(guard.apply(connection), true);
+            LentHolder guarded = new LentHolder(guard.apply(connection));
+            if (guarded.inners() != null) {
+                boolean seesStatements =
+                        hibernate == null
+                                ? manager instanceof DataSourceTransactionManager
+                                : hibernate.lend(guarded.getConnection());
+                guarded.inners()
+                        .attach(
+                                new Sessions(status, guarded.inners()),
+                                seesStatements && manager instanceof WatchedManager.Watched);
+            }
             ConnectionHolder original = bind(guarded);
             try {
                 body.run(connection, () -> flush(status, guarded));
@@ -199,7 +223,7 @@ public final class SpringTransaction implements Transactions.Completion {
     private void flush(TransactionStatus status, ConnectionHolder guarded) {
         checkNotMarked(status, guarded);
         if (TransactionSynchronizationManager.isSynchronizationActive()) {
-            TransactionSynchronizationUtils.triggerBeforeCommit(false);
+            triggerBeforeCommit(true);
         }
         if (hibernate == null) {
             status.flush();
@@ -210,6 +234,80 @@ public final class SpringTransaction implements Transactions.Completion {
         }
         checkNotMarked(status, guarded);
         isFlushed = true;
+    }
+
+    /**
+     * Each callback runs once. Only those of event listeners run at an inner commit, because others
+     * may collect the changes of later transactions.
+     */
+    private void triggerBeforeCommit(boolean isLast) {
+        for (TransactionSynchronization one :
+                TransactionSynchronizationManager.getSynchronizations()) {
+            if ((isLast || one.getClass().getName().startsWith(EVENT_PACKAGE))
+                    && flushed.add(one)) {
+                one.beforeCommit(false);
+            }
+        }
+    }
+
+    /** Does at the end of an inner transaction what Spring would do at its commit. */
+    private final class Sessions implements Orm {
+        private final TransactionStatus status;
+        private final InnerTransactions inners;
+
+        Sessions(TransactionStatus status, InnerTransactions inners) {
+            this.status = status;
+            this.inners = inners;
+        }
+
+        /** REQUIRES_NEW and NOT_SUPPORTED unbind the sessions of the work. */
+        private boolean isBound() {
+            return TransactionSynchronizationManager.getResource(database)
+                            instanceof LentHolder holder
+                    && holder.inners() == inners;
+        }
+
+        @Override
+        public void beforeCommit() {
+            if (isBound() && TransactionSynchronizationManager.isSynchronizationActive()) {
+                triggerBeforeCommit(false);
+            }
+            flush();
+        }
+
+        @Override
+        public void flush() {
+            if (isBound()) {
+                MyBatisSessions.flush();
+                if (hibernate != null) {
+                    status.flush();
+                }
+            }
+        }
+
+        @Override
+        public void renewSession(boolean isBeginning) {
+            if (hibernate == null
+                    || hadViewSession
+                    || !isBound()
+                    || (Scopes.current() instanceof Part part && part.hasViewSession())) {
+                return;
+            }
+            if (inners.doubts().isStrict()) {
+                hibernate.clear();
+            }
+            if (isBeginning && hibernate.hasEntities()) {
+                inners.doubts()
+                        .raise(
+                                Kind.OLD_SNAPSHOT,
+                                "a transaction sees the entities that an earlier one has loaded: set strict, or use one enclosing transaction");
+            }
+        }
+
+        @Override
+        public boolean hasOtherTenant() {
+            return hibernate != null && hibernate.hasOtherTenant();
+        }
     }
 
     /** commit() would notice the mark, but PREPARE TRANSACTION does not. */

@@ -1,5 +1,6 @@
 package concordat.internal.client;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Aborted;
@@ -21,11 +22,22 @@ public interface Coordination {
     /** Opens the transaction, or throws {@link NotBegun}. */
     void open(String xid, ObjectNode opening);
 
-    /** Returns the branch of the step once the step is durable, or throws {@link PartFailure}. */
-    int addStep(Part part, ObjectNode step);
+    /** Returns false if no node knows the transactions, so that recovery must not ask early. */
+    default boolean hasNodes() {
+        return false;
+    }
 
-    /** Returns when the step is prepared, or throws {@link PartFailure}. */
-    void awaitVote(Part part, ObjectNode step);
+    /**
+     * Returns the `branch`, and perhaps a `prepare`, once the step is durable, or throws {@link
+     * PartFailure}.
+     */
+    JsonNode addStep(Part part, ObjectNode step);
+
+    /**
+     * Returns when the step is prepared, or throws {@link PartFailure}. `vote` is the preference of
+     * a yes, or null.
+     */
+    void awaitVote(Part part, ObjectNode step, String vote);
 
     /** Commits, or throws {@link Aborted} or {@link OutcomeUnknown}. */
     void commit(String xid, List<String> receipts);

@@ -105,6 +105,7 @@ public final class Exchange {
     private volatile boolean isCancelled;
     private int node;
     private int failures;
+    private String preferences = "";
     private boolean mayHaveBegun;
     private String why = "there was no time";
 
@@ -144,7 +145,7 @@ public final class Exchange {
     /** Sends one attempt to the current node. */
     CompletableFuture<Response> send(Message message) {
         Map<String, String> headers = new HashMap<>(trace);
-        headers.put("Prefer", "wait=" + message.waitSeconds);
+        headers.put("Prefer", "wait=" + message.waitSeconds + preferences);
         long left =
                 Math.max(1_000_000, Math.min(end - System.nanoTime(), message.attempt.toNanos()));
         String url = group.nodes.get(node) + message.path;
@@ -177,6 +178,12 @@ public final class Exchange {
                             }
                             return nextNode().thenCompose(none -> repeat(message, isFinal));
                         });
+    }
+
+    /** Adds a preference to the header `Prefer`, unless it is null. */
+    Exchange preferring(String preference) {
+        preferences = preference == null ? "" : ", " + preference;
+        return this;
     }
 
     /** Uses this trace context in place of the thread's. */

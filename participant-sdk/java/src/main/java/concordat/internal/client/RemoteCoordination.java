@@ -1,5 +1,6 @@
 package concordat.internal.client;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.OutcomeUnknown;
@@ -67,15 +68,20 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     }
 
     @Override
-    public int addStep(Part part, ObjectNode step) {
-        return sendStep(part, step, 0).body().path("branch").asInt();
+    public boolean hasNodes() {
+        return true;
     }
 
     @Override
-    public void awaitVote(Part part, ObjectNode step) {
+    public JsonNode addStep(Part part, ObjectNode step) {
+        return sendStep(part, step, 0, "carry-vote").body();
+    }
+
+    @Override
+    public void awaitVote(Part part, ObjectNode step, String vote) {
         Response response;
         do {
-            response = sendStep(part, step, 2);
+            response = sendStep(part, step, 2, vote);
         } while (response.status() == 202);
         String phase = response.body().path("phase").asText();
         if (!phase.equals("prepared")) {
@@ -86,7 +92,7 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
         }
     }
 
-    private Response sendStep(Part part, ObjectNode step, int waitSeconds) {
+    private Response sendStep(Part part, ObjectNode step, int waitSeconds, String preference) {
         Response response;
         try {
             response =
@@ -94,6 +100,7 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
                             .within(LONGEST_SILENCE)
                             .exchange()
                             .tracing(part.trace())
+                            .preferring(preference)
                             .request(
                                     new Message(
                                             "POST",

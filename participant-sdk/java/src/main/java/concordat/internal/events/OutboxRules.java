@@ -2,6 +2,8 @@ package concordat.internal.events;
 
 import concordat.Event;
 import concordat.Payload;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 
@@ -29,12 +31,12 @@ public final class OutboxRules {
     private static final int ENVELOPE_BYTES = 500; // what the relay and Kafka add to a record
     private static final Set<String> RESERVED = Set.of("id", "ce_id", "outbox-created-at");
 
-    private final boolean isStrict;
+    private final Doubts doubts;
     private final int maxPayloadBytes;
     private final Set<String> warnings = ConcurrentHashMap.newKeySet();
 
-    public OutboxRules(boolean isStrict, int maxPayloadBytes) {
-        this.isStrict = isStrict;
+    public OutboxRules(Doubts doubts, int maxPayloadBytes) {
+        this.doubts = doubts;
         this.maxPayloadBytes = maxPayloadBytes;
     }
 
@@ -42,7 +44,7 @@ public final class OutboxRules {
     public OutboxRow rowOf(
             Event event, Content content, Map<String, String> headers, boolean isAutoCommit)
             throws IOException {
-        boolean refuses = isStrict || event.payload() instanceof Payload;
+        boolean refuses = doubts.isStrict() || event.payload() instanceof Payload;
         byte[] payload = content.payload();
         byte[] key = event.key() == null ? content.key() : utf8(event.key());
         String type = Objects.toString(event.type(), "");
@@ -76,7 +78,13 @@ public final class OutboxRules {
             report(refuses, BARE_BYTES);
         }
         if (isAutoCommit) {
-            report(refuses, "an event needs a transaction, but its connection has autocommit");
+            String problem =
+                    doubts.note(
+                            Kind.AUTOCOMMIT,
+                            "the connection of an event is in no transaction: begin one");
+            if (refuses) {
+                throw new IllegalStateException(problem);
+            }
         }
         UUID id = Objects.requireNonNullElseGet(content.id(), UUID::randomUUID);
         return new OutboxRow(id, event.topic(), key, type, json, payload);

@@ -10,6 +10,8 @@ import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Metrics;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 
@@ -18,7 +20,6 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -39,13 +40,15 @@ public final class Inbox {
     private final Dialects dialects;
     private final Transactions store;
     final Metrics metrics;
+    private final Doubts doubts;
     private final Set<Object> warnings = ConcurrentHashMap.newKeySet();
     private volatile long recheckAt = System.nanoTime();
 
-    public Inbox(Dialects dialects, Transactions store, Metrics metrics) {
+    public Inbox(Dialects dialects, Transactions store, Metrics metrics, Doubts doubts) {
         this.dialects = dialects;
         this.store = store;
         this.metrics = metrics;
+        this.doubts = doubts;
     }
 
     /** Returns true if the effect has run. {@link Outages} can judge what it throws. */
@@ -205,12 +208,10 @@ public final class Inbox {
             String text =
                     "the inbox cannot know whether %s has processed %s: run concordat inbox settle"
                             .formatted(consumer, record);
+            String message = doubts.note(Kind.UNKNOWN_RECORD, text);
             if (isStrict) {
-                throw new UnknownRecord(text);
+                throw new UnknownRecord(message);
             }
-            warnOnce(
-                    List.of(consumer, record.topic(), record.partition()),
-                    text + ". Such records are skipped");
         }
     }
 }

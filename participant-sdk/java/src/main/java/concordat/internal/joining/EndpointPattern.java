@@ -1,5 +1,6 @@
 package concordat.internal.joining;
 
+import concordat.Isolation;
 import concordat.internal.shared.Part;
 
 import java.net.URLDecoder;
@@ -12,7 +13,7 @@ import java.util.regex.Pattern;
 
 /** An entry in the list of endpoints that join. `method` is null for all methods. */
 public record EndpointPattern(
-        String method, String path, List<String> segments, boolean isIndependent) {
+        String method, String path, List<String> segments, boolean isIndependent, Isolation level) {
     private static final Pattern ENTRY =
             Pattern.compile(
                     "(?:([A-Z]+) +)?((?=/)(?:/(?:[^/*{}?;\\s]*|\\*|\\{[\\w-]+}))*(?:/\\*\\*)?)");
@@ -24,7 +25,7 @@ public record EndpointPattern(
                     .thenComparing(one -> one.method == null)
                     .thenComparing(one -> !one.isIndependent);
 
-    public static EndpointPattern parse(String entry, boolean isIndependent) {
+    public static EndpointPattern parse(String entry, boolean isIndependent, Isolation level) {
         Matcher parts = ENTRY.matcher(entry.strip());
         if (!parts.matches()) {
             throw new IllegalArgumentException(
@@ -37,7 +38,8 @@ public record EndpointPattern(
                 parts.group(1),
                 path,
                 List.of(path.replaceAll("\\{[^}]*}", "*").split("/", -1)),
-                isIndependent);
+                isIndependent,
+                level);
     }
 
     /**

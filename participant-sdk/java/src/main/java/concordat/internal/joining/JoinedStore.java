@@ -26,14 +26,17 @@ public final class JoinedStore {
     private final Places places;
     private final BooleanSupplier isStopped;
     private final Metrics metrics;
+    private final Voter voter;
     private final AtomicInteger threads = new AtomicInteger();
     private volatile int serverThreads = DEFAULT_SERVER_THREADS;
 
-    public JoinedStore(Worker worker, Places places, BooleanSupplier isStopped, Metrics metrics) {
+    public JoinedStore(
+            Worker worker, Places places, BooleanSupplier isStopped, Metrics metrics, Voter voter) {
         this.worker = worker;
         this.places = places;
         this.isStopped = isStopped;
         this.metrics = metrics;
+        this.voter = voter;
     }
 
     public Worker worker() {
@@ -52,7 +55,15 @@ public final class JoinedStore {
             throws Exception {
         try {
             admit(threads.incrementAndGet());
-            JoinedWork work = new JoinedWork(worker, newTransaction(), coordinators, part, effect);
+            JoinedWork work =
+                    new JoinedWork(
+                            worker,
+                            newTransaction(),
+                            coordinators,
+                            voter,
+                            part,
+                            effect,
+                            commit != null);
             Optional<Transactions> session =
                     commit == null ? Optional.empty() : worker.store().inOpenSession();
             if (session.isPresent()) {

@@ -1,5 +1,6 @@
 package concordat.internal.joining;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Events;
@@ -8,9 +9,12 @@ import concordat.TransactionException;
 import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.internal.client.Coordination;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Routing;
 import concordat.internal.participant.Attempt;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.participant.Worker;
+import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
@@ -28,13 +32,16 @@ import java.util.List;
 final class JoinedWork implements Attempt.Steps {
     private final Worker worker;
     private final Coordination coordinators;
+    private final Voter voter;
     private final Part part;
+    private final boolean isCaller;
     private final Events.Effect work;
     private final WorkTransaction transaction;
     private final Attempt attempt;
     private Scopes.Scope outer;
     private Throwable thrownByWork;
     private ObjectNode step; // null if the work needs none
+    private JsonNode added; // the answer to the step
     private boolean isPrepared;
     private Runnable commitInSession; // or null
     private boolean isCommitted;
@@ -43,14 +50,18 @@ final class JoinedWork implements Attempt.Steps {
             Worker worker,
             WorkTransaction transaction,
             Coordination coordinators,
+            Voter voter,
             Part part,
-            Events.Effect work) {
+            Events.Effect work,
+            boolean isCaller) {
+        this.voter = voter;
+        this.isCaller = isCaller;
         this.worker = worker;
         this.coordinators = coordinators;
         this.part = part;
         this.work = work;
         this.transaction = transaction;
-        this.attempt = worker.newAttempt(part.asCall(), transaction);
+        this.attempt = worker.newAttempt(part.asCall(), transaction, part.doubts());
     }
 
     /**
@@ -76,14 +87,30 @@ final class JoinedWork implements Attempt.Steps {
     /** Waits until the coordinators have the vote, and adds the receipt. */
     void awaitVote() {
         if (step != null) {
-            coordinators.awaitVote(part, step);
+            String vote = voter.vote(part.xid(), attempt.call().branch(), added.path("prepare"));
+            coordinators.awaitVote(part, step, vote);
             part.addReceipts(List.of(step.path("name").asText()));
         }
     }
 
     @Override
     public boolean claim(Connection connection) throws SQLException {
-        return transaction.join(connection, attempt.call(), part.access());
+        JsonNode opened = transaction.join(connection, attempt.call(), part.access());
+        if (opened != null && opened.path("misses_write").asBoolean()) {
+            part.doubts()
+                    .note(
+                            Kind.UNSEEN_WRITE,
+                            "an independent request of this transaction has written, and this request cannot see its rows: read before that request, or in it");
+            part.doubts().check();
+        }
+        return opened != null;
+    }
+
+    @Override
+    public void start(InnerTransactions inners) throws SQLException {
+        inners.start(
+                isCaller ? InnerTransactions.Owner.CALLER : InnerTransactions.Owner.ENDPOINT,
+                part.level());
     }
 
     @Override
@@ -107,7 +134,7 @@ final class JoinedWork implements Attempt.Steps {
     @Override
     public void end(Connection connection) throws SQLException {
         part.checkCalls();
-        if (transaction.leaveJoined(connection, part, attempt.hasHooks())) {
+        if (transaction.leaveJoined(connection, part, attempt.inners(), attempt.hasHooks())) {
             prepareStep(connection);
         } else {
             transaction.abandon(connection);
@@ -121,12 +148,20 @@ final class JoinedWork implements Attempt.Steps {
     }
 
     private void prepareStep(Connection connection) throws SQLException {
+        if (attempt.routing().hidesWork()) {
+            throw Routing.refusal();
+        }
         step = part.newStep();
-        attempt.setNumber(coordinators.addStep(part, step));
+        added = coordinators.addStep(part, step);
+        attempt.setNumber(added.path("branch").asInt());
         if (!transaction.prepareJoined(connection, attempt.call())) {
             throw new PartFailure(Code.TRANSACTION_CLOSED, "the transaction is aborted");
         }
         isPrepared = true;
+        part.noteStep();
+        if (coordinators.hasNodes()) {
+            worker.ownParts().add(attempt.call());
+        }
     }
 
     /**
@@ -144,11 +179,7 @@ final class JoinedWork implements Attempt.Steps {
             return;
         }
         if (thrown == null) {
-            throw new PartFailure(
-                    Code.ALREADY_JOINED,
-                    attempt.call().participant()
-                            + " already takes part in this transaction: "
-                            + "write in one request, or declare the endpoint independent");
+            throw PartFailure.alreadyJoined(attempt.call().participant());
         } else if (thrown == thrownByWork
                 || thrown instanceof PartFailure
                 || thrown instanceof Declined

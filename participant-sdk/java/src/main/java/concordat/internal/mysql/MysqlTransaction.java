@@ -2,7 +2,10 @@ package concordat.internal.mysql;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.internal.joining.Declined;
+import concordat.Isolation;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Levels;
+import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
@@ -24,6 +27,8 @@ import java.util.regex.Pattern;
 final class MysqlTransaction implements WorkTransaction {
     private static final int DUPLICATE_KEY = 1062;
     private static final int DUPLICATE_XID = 1440;
+    private static final int DOES_NOT_EXIST = 1305;
+    private static final int OPEN_PART_REVISION = 20;
 
     /** The start of a statement that commits or rolls back, also implicitly. */
     private static final Pattern ENDING =
@@ -50,7 +55,7 @@ final class MysqlTransaction implements WorkTransaction {
     private final MysqlProcedures procedures;
     private State state = State.OUTSIDE_XA;
     private String id;
-    private String partName;
+    private JsonNode opened; // null unless this is a part
 
     MysqlTransaction(Mysql.Installation installation, MysqlProcedures procedures) {
         this.procedures = procedures;
@@ -170,17 +175,41 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     @Override
-    public boolean join(Connection connection, Call call, Part.Access access) throws SQLException {
+    public RealTransaction on(Connection connection) {
+        return new MysqlReal(this, connection);
+    }
+
+    @Override
+    public JsonNode join(Connection connection, Call call, Part.Access access) throws SQLException {
         rollBackLocally(connection);
-        String answer =
-                procedures.call(connection, "join", call.xid(), call.participant(), access.word());
-        if (answer == null) {
-            return false;
+        String answer;
+        try {
+            answer =
+                    procedures.callSince(
+                            OPEN_PART_REVISION,
+                            connection,
+                            "open_part",
+                            call.xid(),
+                            call.participant(),
+                            access.word());
+        } catch (SQLException e) {
+            if (e.getErrorCode() == DOES_NOT_EXIST) {
+                throw new PartFailure(
+                        PartFailure.Code.UNAVAILABLE,
+                        "joined transactions need newer procedures: run concordat schema apply --database URL");
+            }
+            throw e;
         }
-        JsonNode joined = Json.parse(answer);
-        id = joined.path("id").asText();
-        partName = joined.path("part").asText();
-        for (JsonNode statement : joined.path("begin")) {
+        if (answer == null) {
+            return null;
+        }
+        opened = Json.parse(answer);
+        id = opened.path("id").asText();
+        return beginPart(connection) ? opened : null;
+    }
+
+    private boolean beginPart(Connection connection) throws SQLException {
+        for (JsonNode statement : opened.path("begin")) {
             if (!sendOpening(connection, statement.asText())) {
                 return false;
             }
@@ -188,23 +217,46 @@ final class MysqlTransaction implements WorkTransaction {
         return true;
     }
 
-    /** MySQL does not tell whether a transaction has written, so the request's method decides. */
-    @Override
-    public boolean leaveJoined(Connection connection, Part part, boolean hasHooks) {
-        boolean writes = part.access() != Part.Access.READ;
-        if (writes && part.isRedirected()) {
-            throw new Declined();
-        } else if (!writes && hasHooks) {
-            throw new PartFailure(
-                    PartFailure.Code.PART_FAILED,
-                    "on MySQL a joined GET or HEAD cannot register hooks: use POST");
+    boolean isPart() {
+        return opened != null;
+    }
+
+    Isolation levelOfPart() {
+        return Levels.ofName(opened.path("level").asText());
+    }
+
+    void restart(Connection connection, Isolation level) throws SQLException {
+        rollBackXa(connection);
+        if (level != levelOfPart()) {
+            Database.execute(connection, "SET TRANSACTION " + Levels.sql(level));
         }
-        return writes;
+        if (!beginPart(connection)) {
+            throw PartFailure.alreadyJoined("the service");
+        }
+    }
+
+    @Override
+    public boolean leaveJoined(
+            Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
+            throws SQLException {
+        if (part.access() != Part.Access.READ) {
+            return hasHooks || inners.hasLocked() || inners.hasWritten();
+        } else if (!inners.hasWritten()) {
+            return hasHooks;
+        } else if (!sendOpening(connection, opened.path("lock").asText())) {
+            throw PartFailure.alreadyJoined("the service");
+        }
+        return true;
     }
 
     @Override
     public boolean prepareJoined(Connection connection, Call call) throws SQLException {
-        if (procedures.call(connection, "claim_joined", call.xid(), call.branch(), partName)
+        if (procedures.call(
+                        connection,
+                        "claim_joined",
+                        call.xid(),
+                        call.branch(),
+                        opened.path("part").asText())
                 == null) {
             return false;
         }

@@ -1,12 +1,17 @@
 package concordat.internal.participant;
 
 import concordat.Branch;
+import concordat.Isolation;
 import concordat.Transactions;
 import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.adapters.PoolWait;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Orm;
+import concordat.internal.inner.Routing;
 import concordat.internal.participant.WorkTransaction.Remains;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Threads;
 
@@ -42,6 +47,11 @@ public final class Attempt implements Transactions.Context {
         /** Returns false if the function must not run. */
         boolean claim(Connection connection) throws Exception;
 
+        /** Tells the inner transactions whose work begins. */
+        default void start(InnerTransactions inners) throws SQLException {
+            inners.start(InnerTransactions.Owner.WHOLE, Isolation.DEFAULT);
+        }
+
         void work(Connection guarded) throws Exception;
 
         /** Runs after the work and the flush, also if they have failed. */
@@ -60,6 +70,8 @@ public final class Attempt implements Transactions.Context {
     }
 
     private final WorkTransaction transaction;
+    private final Doubts doubts;
+    private final Routing routing;
     private final BiFunction<Connection, BranchState, Branch> newBranch;
     private final List<Transactions.Completion> completions = new ArrayList<>();
     private Call call;
@@ -74,9 +86,13 @@ public final class Attempt implements Transactions.Context {
     Attempt(
             Call call,
             WorkTransaction transaction,
+            Doubts doubts,
+            Routing routing,
             BiFunction<Connection, BranchState, Branch> newBranch) {
         this.transaction = transaction;
         this.call = call;
+        this.doubts = doubts;
+        this.routing = routing;
         this.newBranch = newBranch;
     }
 
@@ -94,6 +110,10 @@ public final class Attempt implements Transactions.Context {
                     (connection, flush) -> {
                         wait.end();
                         Pgjdbc.requireHooks(connection);
+                        if (store instanceof Database) {
+                            guard(connection);
+                            guard.inners().attach(Orm.NONE, true);
+                        }
                         runBody(connection, flush, steps);
                         if (isPrepared || stage != Stage.ENDED) {
                             throw new Rollback();
@@ -157,16 +177,58 @@ public final class Attempt implements Transactions.Context {
     private void work(Connection connection, Runnable flush, Steps steps) throws Exception {
         state = new BranchState();
         branch = newBranch.apply(guard(connection), state);
+        steps.start(guard.inners());
         try {
             steps.work(guard.handle());
+            checkDoubts();
             guard.checkTransaction();
+            guard.inners().endWork();
             flush.run();
+        } catch (Exception thrown) {
+            if (call.branch() != Call.UNNUMBERED) { // the exception of a caller passes unchanged
+                checkDoubts();
+            }
+            throw thrown;
         } finally {
             steps.afterWork();
             guard.close();
             state.end();
         }
+        checkDoubts();
         guard.checkTransaction();
+    }
+
+    private void checkDoubts() {
+        if (call.branch() != Call.UNNUMBERED && doubts.failure().isPresent()) {
+            throw new Failure.Explained(doubts.failure().get().getMessage());
+        }
+        doubts.check();
+    }
+
+    /** Returns true while the function runs. */
+    boolean isWorking() {
+        return state != null && !state.hasEnded();
+    }
+
+    Doubts doubts() {
+        return doubts;
+    }
+
+    public Routing routing() {
+        return routing;
+    }
+
+    public InnerTransactions inners() {
+        return guard.inners();
+    }
+
+    /** Returns true if the work has written, or cannot tell any more. */
+    public boolean hasWritten() {
+        try {
+            return inners().hasWritten();
+        } catch (SQLException failed) {
+            return true;
+        }
     }
 
     private static boolean isClosed(Connection connection) {
@@ -180,7 +242,7 @@ public final class Attempt implements Transactions.Context {
     @Override
     public Connection guard(Connection connection) {
         if (guard == null || !guard.isOpenFor(connection)) {
-            guard = new GuardedConnection(connection, transaction);
+            guard = new GuardedConnection(connection, transaction, doubts, routing);
         }
         return guard.handle();
     }

@@ -49,6 +49,23 @@ public final class Database implements Transactions {
         }
     }
 
+    /** Sends several statements in one message, and returns the value of the last query. */
+    public static Object queryAmong(Connection connection, String sql, Object... values)
+            throws SQLException {
+        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+            bind(statement, values);
+            Object value = null;
+            for (boolean hasRows = statement.execute();
+                    hasRows || statement.getUpdateCount() >= 0;
+                    hasRows = statement.getMoreResults()) {
+                if (hasRows && statement.getResultSet().next()) {
+                    value = statement.getResultSet().getObject(1);
+                }
+            }
+            return value;
+        }
+    }
+
     public static void bind(PreparedStatement statement, Object... values) throws SQLException {
         for (int i = 0; i < values.length; i++) {
             if (values[i] == null) {

@@ -1,62 +1,108 @@
 package concordat.internal.participant;
 
+import concordat.Isolation;
+import concordat.Joining;
 import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.inner.Inner;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Levels;
+import concordat.internal.inner.RealTransaction;
+import concordat.internal.inner.Routing;
+import concordat.internal.inner.SqlText;
+import concordat.internal.inner.SqlText.Trait;
+import concordat.internal.inner.StatementTexts;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Proxies;
 
-import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Array;
 import java.lang.reflect.Method;
-import java.lang.reflect.Modifier;
-import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.SQLTransactionRollbackException;
+import java.sql.Savepoint;
 import java.sql.Statement;
-import java.util.LinkedHashSet;
-import java.util.List;
-import java.util.Set;
+import java.sql.Wrapper;
+import java.util.Optional;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.stream.Stream;
 
 /**
- * The connection as the work gets it. It cannot end the transaction, runs no statement after the
- * transaction has ended, and stops working when the work ends. Thread-safe.
+ * The connection as the work gets it. It cannot end the transaction, shows each statement to {@link
+ * InnerTransactions}, and stops working when the work ends. Thread-safe.
  */
-final class GuardedConnection {
+public final class GuardedConnection {
     static final String ENDED =
             "the work has ended its transaction: it must neither commit nor roll back";
+
     private static final String INVALID_TERMINATION = "2D000";
     private static final String INVALID_STATE = "25000";
     private static final int MYSQL_DEADLOCK = 1213;
 
-    /** Programs may cast a connection or a statement to an interface of its driver. */
-    private static final ClassValue<Class<?>[]> INTERFACES =
-            new ClassValue<>() {
-                @Override
-                protected Class<?>[] computeValue(Class<?> type) {
-                    Set<Class<?>> all = new LinkedHashSet<>();
-                    for (Class<?> one = type; one != null; one = one.getSuperclass()) {
-                        all.addAll(List.of(one.getInterfaces()));
-                    }
-                    all.removeIf(one -> !Modifier.isPublic(one.getModifiers()));
-                    return all.toArray(Class<?>[]::new);
-                }
-            };
-
     private final Connection target;
     private final Connection handle;
     private final WorkTransaction transaction;
+    private final InnerTransactions inners;
+    private final boolean isMysql;
     private final ReadWriteLock calls = new ReentrantReadWriteLock();
     private volatile boolean isOpen = true;
     private volatile boolean isMisused;
     private volatile SQLException deadlock; // MySQL has then rolled the transaction back
 
-    GuardedConnection(Connection target, WorkTransaction transaction) {
+    GuardedConnection(
+            Connection target, WorkTransaction transaction, Doubts doubts, Routing routing) {
+        RealTransaction real = transaction.on(target);
         this.transaction = transaction;
         this.target = target;
-        this.handle = (Connection) proxy(target, Connection.class);
+        this.isMysql = real.isMysql();
+        this.inners = new InnerTransactions(real, doubts, routing);
+        this.handle = new Handle(null).proxy;
+    }
+
+    /** Returns the guard behind a connection of the work. */
+    public static Optional<GuardedConnection> of(Connection connection) throws SQLException {
+        return connection.isWrapperFor(GuardedConnection.class)
+                ? Optional.of(connection.unwrap(GuardedConnection.class))
+                : Optional.empty();
     }
 
     Connection handle() {
         return handle;
+    }
+
+    public InnerTransactions inners() {
+        return inners;
+    }
+
+    /**
+     * Runs the work as an inner transaction, with a handle of its own. Without `hasSavepoint` the
+     * caller must fail the branch after an exception.
+     */
+    public <T, E extends Exception> T transact(
+            Isolation level, boolean hasSavepoint, Joining.Work<T, E> work) throws E, SQLException {
+        Inner inner = inners.begin(level, false);
+        Connection own = new Handle(inner).proxy;
+        Savepoint savepoint = null;
+        try {
+            savepoint = hasSavepoint ? own.setSavepoint() : null;
+            T value = work.run(own);
+            if (hasSavepoint) {
+                own.releaseSavepoint(savepoint);
+            }
+            inners.commit(inner);
+            return value;
+        } catch (Throwable thrown) {
+            try {
+                if (savepoint != null) {
+                    own.rollback(savepoint);
+                }
+            } catch (SQLException lost) {
+                thrown.addSuppressed(lost);
+            } finally {
+                inners.rollBack(inner);
+            }
+            throw thrown;
+        }
     }
 
     boolean isOpenFor(Connection connection) {
@@ -87,56 +133,6 @@ final class GuardedConnection {
         return new SQLException(ENDED, INVALID_TERMINATION);
     }
 
-    private Object proxy(Object object, Class<?> declared) {
-        Set<Class<?>> interfaces = new LinkedHashSet<>(List.of(INTERFACES.get(object.getClass())));
-        interfaces.add(declared);
-        return Proxy.newProxyInstance(
-                object.getClass().getClassLoader(),
-                interfaces.toArray(Class<?>[]::new),
-                (proxy, method, arguments) -> invoke(object, proxy, method, arguments));
-    }
-
-    private Object invoke(Object object, Object proxy, Method method, Object[] arguments)
-            throws Throwable {
-        return switch (method.getName()) {
-            case "equals" -> proxy == arguments[0];
-            case "hashCode" -> System.identityHashCode(proxy);
-            case "toString" -> object.toString();
-            case "getConnection" -> handle;
-            case "close" -> object == target ? null : forward(object, method, arguments);
-            case "isClosed" -> isOpen ? forward(object, method, arguments) : true;
-            case "unwrap" ->
-                    ((Class<?>) arguments[0]).isInstance(proxy)
-                            ? proxy
-                            : whileOpen(object, method, arguments);
-            default -> whileOpen(object, method, arguments);
-        };
-    }
-
-    private Object whileOpen(Object object, Method method, Object[] arguments) throws Throwable {
-        calls.readLock().lock();
-        try {
-            if (!isOpen) {
-                throw new SQLException(
-                        "the work of the branch has ended, and its connection with it",
-                        INVALID_STATE);
-            } else if (endsTransaction(method.getName(), arguments)) {
-                throw misuse();
-            } else if (method.getName().startsWith("execute")) {
-                checkTransaction();
-            }
-            Object result = forward(object, method, arguments);
-            return result instanceof Statement ? proxy(result, method.getReturnType()) : result;
-        } catch (SQLException e) {
-            if (deadlock == null && e.getErrorCode() == MYSQL_DEADLOCK) {
-                deadlock = e;
-            }
-            throw e;
-        } finally {
-            calls.readLock().unlock();
-        }
-    }
-
     /** A rollback to a savepoint has an argument. */
     private boolean endsTransaction(String method, Object[] arguments) {
         return switch (method) {
@@ -156,12 +152,124 @@ final class GuardedConnection {
         };
     }
 
-    private static Object forward(Object object, Method method, Object[] arguments)
-            throws Throwable {
-        try {
-            return method.invoke(object, arguments);
-        } catch (InvocationTargetException e) {
-            throw e.getCause();
+    /** A wrapper of the connection, and of its statements. */
+    private final class Handle {
+        private final Inner inner; // or null for the transaction of the calling thread
+        private final Connection proxy;
+
+        Handle(Inner inner) {
+            this.inner = inner;
+            this.proxy = wrap(target, Connection.class, null);
+        }
+
+        private <T> T wrap(Object object, Class<T> type, StatementTexts texts) {
+            return Proxies.of(
+                    object,
+                    type,
+                    (self, method, arguments) -> {
+                        Object own =
+                                method.getDeclaringClass() == Wrapper.class
+                                        ? ownObject(self, (Class<?>) arguments[0])
+                                        : null;
+                        if (own != null) {
+                            return method.getName().equals("unwrap") ? own : true;
+                        }
+                        return switch (method.getName()) {
+                            case "getConnection" -> proxy;
+                            case "close" ->
+                                    object == target
+                                            ? null
+                                            : Proxies.forward(object, method, arguments);
+                            case "isClosed" ->
+                                    isOpen ? Proxies.forward(object, method, arguments) : true;
+                            default -> whileOpen(object, texts, method, arguments);
+                        };
+                    });
+        }
+
+        private Object ownObject(Object self, Class<?> type) {
+            return Stream.of(self, GuardedConnection.this, inners)
+                    .filter(type::isInstance)
+                    .findFirst()
+                    .orElse(null);
+        }
+
+        private Object whileOpen(
+                Object object, StatementTexts texts, Method method, Object[] arguments)
+                throws Throwable {
+            calls.readLock().lock();
+            try {
+                if (!isOpen) {
+                    throw new SQLException(
+                            "the work of the branch has ended, and its connection with it",
+                            INVALID_STATE);
+                } else if (endsTransaction(method.getName(), arguments)) {
+                    throw misuse();
+                } else if (method.getName().equals("unwrap")
+                        || !method.getDeclaringClass().getName().startsWith("java.")) {
+                    inners.allowUnseenStatements();
+                }
+                return texts == null
+                        ? onConnection(method, arguments)
+                        : send(
+                                texts.sentBy(method.getName(), arguments),
+                                object,
+                                method,
+                                arguments);
+            } catch (SQLException e) {
+                if (deadlock == null && e.getErrorCode() == MYSQL_DEADLOCK) {
+                    deadlock = e;
+                }
+                throw e;
+            } finally {
+                calls.readLock().unlock();
+            }
+        }
+
+        private Object onConnection(Method method, Object[] arguments) throws Throwable {
+            boolean isTaken =
+                    switch (method.getName()) {
+                        case "setTransactionIsolation" ->
+                                inners.configure(
+                                        inner, Levels.ofNumber((Integer) arguments[0]), false);
+                        case "setReadOnly" ->
+                                inners.configure(inner, Isolation.DEFAULT, (Boolean) arguments[0]);
+                        default -> false;
+                    };
+            if (isTaken) {
+                return null;
+            } else if (!Statement.class.isAssignableFrom(method.getReturnType())) {
+                return send(
+                        method.getName().equals("setSavepoint") ? SqlText.SAVEPOINT : null,
+                        target,
+                        method,
+                        arguments);
+            }
+            StatementTexts texts = new StatementTexts(arguments, isMysql);
+            if (texts.prepared() != null) {
+                inners.checkRoute(inner, texts.prepared());
+            }
+            return wrap(Proxies.forward(target, method, arguments), method.getReturnType(), texts);
+        }
+
+        /** `text` is null if the call sends no statement. */
+        private Object send(SqlText text, Object object, Method method, Object[] arguments)
+                throws Throwable {
+            if (text == null) {
+                return Proxies.forward(object, method, arguments);
+            }
+            checkTransaction();
+            if (text.has(Trait.SETS_TRANSACTION)
+                    && method.getReturnType().isPrimitive()
+                    && inners.configure(inner, text.level(), text.has(Trait.READ_ONLY))) {
+                return Array.get(Array.newInstance(method.getReturnType(), 1), 0); // false or 0
+            }
+            Inner running = inners.before(inner, text);
+            try {
+                return Proxies.forward(object, method, arguments);
+            } finally {
+                inners.after(running);
+            }
         }
     }
 }

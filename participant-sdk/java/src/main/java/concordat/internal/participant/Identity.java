@@ -64,7 +64,7 @@ public final class Identity {
     }
 
     /** Returns the reply to a request that must not pass. `wanted` is its header, or null. */
-    Optional<Reply> rejection(String wanted) {
+    public Optional<Reply> rejection(String wanted) {
         if (wanted == null || wanted.isEmpty() || (isKnown() && ids.contains(wanted))) {
             return Optional.empty();
         }

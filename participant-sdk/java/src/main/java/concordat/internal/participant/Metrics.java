@@ -22,6 +22,7 @@ public final class Metrics {
     private final List<Consumer<Metric>> listeners = new ArrayList<>();
     private final Map<List<String>, LongAdder> records = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> rewinds = new ConcurrentHashMap<>();
+    private final Map<String, LongAdder> doubts = new ConcurrentHashMap<>();
     private final Map<String, LongAdder> votes =
             counters(
                     "concordat_branch_votes_total",
@@ -155,6 +156,17 @@ public final class Metrics {
                                         "concordat_inbox_records_total",
                                         "Kafka records.",
                                         Map.of("consumer", consumer, "result", result)))
+                .increment();
+    }
+
+    public void countDoubt(String kind) {
+        doubts.computeIfAbsent(
+                        kind,
+                        key ->
+                                counter(
+                                        "concordat_doubts_total",
+                                        "Doubts that work does what it would do alone.",
+                                        Map.of("kind", kind)))
                 .increment();
     }
 

@@ -146,6 +146,7 @@ public final class Protocol {
         Runnable onEnded =
                 () -> {
                     metrics.countOutcome(commits);
+                    worker.ownParts().remove(call.key());
                     worker.hooks().decided(call, commits);
                 };
         return Replies.of(worker.database().finish(call, onEnded));

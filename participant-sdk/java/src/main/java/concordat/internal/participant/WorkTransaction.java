@@ -2,6 +2,8 @@ package concordat.internal.participant;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.RealTransaction;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Part;
 
@@ -58,11 +60,16 @@ public interface WorkTransaction {
 
     void leaveReservation(Connection connection, Call call) throws SQLException;
 
-    /** Returns false if the service already takes part. */
-    boolean join(Connection connection, Call call, Part.Access access) throws SQLException;
+    /** Returns the transaction as inner transactions need it. It sends nothing. */
+    RealTransaction on(Connection connection);
+
+    /** Returns the result of concordat_open_part(), or null if the service already takes part. */
+    JsonNode join(Connection connection, Call call, Part.Access access) throws SQLException;
 
     /** Ends joined work. Returns true if it needs a step. */
-    boolean leaveJoined(Connection connection, Part part, boolean hasHooks) throws SQLException;
+    boolean leaveJoined(
+            Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
+            throws SQLException;
 
     /** Prepares joined work. Returns false if its branch is aborted. */
     boolean prepareJoined(Connection connection, Call call) throws SQLException;

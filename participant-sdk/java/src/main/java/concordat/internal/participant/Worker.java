@@ -3,14 +3,20 @@ package concordat.internal.participant;
 import concordat.Branch;
 import concordat.Events;
 import concordat.PayloadCodec;
+import concordat.Refused;
 import concordat.Reply;
 import concordat.Transactions;
 import concordat.Transactions.Outcome;
 import concordat.TryLater;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Routing;
 import concordat.internal.shared.Call;
+import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Part;
 import concordat.internal.shared.Replies;
+import concordat.internal.shared.Scopes;
 
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
@@ -26,6 +32,9 @@ public record Worker(
         Hooks hooks,
         Events events,
         PayloadCodec codec,
+        Doubts doubts,
+        Routing.Router router,
+        OwnParts ownParts,
         NewBranch newBranch) {
     /** The constructor of {@link Branch}, which is not public. */
     public interface NewBranch {
@@ -36,15 +45,41 @@ public record Worker(
         return dialects.connect();
     }
 
-    public Attempt newAttempt(Call call, WorkTransaction transaction) {
+    /** Does what {@link Branch#fence} says, in the transaction of the connection. */
+    public void fence(Connection connection, String lock, long token) {
+        try {
+            if (connection.getAutoCommit()) {
+                throw new Failure.Explained(
+                        "a fence needs a transaction, but its connection has autocommit");
+            }
+            database().fence(connection, lock, token);
+        } catch (Exception e) {
+            Failure failure = Failure.of(e);
+            throw failure.state().equals("LK409")
+                    ? new Refused(failure.reason())
+                    : new IllegalStateException(failure.reason(), e);
+        }
+        InnerTransactions.of(connection)
+                .ifPresent(
+                        inners -> {
+                            inners.noteLock();
+                            if (Scopes.current() instanceof Part part) {
+                                part.addFence(lock, token);
+                            }
+                        });
+    }
+
+    public Attempt newAttempt(Call call, WorkTransaction transaction, Doubts ofWork) {
         return new Attempt(
                 call,
                 transaction,
+                ofWork,
+                new Routing(router),
                 (connection, state) -> newBranch.create(call, this, connection, state));
     }
 
     Attempt run(Call call, WorkTransaction transaction, boolean isPrepared, Attempt.Steps steps) {
-        Attempt attempt = newAttempt(call, transaction);
+        Attempt attempt = newAttempt(call, transaction, doubts.ofNewWork());
         attempt.run(store, isPrepared || transaction.commitsItself(), steps);
         return attempt;
     }

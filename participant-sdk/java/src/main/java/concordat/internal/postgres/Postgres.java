@@ -37,6 +37,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 public final class Postgres implements Dialect {
     public static final String INSTALL =
             "concordat schema apply --database URL, or run ConcordatSchema.sql() as a migration";
+    static final String UNDEFINED_FUNCTION = "42883";
     private static final int NEWEST_VERSION = 2;
 
     /**
@@ -65,6 +66,7 @@ public final class Postgres implements Dialect {
     private final AtomicBoolean hasWarned = new AtomicBoolean();
     private volatile SchemaInfo info;
     private volatile boolean canJoin;
+    private volatile Catalog catalog; // or null
     private volatile boolean mayReceive;
 
     public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
@@ -113,7 +115,7 @@ public final class Postgres implements Dialect {
         try {
             return (String) Database.query(connection, "SELECT concordat_ready(?)", maxPrepares);
         } catch (SQLException e) {
-            if ("42883".equals(e.getSQLState())) {
+            if (UNDEFINED_FUNCTION.equals(e.getSQLState())) {
                 throw new Failure.Explained(
                         "the database lacks Concordat's functions, or search_path does not lead to them: "
                                 + INSTALL);
@@ -253,6 +255,28 @@ public final class Postgres implements Dialect {
         return canJoin
                 ? Optional.empty()
                 : Optional.of("joined transactions need newer functions: " + INSTALL);
+    }
+
+    /** The work's own connection may have a role that cannot call the function. */
+    Catalog catalog() throws SQLException {
+        Catalog known = catalog;
+        if (known == null || known.isOld()) {
+            try {
+                known = Catalog.parse(decide("catalog"));
+            } catch (Exception e) {
+                if (Failure.of(e).state().equals(UNDEFINED_FUNCTION)) {
+                    known = Catalog.parse("{}");
+                } else {
+                    throw new SQLException(Failure.of(e).reason(), "08000", e);
+                }
+            }
+            catalog = known;
+        }
+        return known;
+    }
+
+    void dropCatalog() {
+        catalog = null;
     }
 
     @Override

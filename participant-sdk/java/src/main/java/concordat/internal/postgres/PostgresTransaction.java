@@ -3,11 +3,14 @@ package concordat.internal.postgres;
 import com.fasterxml.jackson.databind.JsonNode;
 
 import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.RealTransaction;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Part;
+import concordat.internal.shared.PartFailure;
 
 import java.sql.Connection;
 import java.sql.PreparedStatement;
@@ -21,6 +24,7 @@ final class PostgresTransaction implements WorkTransaction {
     private final Postgres database;
     private final boolean mayPrepare;
     private String ending;
+    private JsonNode opened; // null unless this is a part
 
     PostgresTransaction(Postgres database, boolean mayPrepare) {
         this.database = database;
@@ -106,15 +110,44 @@ final class PostgresTransaction implements WorkTransaction {
     }
 
     @Override
-    public boolean join(Connection connection, Call call, Part.Access access) throws SQLException {
-        return claimBy(connection, "join", call.xid(), call.participant(), access.word());
+    public RealTransaction on(Connection connection) {
+        return new PostgresReal(database, connection, () -> opened);
     }
 
     @Override
-    public boolean leaveJoined(Connection connection, Part part, boolean hasHooks)
+    public JsonNode join(Connection connection, Call call, Part.Access access) throws SQLException {
+        try {
+            Object text =
+                    database.call(
+                            connection, "open_part", call.xid(), call.participant(), access.word());
+            opened = text == null ? null : Json.parse((String) text);
+            return opened;
+        } catch (SQLException e) {
+            if (Postgres.UNDEFINED_FUNCTION.equals(e.getSQLState())) {
+                throw new PartFailure(
+                        PartFailure.Code.UNAVAILABLE,
+                        "joined transactions need newer functions: " + Postgres.INSTALL);
+            }
+            throw e;
+        }
+    }
+
+    /** A rollback would drop a notification silently, and the prepare refuses it. */
+    @Override
+    public boolean leaveJoined(
+            Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
             throws SQLException {
-        Database.execute(connection, ending);
-        return (Boolean) database.call(connection, "has_written", part.xid()) || hasHooks;
+        String sql = opened.path("closing").asText() + "; " + database.select("has_written", 1);
+        if ((Boolean) Database.queryAmong(connection, sql, part.xid()) || inners.hasNotified()) {
+            return true;
+        } else if (hasHooks && part.access() == Part.Access.READ) {
+            Database.execute(
+                    connection,
+                    opened.path("commit").asText()
+                            + "; BEGIN; "
+                            + opened.path("rejoin_unlocked").asText());
+        }
+        return hasHooks;
     }
 
     @Override

@@ -10,6 +10,7 @@ import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
 import concordat.internal.participant.Metrics;
+import concordat.internal.participant.OwnParts;
 import concordat.internal.participant.Protocol;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
@@ -70,6 +71,7 @@ public final class Recovery {
     private final Identity identity;
     private final Functions functions;
     private final Hooks hooks;
+    private final OwnParts ownParts;
     private final Metrics metrics;
     private final Thread thread = Threads.named("concordat").newThread(this::pollUntilStopped);
     private final AtomicBoolean isStarted = new AtomicBoolean();
@@ -93,6 +95,7 @@ public final class Recovery {
             Identity identity,
             Functions functions,
             Hooks hooks,
+            OwnParts ownParts,
             Metrics metrics) {
         Registration.checkUrl(settings.url, settings.coordinators);
         settings.groups.forEach(group -> Registration.checkUrl(settings.url, group.coordinators()));
@@ -102,6 +105,7 @@ public final class Recovery {
         this.identity = identity;
         this.functions = functions;
         this.hooks = hooks;
+        this.ownParts = ownParts;
         this.metrics = metrics;
     }
 
@@ -153,9 +157,13 @@ public final class Recovery {
 
     private void pollUntilStopped() {
         try {
-            while (stopped.getCount() > 0) {
-                poll();
-                stopped.await(1, TimeUnit.SECONDS);
+            long pause = OwnParts.PAUSE.toMillis();
+            for (long waited = 0; stopped.getCount() > 0; waited += pause) {
+                if (waited % 1000 == 0) {
+                    poll();
+                }
+                attempt("decisions of joined work", this::fetchDecisions);
+                stopped.await(pause, TimeUnit.MILLISECONDS);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -206,6 +214,34 @@ public final class Recovery {
         }
     }
 
+    /** Requests that wait for the rows of a part may leave no thread for its decision. */
+    private void fetchDecisions() throws Exception {
+        Set<String> due = ownParts.due();
+        if (due.isEmpty()) {
+            return;
+        }
+        Inquiries inquiries = new Inquiries(settings, dialects, functions, metrics);
+        JsonNode prepared = dialects.connect().inDoubt(Duration.ZERO);
+        for (JsonNode branch : prepared) {
+            if (due.remove(Call.inDoubt(branch).key())) {
+                Optional<Inquiries.Decision> decision = inquiries.decisionFor(branch);
+                if (decision.isPresent()) {
+                    Call call = callOf(branch, decision.get());
+                    metrics.countAlarm(call, protocol.finish(call));
+                }
+            }
+        }
+        if (prepared.size() < FULL_LIST) { // the others have ended
+            due.forEach(ownParts::remove);
+        }
+    }
+
+    private static Call callOf(JsonNode branch, Inquiries.Decision decision) {
+        Call call = Call.inDoubt(branch).as(decision.operation());
+        call.body().remove("use"); // the outcome is that of the branch's own use
+        return call;
+    }
+
     private void endAll(Inquiries inquiries) throws Exception {
         Dialect database = dialects.connect();
         List<JsonNode> branches = new ArrayList<>();
@@ -237,8 +273,7 @@ public final class Recovery {
             }
             return;
         }
-        Call call = Call.inDoubt(branch).as(decision.get().operation());
-        call.body().remove("use"); // the outcome is that of the branch's own use
+        Call call = callOf(branch, decision.get());
         if (!isReservation) {
             count(call, protocol.finish(call), decision.get());
         } else if (endingReservations.size() < MOST_RESERVATIONS

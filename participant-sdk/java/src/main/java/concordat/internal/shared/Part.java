@@ -2,10 +2,14 @@ package concordat.internal.shared;
 
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import concordat.Isolation;
+import concordat.internal.shared.Doubts.Kind;
+
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
@@ -42,7 +46,8 @@ public final class Part implements Scopes.Scope {
     }
 
     /** What has started the part. `headers` are those of the request, and a caller has none. */
-    public record Origin(String endpoint, Access access, UnaryOperator<String> headers) {}
+    public record Origin(
+            String endpoint, Access access, Isolation level, UnaryOperator<String> headers) {}
 
     private final String xid;
     private final String service; // or null
@@ -51,12 +56,17 @@ public final class Part implements Scopes.Scope {
     private final Map<String, String> trace;
     private final Set<String> receipts = new LinkedHashSet<>();
     private final List<String> underWay = new ArrayList<>();
+    private final List<String> readsUnderWay = new ArrayList<>();
+    private final Set<String> fences = new HashSet<>();
+    private final Doubts doubts;
     private String failure;
     private boolean hasEnded;
     private volatile Connection connection;
-    private volatile boolean isRedirected;
+    private volatile boolean hasViewSession;
+    private volatile boolean hasStep;
 
-    public Part(String xid, String service, Origin origin) {
+    public Part(String xid, String service, Origin origin, Doubts doubts) {
+        this.doubts = doubts;
         this.xid = xid;
         this.service = service;
         this.origin = origin;
@@ -94,13 +104,38 @@ public final class Part implements Scopes.Scope {
         connection = guarded;
     }
 
-    /** Returns true if the handler has answered with a status of 3xx. */
-    public boolean isRedirected() {
-        return isRedirected;
+    public Isolation level() {
+        return origin.level;
     }
 
-    public void setRedirected(boolean value) {
-        isRedirected = value;
+    public Doubts doubts() {
+        return doubts;
+    }
+
+    /** Returns true if the request would keep one session of its ORM also without the library. */
+    public boolean hasViewSession() {
+        return hasViewSession;
+    }
+
+    public void noteViewSession() {
+        hasViewSession = true;
+    }
+
+    /** Returns true if the part has prepared its own work. */
+    public boolean hasStep() {
+        return hasStep;
+    }
+
+    public void noteStep() {
+        hasStep = true;
+    }
+
+    public synchronized void addFence(String lock, long token) {
+        fences.add(lock + " " + token);
+    }
+
+    public synchronized boolean isFenced(String lock, long token) {
+        return fences.contains(lock + " " + token);
     }
 
     /** Describes the work as a branch that has no number yet. */
@@ -151,6 +186,33 @@ public final class Part implements Scopes.Scope {
         }
     }
 
+    /** Does the same as {@link #begin} for a GET or HEAD. */
+    public synchronized boolean beginRead(String call) {
+        return !hasEnded && readsUnderWay.add(call);
+    }
+
+    public synchronized void finishRead(String call, String problem) {
+        if (readsUnderWay.remove(call) && problem != null) {
+            lacksReceipt(call, true, problem);
+        }
+    }
+
+    /** Fails the part. For a GET or HEAD that is a doubt. */
+    public synchronized void lacksReceipt(String call, boolean isRead, String problem) {
+        if (hasEnded) {
+            return;
+        } else if (isRead) {
+            doubts.note(
+                    Kind.NO_RECEIPT,
+                    call
+                            + " "
+                            + problem
+                            + ": make optional reads in TransactionContext.runOutside()");
+        } else if (failure == null) {
+            failure = call + " " + problem;
+        }
+    }
+
     public synchronized void addReceipts(List<String> names) {
         receipts.addAll(names);
     }
@@ -161,13 +223,21 @@ public final class Part implements Scopes.Scope {
 
     /** Refuses further calls. */
     public synchronized void end() {
+        if (!readsUnderWay.isEmpty()) {
+            finishRead(readsUnderWay.get(0), "was still under way when the work ended");
+        }
         hasEnded = true;
         if (!underWay.isEmpty()) {
             finish(underWay.get(0), "was still under way when the work ended");
         }
     }
 
+    public synchronized boolean hasFailed() {
+        return failure != null || doubts.failure().isPresent();
+    }
+
     public synchronized void checkCalls() {
+        doubts.check();
         if (failure != null) {
             throw new PartFailure(PartFailure.Code.PART_FAILED, failure);
         }

@@ -47,6 +47,14 @@ public final class PartFailure extends RuntimeException {
         this.code = code;
     }
 
+    public static PartFailure alreadyJoined(String service) {
+        return new PartFailure(
+                Code.ALREADY_JOINED,
+                service
+                        + " already takes part in this transaction: "
+                        + "write in one request, or declare the endpoint independent");
+    }
+
     public Reply reply() {
         return code.reply(getMessage());
     }

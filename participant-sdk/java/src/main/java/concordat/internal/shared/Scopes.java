@@ -1,20 +1,24 @@
 package concordat.internal.shared;
 
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** Holds the scope of each thread. */
 public final class Scopes {
     /** Where a thread is. A thread without a context has null. */
-    public sealed interface Scope permits Part, Outside, Unjoined {}
+    public sealed interface Scope permits Part, Outside, Unjoined, Request, Beside {}
 
     /** An explicit block whose calls commit by themselves. */
     public record Outside() implements Scope {}
 
-    /**
-     * A listed endpoint that was called without the header. It counts the transactions that are
-     * open in it.
-     */
+    /** A request without the header. It counts the transactions that are open in it. */
     public record Unjoined(AtomicInteger transactions) implements Scope {}
+
+    /** The filters around a request with the header. For calls they have no context. */
+    public record Request(AtomicBoolean hasPrepared) implements Scope {}
+
+    /** A task that the work of a branch has given to an executor. For calls it has no context. */
+    public record Beside(Doubts doubts) implements Scope {}
 
     private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 

@@ -1,0 +1,7 @@
+package concordat.internal.adapters;
+
+/** Marks the proxy of a DataSource bean. */
+public interface WatchedPool {
+    /** Returns the DataSource. */
+    Object getWrappedObject();
+}

@@ -1,0 +1,606 @@
+package concordat.internal.inner;
+
+import concordat.Isolation;
+import concordat.internal.inner.SqlText.Effect;
+import concordat.internal.inner.SqlText.Trait;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.PartFailure;
+import concordat.internal.shared.PartFailure.Code;
+
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * Runs the application's transactions in the one real transaction of a part or a function, by the
+ * rules of docs/internals/inner-transactions.md. Thread-safe.
+ *
+ * <p>A COMMIT sends nothing. Its effects are put off until another transaction takes the turn. A
+ * rollback fails the work unless it has a savepoint, so later transactions need none.
+ */
+public final class InnerTransactions {
+    private static final long TURN_NANOS = Duration.ofSeconds(5).toNanos();
+    private static final String NOT_COMMITTED = "the work has not committed one of its writes";
+    private static final String WRITES_READ_ONLY =
+            "a read-only transaction writes: remove the write, or readOnly";
+
+    /** The work whose transactions these are. */
+    public enum Owner {
+        ENDPOINT,
+        /** One transaction, whose first statement may still choose the level. */
+        CALLER,
+        /** One transaction at a fixed level. */
+        WHOLE
+    }
+
+    /** What inner transactions have committed. `unclear` counts those that may have written. */
+    public record Commits(int writes, int unclear, boolean hasWritten) {}
+
+    private interface Step<T> {
+        T run() throws SQLException;
+    }
+
+    private final RealTransaction real;
+    private final Doubts doubts;
+    private final Routing routing;
+    private final ReentrantLock lock = new ReentrantLock();
+    private final Condition changed = lock.newCondition();
+    private final List<Inner> open = new ArrayList<>();
+
+    private Orm orm = Orm.NONE;
+    private Thread home; // of the work
+    private boolean seesBoundaries;
+    private Owner owner; // null until the work starts
+    private LevelRules levels;
+    private Inner current; // has run the latest statement
+
+    private SQLException broken;
+    private boolean isHeld;
+    private boolean isClean = true; // known not to have written
+    private boolean hasWritten;
+    private boolean hasLocked;
+    private boolean hasNotified;
+    private boolean hasUnseenStatements;
+    private boolean hasBareControl; // savepoints or SET CONSTRAINTS outside a transaction
+    private boolean hasOverlapped;
+    private boolean isEnding;
+    private boolean isUnlocking; // the statement must run in spite of doubts
+    private int committedWrites;
+    private int committedUnclear;
+
+    public InnerTransactions(RealTransaction real, Doubts doubts, Routing routing) {
+        this.real = real;
+        this.doubts = doubts;
+        this.routing = routing;
+    }
+
+    /** Returns those of the work that has lent the connection. */
+    public static Optional<InnerTransactions> of(Connection connection) {
+        try {
+            return connection != null && connection.isWrapperFor(InnerTransactions.class)
+                    ? Optional.of(connection.unwrap(InnerTransactions.class))
+                    : Optional.empty();
+        } catch (SQLException closed) {
+            return Optional.empty();
+        }
+    }
+
+    private <T> T locked(Step<T> step) throws SQLException {
+        lock.lock();
+        try {
+            if (broken != null && !isUnlocking) {
+                throw new SQLException(
+                        broken.getMessage(), broken.getSQLState(), broken.getErrorCode(), broken);
+            }
+            return step.run();
+        } catch (SQLException e) {
+            broken = Objects.requireNonNullElse(broken, e);
+            throw e;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void change(Runnable step) {
+        lock.lock();
+        try {
+            step.run();
+            changed.signalAll();
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /**
+     * Call it before {@link #start}. A store that does not, or that shows no boundaries, runs all
+     * work as one transaction.
+     */
+    public void attach(Orm sessions, boolean showsBoundaries) {
+        orm = sessions;
+        seesBoundaries = showsBoundaries;
+    }
+
+    public boolean seesBoundaries() {
+        return seesBoundaries;
+    }
+
+    public Doubts doubts() {
+        return doubts;
+    }
+
+    /** Returns true if all inner transactions are one also without the library. */
+    public boolean isWhole() {
+        return owner != Owner.ENDPOINT;
+    }
+
+    /** Begins the work on this thread. Only a part can declare a level. */
+    public void start(Owner work, Isolation declared) throws SQLException {
+        home = Thread.currentThread();
+        routing.connected();
+        owner = seesBoundaries && declared == Isolation.DEFAULT ? work : Owner.WHOLE;
+        levels = new LevelRules(real, isWhole(), this::doubt);
+        if (declared != Isolation.DEFAULT && declared != real.defaultLevel()) {
+            restart(declared);
+        }
+        if (!seesBoundaries) {
+            hasLocked = true;
+            allowUnseenStatements();
+        }
+    }
+
+    /** The application has got hold of the driver's own connection. */
+    public void allowUnseenStatements() throws SQLException {
+        locked(
+                () -> {
+                    hasUnseenStatements = true;
+                    isClean = false;
+                    real.watchWrites();
+                    return null;
+                });
+    }
+
+    /** Returns true if a transaction that this thread begins is nested in no other. */
+    public boolean wouldBeOutermost() {
+        lock.lock();
+        try {
+            return owner != null && !isEnding && innermostOf(Thread.currentThread()) == null;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private Inner innermostOf(Thread thread) {
+        for (int i = open.size() - 1; i >= 0; i--) {
+            if (open.get(i).thread == thread) {
+                return open.get(i);
+            }
+        }
+        return null;
+    }
+
+    /** Begins a transaction on this thread. It takes the turn with its first statement. */
+    public Inner begin(Isolation wanted, boolean isReadOnly) {
+        Inner inner = new Inner(false, wanted, isReadOnly);
+        if (inner.thread == home && seesBoundaries && !isWhole()) {
+            orm.flush();
+            orm.renewSession(true);
+        }
+        inner.isMisrouted = !routing.isLazy() && leadsElsewhere();
+        if (inner.thread == home && orm.hasOtherTenant()) {
+            throw doubts.fail(Routing.refusal());
+        }
+        change(() -> open.add(inner));
+        return inner;
+    }
+
+    /** If this throws, call {@link #rollBack}. */
+    public void commit(Inner inner) {
+        boolean isHome = inner.thread == home && seesBoundaries;
+        // One transaction may rely on its flush being last, unless that loses something.
+        if (isHome
+                && (!isWhole()
+                        || doubts.isStrict()
+                        || routing.exists()
+                        || inner.level != Isolation.DEFAULT
+                        || inner.locals.hasSettings())) {
+            orm.beforeCommit();
+        }
+        change(() -> close(inner, true));
+        if (isHome && !isWhole()) {
+            orm.renewSession(false);
+        }
+    }
+
+    /** The caller has rolled back to a savepoint, or fails the work. */
+    public void rollBack(Inner inner) {
+        change(() -> close(inner, false));
+    }
+
+    private void close(Inner inner, boolean isCommitted) {
+        if (inner.isOpen) {
+            open.remove(inner);
+            inner.isOpen = false;
+            inner.isCommitted = isCommitted;
+            committedWrites += isCommitted && inner.hasWritten ? 1 : 0;
+            committedUnclear += isCommitted && inner.isUnclear ? 1 : 0;
+        }
+    }
+
+    /** Returns the open transaction of a handle, or else that of this thread, or null. */
+    private Inner resolve(Inner ofHandle) {
+        if (ofHandle != null && ofHandle.isOpen) {
+            return ofHandle;
+        }
+        Inner own = innermostOf(Thread.currentThread());
+        return own == null && orm != Orm.NONE ? innermostOf(home) : own;
+    }
+
+    /** Takes the modes of SET TRANSACTION. Returns false if the database must judge them. */
+    public boolean configure(Inner ofHandle, Isolation wanted, boolean isReadOnly)
+            throws SQLException {
+        return locked(
+                () -> {
+                    Inner inner = resolve(ofHandle);
+                    if (inner == null || (inner.hasStarted && wanted != Isolation.DEFAULT)) {
+                        return false;
+                    }
+                    inner.level = wanted == Isolation.DEFAULT ? inner.level : wanted;
+                    inner.isReadOnly |= isReadOnly;
+                    return true;
+                });
+    }
+
+    /** A batch may be sent later, when the router has forgotten its database. */
+    public void checkRoute(Inner ofHandle, SqlText prepared) throws SQLException {
+        if (routing.exists()
+                && prepared.effect() == Effect.WRITES
+                && locked(() -> isMisrouted(resolve(ofHandle)))) {
+            throw doubts.fail(Routing.refusal());
+        }
+    }
+
+    private boolean leadsElsewhere() {
+        return routing.leadsElsewhere() || (Thread.currentThread() == home && orm.hasOtherTenant());
+    }
+
+    private boolean isMisrouted(Inner inner) {
+        if (inner == null || inner.isBare || (routing.isLazy() && !inner.hasStarted)) {
+            return !isEnding && leadsElsewhere();
+        }
+        return inner.isMisrouted;
+    }
+
+    /** Admits a statement. Pass the result to {@link #after}, also after an error. */
+    public Inner before(Inner ofHandle, SqlText text) throws SQLException {
+        lock.lock();
+        try {
+            isUnlocking = text.has(Trait.UNLOCKS);
+            return locked(() -> admit(resolve(ofHandle), text));
+        } finally {
+            isUnlocking = false;
+            lock.unlock();
+        }
+    }
+
+    public void after(Inner inner) {
+        change(
+                () -> {
+                    inner.running--;
+                    if (inner.isBare) {
+                        close(inner, true);
+                    }
+                });
+    }
+
+    private void doubt(Kind kind, String text) {
+        if (isUnlocking) {
+            doubts.note(kind, text);
+        } else {
+            doubts.raise(kind, text);
+        }
+    }
+
+    private Inner admit(Inner given, SqlText text) throws SQLException {
+        Inner inner = given == null ? new Inner(true, Isolation.DEFAULT, false) : given;
+        if (owner == null) {
+            throw new SQLException("the work of the branch has not begun", "25000");
+        }
+        checkWrite(inner, text);
+        if (inner != current && !isEnding) {
+            awaitTurn(inner);
+            isUnlocking = text.has(Trait.UNLOCKS); // other threads have run meanwhile
+            if (inner != current) {
+                handOver(inner);
+            }
+        }
+        if (isUnlocking && hasWrittenAtAll()) {
+            doubt(
+                    Kind.EARLY_UNLOCK,
+                    "a session lock ends before the writes that it guards are committed: use a lock of the transaction, such as FOR UPDATE");
+        }
+        if (!isEnding) {
+            levels.checkSnapshot(inner, text);
+        }
+        record(inner, text);
+        inner.running++;
+        return inner;
+    }
+
+    private void checkWrite(Inner inner, SqlText text) {
+        inner.isMisrouted = isMisrouted(inner);
+        if (inner.isMisrouted && text.effect().compareTo(Effect.LOCKS) >= 0) {
+            throw doubts.fail(Routing.refusal());
+        } else if (inner.isMisrouted && !inner.hasStarted) {
+            doubt(
+                    Kind.BYPASS,
+                    "a router has chosen another database, but the work reads its own: read with REQUIRES_NEW, or from the work's database");
+        }
+        if (inner.isReadOnly && text.effect() == Effect.WRITES) {
+            inner.isReadOnly = false; // one doubt is enough
+            doubt(Kind.READ_ONLY, WRITES_READ_ONLY);
+        }
+    }
+
+    private void awaitTurn(Inner next) throws SQLException {
+        long deadline = System.nanoTime() + TURN_NANOS;
+        for (Inner other = blocker(next); other != null; other = blocker(next)) {
+            long left = other.running > 0 ? TURN_NANOS : deadline - System.nanoTime();
+            if (other.running == 0
+                    && (other.thread == Thread.currentThread() || left <= 0 || hasOverlapped)) {
+                hasOverlapped = true;
+                doubt(
+                        Kind.OVERLAP,
+                        "SQL runs while another transaction of this work has written or locked: end that transaction first");
+                return;
+            }
+            try {
+                changed.awaitNanos(left);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new SQLException("the thread was interrupted", "HY008", e);
+            }
+        }
+    }
+
+    private Inner blocker(Inner next) throws SQLException {
+        if (current != null && current != next && current.running > 0) {
+            return current;
+        }
+        for (Inner other : open) {
+            if (other != next && isWriter(other)) {
+                return other;
+            }
+        }
+        return null;
+    }
+
+    private boolean isWriter(Inner inner) throws SQLException {
+        if (!inner.hasWritten && !inner.keepsTurn && inner.isUnclear && !clarify(inner)) {
+            inner.keepsTurn = doubts.isStrict();
+        }
+        return inner.hasWritten || inner.keepsTurn;
+    }
+
+    /** Asks whether the current transaction has written. Returns false if nothing can tell. */
+    private boolean clarify(Inner inner) throws SQLException {
+        if (inner != current || (inner.mark == null && !inner.isFirst)) {
+            return false;
+        }
+        Long mark = inner.mark;
+        inner.mark = null;
+        inner.isUnclear = false;
+        if (mark == null ? hasWrittenAtAll() : real.hasWrittenSince(mark)) {
+            inner.hasWritten = true;
+            noteWrite();
+            if (inner.isMisrouted) {
+                throw doubts.fail(Routing.refusal());
+            } else if (inner.isReadOnly) {
+                doubt(Kind.READ_ONLY, WRITES_READ_ONLY);
+            }
+        }
+        return true;
+    }
+
+    /** Finds the writes of stored functions where none may be. */
+    private void verify(Inner inner) throws SQLException {
+        boolean isFree = isClean || hasWritten;
+        boolean matters = inner.isMisrouted || (inner.isReadOnly && (isFree || doubts.isStrict()));
+        if (inner.mark != null ? !inner.isOpen || !inner.keepsTurn : inner.isUnclear && matters) {
+            clarify(inner);
+        }
+    }
+
+    private boolean hasWrittenAtAll() throws SQLException {
+        if (!hasWritten && !isClean) {
+            if (real.hasWritten()) {
+                noteWrite();
+            }
+            isClean = !hasWritten && !hasUnseenStatements;
+        }
+        return hasWritten;
+    }
+
+    private void noteWrite() {
+        hasWritten = isHeld = true;
+        isClean = false;
+    }
+
+    private boolean endsSomething(Inner inner) {
+        return seesBoundaries
+                && (!inner.isBare || (doubts.isStrict() && !isWhole() && !hasBareControl));
+    }
+
+    private void handOver(Inner next) throws SQLException {
+        Inner last = current;
+        if (last != null && last.mark != null) {
+            verify(last);
+        }
+        if (last != null && last.isOpen && !last.hasWritten && !last.keepsTurn) {
+            last.locals.suspend();
+        }
+        boolean hasRestarted = !isHeld && wantsRestart(last, next) && restart(levels.levelOf(next));
+        if (last != null) {
+            verify(last);
+            if (!last.isOpen && !hasRestarted) {
+                last.locals.end(last.isCommitted && !isClean && !hasBareControl);
+            }
+        }
+        current = next;
+        next.isFirst = isClean;
+        if (!next.hasStarted && endsSomething(next)) {
+            next.locals = real.newLocals(doubts);
+        }
+        next.locals.resume();
+        levels.checkTurn(next);
+    }
+
+    private boolean wantsRestart(Inner last, Inner next) throws SQLException {
+        if (isWhole()) {
+            return owner == Owner.CALLER && last == null && levels.isStronger(next);
+        }
+        for (Inner other : open) {
+            // Without strict an open reader keeps its snapshot.
+            if (other.keepsTurn || (!doubts.isStrict() && levels.hasSnapshot(other))) {
+                return false;
+            }
+        }
+        Isolation level = levels.realLevel();
+        if (levels.levelOf(next) != level) {
+            return true;
+        } else if (last == null) { // on PostgreSQL the join has taken a snapshot
+            return !real.isMysql() && Levels.isAboveReadCommitted(level);
+        } else if (Levels.isAboveReadCommitted(level)) {
+            return endsSomething(last) || endsSomething(next);
+        }
+        // Only PostgreSQL's clock and settings outlive a reader at this level.
+        return !real.isMysql() && !last.isBare && open.stream().noneMatch(one -> one.hasStarted);
+    }
+
+    private boolean restart(Isolation wanted) throws SQLException {
+        try {
+            if (!real.restart(wanted, isClean)) {
+                noteWrite();
+                return false;
+            }
+        } catch (PartFailure rival) {
+            throw doubts.fail(rival);
+        }
+        levels.restarted(wanted);
+        isClean = true;
+        if (hasUnseenStatements) {
+            allowUnseenStatements();
+        }
+        return true;
+    }
+
+    private void record(Inner inner, SqlText text) throws SQLException {
+        Effect effect = text.effect();
+        if (effect != Effect.WRITES
+                && !inner.hasWritten
+                && !inner.isFirst
+                && inner.mark == null
+                && needsMark(inner)) {
+            inner.mark = real.mark();
+        }
+        inner.locals.before(text);
+        inner.hasStarted = true;
+        if (effect == Effect.WRITES) {
+            inner.hasWritten = true;
+            noteWrite();
+        } else if (effect != Effect.NONE) {
+            if (!hasWritten) {
+                real.watchWrites();
+            }
+            inner.isUnclear = true;
+            isClean = false;
+        }
+        inner.keepsTurn |= effect == Effect.LOCKS || text.has(Trait.SAVEPOINT);
+        hasLocked |= effect == Effect.LOCKS;
+        hasNotified |= text.has(Trait.NOTIFIES);
+        hasBareControl |=
+                inner.isBare && (text.has(Trait.SAVEPOINT) || text.has(Trait.CONSTRAINTS));
+        isHeld |=
+                hasLocked
+                        || hasBareControl
+                        || (!endsSomething(inner) && text.settings().containsValue(true));
+    }
+
+    /** A mark costs round trips, so only a transaction that may be asked gets one. */
+    private boolean needsMark(Inner inner) {
+        if (isEnding || inner.keepsTurn) {
+            return false;
+        }
+        return inner.isMisrouted
+                || (doubts.isStrict()
+                        && !inner.isBare
+                        && (inner.isReadOnly || orm == Orm.NONE || inner.thread != home));
+    }
+
+    /** The latest statement has taken a lock that its text does not show. */
+    public void noteLock() {
+        change(
+                () -> {
+                    hasLocked = isHeld = true;
+                    Optional.ofNullable(resolve(null)).ifPresent(inner -> inner.keepsTurn = true);
+                });
+    }
+
+    public Commits commits() throws SQLException {
+        return locked(() -> new Commits(committedWrites, committedUnclear, hasWrittenAtAll()));
+    }
+
+    public boolean hasCommittedWriteSince(Commits then) throws SQLException {
+        return locked(
+                () ->
+                        committedWrites > then.writes
+                                || (committedUnclear > then.unclear
+                                        && !then.hasWritten
+                                        && hasWrittenAtAll()));
+    }
+
+    /** Returns true if the work has written. It asks the database unless a text has shown that. */
+    public boolean hasWritten() throws SQLException {
+        return locked(this::hasWrittenAtAll);
+    }
+
+    /** Does the same after a flush, on the thread of the work. */
+    public boolean flushAndAskForWrites() throws SQLException {
+        orm.flush();
+        return hasWritten();
+    }
+
+    public boolean hasLocked() {
+        return hasLocked;
+    }
+
+    public boolean hasNotified() {
+        return hasNotified;
+    }
+
+    /** The last flush follows. It keeps the settings of the last transaction. */
+    public void endWork() throws SQLException {
+        locked(
+                () -> {
+                    if (current != null && (current.isMisrouted || current.isReadOnly)) {
+                        verify(current);
+                    }
+                    if (current != null && current.isOpen && current.isUnclear) {
+                        clarify(current);
+                    }
+                    if (open.stream().anyMatch(inner -> inner.hasWritten)) {
+                        doubts.fail(new PartFailure(Code.PART_FAILED, NOT_COMMITTED));
+                    }
+                    open.clear();
+                    isEnding = true;
+                    changed.signalAll();
+                    return null;
+                });
+    }
+}

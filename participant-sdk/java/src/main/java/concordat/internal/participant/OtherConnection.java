@@ -1,0 +1,222 @@
+package concordat.internal.participant;
+
+import concordat.TransactionContext;
+import concordat.internal.adapters.Pgjdbc;
+import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.SqlText;
+import concordat.internal.inner.StatementTexts;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Proxies;
+import concordat.internal.shared.Scopes;
+
+import java.lang.System.Logger.Level;
+import java.lang.reflect.Method;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.Set;
+
+/**
+ * A connection that the application takes from a pool while it has a part or a function. During the
+ * work it must not write. After the prepare it must not wait long for the part's own rows. One
+ * thread uses it at a time.
+ */
+public final class OtherConnection {
+    private static final Set<String> ID_GENERATORS =
+            Set.of("org.hibernate.id.", "org.springframework.jdbc.support.incrementer.");
+
+    private static final String WRITES =
+            "a write on another connection commits even if the transaction aborts: avoid REQUIRES_NEW, "
+                    + "other threads and other pools, or call it in TransactionContext.runOutside()";
+
+    /** Takes a connection from the pool. */
+    public interface Source {
+        Connection get() throws SQLException;
+    }
+
+    /** The SQL that restricts a transaction on PostgreSQL, or the session on MySQL. */
+    private record Restriction(String postgres, String mysql, String mysqlUndo) {}
+
+    private static final Restriction READ_ONLY =
+            new Restriction(
+                    "SET TRANSACTION READ ONLY",
+                    "SET SESSION TRANSACTION READ ONLY",
+                    "SET SESSION TRANSACTION READ WRITE");
+    private static final Restriction SHORT_WAITS =
+            new Restriction(
+                    "SELECT set_config('lock_timeout', '5s', true) WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1ms' AND '5s'",
+                    "SET @concordat_waits = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = LEAST(@@innodb_lock_wait_timeout, 5)",
+                    "SET innodb_lock_wait_timeout = @concordat_waits");
+
+    private final Connection target;
+    private final Connection proxy;
+    private final Doubts doubts; // null after the prepare
+    private final Restriction restriction; // or null
+    private final boolean isMysql;
+    private final boolean isPostgres;
+    private boolean isSessionRestricted;
+
+    private OtherConnection(Connection target, Doubts doubts) throws SQLException {
+        this.target = target;
+        this.doubts = doubts;
+        this.isMysql = Database.isMysql(target);
+        this.isPostgres = "PostgreSQL".equals(target.getMetaData().getDatabaseProductName());
+        this.restriction = doubts == null ? SHORT_WAITS : doubts.isStrict() ? READ_ONLY : null;
+        this.proxy = wrap(target, Connection.class, null);
+    }
+
+    /** Returns the doubts of the work for which this thread runs, or null. */
+    public static Doubts currentDoubts() {
+        Scopes.Scope scope = Scopes.current();
+        Attempt attempt = Attempt.current();
+        if (scope instanceof Scopes.Outside || (attempt != null && !attempt.isWorking())) {
+            return null;
+        } else if (scope instanceof Part part) {
+            return part.doubts();
+        } else if (scope instanceof Scopes.Beside task) {
+            return task.doubts();
+        }
+        return attempt == null ? null : attempt.doubts();
+    }
+
+    /** Returns the connection as it is, unless this thread has a part or a function. */
+    public static Connection take(Source source) throws SQLException {
+        Doubts doubts = currentDoubts();
+        boolean isLate =
+                Scopes.current() instanceof Scopes.Request request
+                        && request.hasPrepared().get()
+                        && Attempt.current() == null;
+        if (doubts == null ? !isLate : generatesIds()) {
+            return source.get();
+        }
+        return TransactionContext.callOutside(
+                () -> { // the pool may have watched pools below it
+                    Connection connection = source.get();
+                    try {
+                        return InnerTransactions.of(connection).isPresent()
+                                ? connection
+                                : new OtherConnection(connection, doubts).proxy;
+                    } catch (SQLException | RuntimeException e) {
+                        connection.close();
+                        throw e;
+                    }
+                });
+    }
+
+    /** A table of ids stands for a sequence, which no rollback resets either. */
+    private static boolean generatesIds() {
+        return StackWalker.getInstance()
+                .walk(
+                        frames ->
+                                frames.anyMatch(
+                                        frame ->
+                                                ID_GENERATORS.stream()
+                                                        .anyMatch(
+                                                                frame.getClassName()::startsWith)));
+    }
+
+    private <T> T wrap(Object object, Class<T> type, StatementTexts texts) {
+        return Proxies.of(
+                object,
+                type,
+                (self, method, arguments) -> {
+                    Scopes.Scope outer =
+                            Scopes.enter(new Scopes.Outside()); // a lazy proxy connects now
+                    try {
+                        return invoke(object, texts, method, arguments);
+                    } finally {
+                        Scopes.enter(outer);
+                    }
+                });
+    }
+
+    private Object invoke(Object object, StatementTexts texts, Method method, Object[] arguments)
+            throws Throwable {
+        String name = method.getName();
+        SqlText text = texts == null ? null : texts.sentBy(name, arguments);
+        if (text != null) {
+            return send(text, object, method, arguments);
+        } else if (name.equals("getConnection")) {
+            return proxy;
+        } else if (object == target && name.equals("close")) {
+            liftRestriction();
+        } else if (name.equals("setReadOnly") && isSessionRestricted && restriction == READ_ONLY) {
+            return null;
+        }
+        Object result = Proxies.forward(object, method, arguments);
+        return object == target && Statement.class.isAssignableFrom(method.getReturnType())
+                ? wrap(result, method.getReturnType(), new StatementTexts(arguments, isMysql))
+                : result;
+    }
+
+    private Object send(SqlText text, Object statement, Method method, Object[] arguments)
+            throws Throwable {
+        if (doubts != null && text.effect() == SqlText.Effect.WRITES) {
+            doubts.raise(Kind.BYPASS, WRITES);
+        }
+        boolean hasOwnTransaction = restrict();
+        try {
+            Object result = Proxies.forward(statement, method, arguments);
+            if (hasOwnTransaction) {
+                Database.execute(target, "COMMIT");
+            }
+            return result;
+        } catch (SQLException e) {
+            try {
+                if (hasOwnTransaction) {
+                    Database.execute(target, "ROLLBACK");
+                }
+            } catch (SQLException lost) {
+                e.addSuppressed(lost);
+            }
+            throw explain(e);
+        }
+    }
+
+    /** Returns true if it has begun a transaction. A pooler would pass a session's setting on. */
+    private boolean restrict() throws SQLException {
+        if (restriction != null && isPostgres) {
+            boolean begins = target.getAutoCommit() && Pgjdbc.isOutsideTransaction(target);
+            Database.execute(target, (begins ? "BEGIN; " : "") + restriction.postgres);
+            return begins;
+        } else if (restriction != null
+                && isMysql
+                && !isSessionRestricted
+                && !(restriction == READ_ONLY && target.isReadOnly())) {
+            Database.execute(target, restriction.mysql);
+            isSessionRestricted = true;
+        }
+        return false;
+    }
+
+    private void liftRestriction() {
+        try {
+            if (isSessionRestricted) {
+                isSessionRestricted = false;
+                Database.execute(target, restriction.mysqlUndo);
+            }
+        } catch (SQLException e) {
+            Database.destroy(target);
+        }
+    }
+
+    private SQLException explain(SQLException error) {
+        Failure failure = Failure.of(error);
+        if (restriction == READ_ONLY
+                && (failure.state().equals("25006") || failure.number() == 1792)) {
+            doubts.raise(Kind.BYPASS, WRITES);
+        } else if (restriction == SHORT_WAITS
+                && (failure.state().equals("55P03") || failure.number() == 1205)) {
+            String cause =
+                    "this request has prepared its part, and its later SQL waits for a row that stays "
+                            + "locked until the caller decides: run that SQL inside the joining filter";
+            Log.LOG.log(Level.WARNING, cause);
+            return new SQLException(cause, error.getSQLState(), error.getErrorCode(), error);
+        }
+        return error;
+    }
+}

@@ -1,0 +1,165 @@
+package concordat.spring;
+
+import concordat.JoiningDataSource;
+import concordat.internal.adapters.WatchedManager;
+import concordat.internal.adapters.WatchedPool;
+import concordat.internal.participant.OtherConnection;
+import concordat.internal.shared.Doubts;
+import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Scopes;
+
+import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
+import org.springframework.aop.RawTargetAccess;
+import org.springframework.aop.framework.Advised;
+import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.core.InfrastructureProxy;
+import org.springframework.core.PriorityOrdered;
+import org.springframework.core.env.Environment;
+import org.springframework.core.task.SimpleAsyncTaskExecutor;
+import org.springframework.core.task.TaskDecorator;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
+import org.springframework.util.ReflectionUtils;
+
+import java.lang.System.Logger.Level;
+import java.lang.reflect.Field;
+import java.lang.reflect.Modifier;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.Arrays;
+
+import javax.sql.DataSource;
+
+/**
+ * Shows the library what the application's transaction managers, pools and executors do during the
+ * work of a branch. Each bean keeps its class.
+ */
+final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
+    /**
+     * As an InfrastructureProxy it finds the transactions that were bound to the pool itself.
+     * Without RawTargetAccess the method would return the proxy.
+     */
+    public interface Watched extends WatchedPool, InfrastructureProxy, RawTargetAccess {
+        @Override
+        Object getWrappedObject();
+    }
+
+    private final ConfigurableListableBeanFactory beans;
+    private volatile Boolean watchesPools; // null before the first question
+
+    BeanWatching(ConfigurableListableBeanFactory beans) {
+        this.beans = beans;
+    }
+
+    /** A manager is copied before another post-processor hides it behind a proxy. */
+    @Override
+    public int getOrder() {
+        return LOWEST_PRECEDENCE;
+    }
+
+    @Override
+    public Object postProcessBeforeInitialization(Object bean, String name) {
+        if (bean instanceof ThreadPoolTaskExecutor executor && watchesPools()) {
+            executor.setTaskDecorator(decoratorOf(executor));
+        } else if (bean instanceof SimpleAsyncTaskExecutor executor && watchesPools()) {
+            executor.setTaskDecorator(decoratorOf(executor));
+        }
+        return bean;
+    }
+
+    @Override
+    public Object postProcessAfterInitialization(Object bean, String name) {
+        if (bean instanceof DataSource pool && allowsProxy(pool) && watchesPools()) {
+            return watch(pool);
+        }
+        return WatchedManager.of(bean);
+    }
+
+    private boolean watchesPools() {
+        if (watchesPools == null) {
+            Environment environment = beans.getBean(Environment.class);
+            watchesPools =
+                    JoiningProperties.isStrict(environment)
+                            || JoiningProperties.of(environment).isUsed(beans);
+        }
+        return watchesPools;
+    }
+
+    /** A final method would run on the empty fields of the proxy. */
+    private static boolean allowsProxy(DataSource pool) {
+        return !(pool instanceof Advised)
+                && !(pool instanceof JoiningDataSource)
+                && !Modifier.isFinal(pool.getClass().getModifiers())
+                && Arrays.stream(pool.getClass().getMethods())
+                        .noneMatch(
+                                one ->
+                                        one.getDeclaringClass() != Object.class
+                                                && Modifier.isFinal(one.getModifiers())
+                                                && !Modifier.isStatic(one.getModifiers()));
+    }
+
+    private static Object watch(DataSource pool) {
+        ProxyFactory proxies = new ProxyFactory(pool);
+        proxies.setProxyTargetClass(true);
+        proxies.addInterface(Watched.class);
+        proxies.addAdvice(
+                (MethodInterceptor)
+                        call ->
+                                switch (call.getMethod().getName()) {
+                                    case "getWrappedObject" -> pool;
+                                    case "getConnection" -> connect(call);
+                                    default -> call.proceed();
+                                });
+        try {
+            return proxies.getProxy(pool.getClass().getClassLoader());
+        } catch (RuntimeException | LinkageError e) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    "writes through "
+                            + pool.getClass().getName()
+                            + " cannot be watched: wrap it in a JoiningDataSource",
+                    e);
+            return pool;
+        }
+    }
+
+    private static Object connect(MethodInvocation call) throws Throwable {
+        if (call.getMethod().getReturnType() != Connection.class) { // Druid returns its own class
+            return call.proceed();
+        }
+        return OtherConnection.take(
+                () -> {
+                    try {
+                        return (Connection) call.proceed();
+                    } catch (Throwable thrown) {
+                        throw Failure.<SQLException>rethrow(thrown);
+                    }
+                });
+    }
+
+    /** The task learns which work has started it. That does not make it part of the work. */
+    private static TaskDecorator decoratorOf(Object executor) {
+        Field field =
+                ReflectionUtils.findField(
+                        executor.getClass(), "taskDecorator", TaskDecorator.class);
+        ReflectionUtils.makeAccessible(field);
+        TaskDecorator own = (TaskDecorator) ReflectionUtils.getField(field, executor);
+        return task -> {
+            Runnable decorated = own == null ? task : own.decorate(task);
+            Doubts doubts = OtherConnection.currentDoubts();
+            return doubts == null
+                    ? decorated
+                    : () -> {
+                        Scopes.Scope outer = Scopes.enter(new Scopes.Beside(doubts));
+                        try {
+                            decorated.run();
+                        } finally {
+                            Scopes.enter(outer);
+                        }
+                    };
+        };
+    }
+}

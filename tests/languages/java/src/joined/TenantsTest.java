@@ -1,0 +1,160 @@
+package joined;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import concordat.ConcordatSchema;
+import concordat.Joining;
+import concordat.JoiningRehearsal;
+import concordat.Participants;
+
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.test.context.SpringBootTest;
+import org.springframework.boot.test.web.server.LocalServerPort;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.orm.jpa.JpaTransactionManager;
+import org.springframework.test.context.DynamicPropertyRegistry;
+import org.springframework.test.context.DynamicPropertySource;
+import org.springframework.transaction.support.TransactionTemplate;
+
+import java.net.http.HttpResponse;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Stream;
+
+import javax.sql.DataSource;
+
+/** What only Spring can get wrong: a joined handler does what it does alone, or says why not. */
+@SpringBootTest(
+        classes = Tenants.class,
+        webEnvironment = SpringBootTest.WebEnvironment.RANDOM_PORT,
+        properties = {"spring.config.location=classpath:tenants.properties"})
+class TenantsTest {
+    private final String id = UUID.randomUUID().toString();
+
+    @Autowired private Joining joining;
+    @Autowired private Participants participants;
+    @Autowired private Tenants.Bank bank;
+    @Autowired private JpaTransactionManager manager;
+    @LocalServerPort private int port;
+    private JoiningRehearsal rehearsal;
+    private String xid;
+
+    @DynamicPropertySource
+    static void connect(DynamicPropertyRegistry properties) {
+        properties.add("concordat.coordinators", () -> Peer.URL);
+    }
+
+    @BeforeEach
+    void open() {
+        rehearsal = new JoiningRehearsal(joining);
+        for (DataSource one : List.of(Tenants.MAIN, Tenants.OTHER)) {
+            new JdbcTemplate(one).update("INSERT INTO purse VALUES (?, 100)", id);
+        }
+    }
+
+    @AfterEach
+    void end() {
+        rehearsal.close();
+    }
+
+    private HttpResponse<String> send(String method, String path) throws Exception {
+        xid = rehearsal.begin();
+        return Peer.send(method, "http://127.0.0.1:" + port + "/purses/" + path, xid);
+    }
+
+    private String commit(String steps) throws Exception {
+        String answer = send("POST", id + "/" + steps).body();
+        rehearsal.commit(xid);
+        return answer;
+    }
+
+    private List<Integer> money() {
+        return Stream.of(Tenants.MAIN, Tenants.OTHER)
+                .map(
+                        one ->
+                                new JdbcTemplate(one)
+                                        .queryForObject(
+                                                "SELECT money FROM purse WHERE id = ?",
+                                                int.class,
+                                                id))
+                .toList();
+    }
+
+    @Test
+    void aRouterNeverLeadsAWriteToTheWrongDatabase() throws Exception {
+        ConcordatSchema.apply(Tenants.OTHER);
+        for (String steps :
+                List.of("debit?tenant=other", "pay?tenant=other", "debit?filtered=other")) {
+            assertThat(commit(steps)).as(steps).contains("part-failed", "a router has chosen");
+        }
+        assertThat(money()).containsExactly(100, 100);
+        commit("debit?tenant=main");
+        assertThat(money()).containsExactly(99, 100);
+    }
+
+    @Test
+    void aLaterTransactionLoadsItsEntitiesAgain() throws Exception {
+        commit("load,meanwhile,debit");
+        assertThat(money()).containsExactly(49, 100);
+    }
+
+    @Test
+    void aReadOnlyTransactionCannotWrite() throws Exception {
+        assertThat(List.of(commit("read-only"), commit("debit,read-only")))
+                .allMatch(answer -> answer.contains("read-only:"));
+        assertThat(money()).containsExactly(100, 100);
+    }
+
+    @Test
+    void asynchronousWorkCannotWrite() throws Exception {
+        assertThat(commit("async")).contains("bypass:");
+        assertThat(money()).containsExactly(100, 100);
+    }
+
+    @Test
+    void aCacheFollowsTheOutcome() throws Exception {
+        send("POST", id + "/debit");
+        assertThat(bank.cached(id)).isEqualTo(100);
+        rehearsal.commit(xid);
+        assertThat(bank.cached(id)).isEqualTo(99);
+        assertThat(commit("debit,cached")).contains("bypass:", "transaction-aware");
+    }
+
+    @Test
+    void sqlAfterThePrepareNamesWhatItWaitsFor() throws Exception {
+        assertThat(
+                        send("POST", id + "/debit?seen=" + id)
+                                .headers()
+                                .firstValue("X-Error")
+                                .orElse(""))
+                .contains("has prepared its part");
+    }
+
+    @Test
+    void anExceptionThatMeansNotFoundHasAReceipt() throws Exception {
+        var response = send("GET", "nobody");
+        assertThat(response.statusCode()).isEqualTo(404);
+        assertThat(response.headers().firstValue("Concordat-Steps")).contains("-");
+    }
+
+    @Test
+    void aCallerGetsItsLevel() {
+        assertThat(List.of(bank.level(), bank.declaredLevel()))
+                .containsExactly("serializable", "repeatable read");
+    }
+
+    @Test
+    void aFenceWorksInALocalTransaction() {
+        new TransactionTemplate(manager).executeWithoutResult(status -> participants.fence(id, 7));
+        assertThat(
+                        new JdbcTemplate(Tenants.MAIN)
+                                .queryForObject(
+                                        "SELECT token FROM concordat_fence WHERE name = ?",
+                                        int.class,
+                                        id))
+                .isEqualTo(7);
+    }
+}
