@@ -51,8 +51,7 @@ app.wsgi_app = DispatcherMiddleware(app.wsgi_app, {"/v1/branches": service.wsgi}
 
 @app.get("/readyz")
 def ready() -> tuple[str, int]:
-    problem = service.problem()
-    return problem or "ready", 503 if problem else 200
+    return (problem, 503) if (problem := service.problem()) else ("ready", 200)
 
 
 service.start()
