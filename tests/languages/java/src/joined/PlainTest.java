@@ -3,6 +3,7 @@ package joined;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.alibaba.druid.pool.DruidDataSource;
 import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
 
@@ -13,14 +14,18 @@ import concordat.Joining;
 import concordat.JoiningRehearsal;
 import concordat.OutgoingCall;
 import concordat.Participants;
+import concordat.Rehearsal;
 import concordat.TransactionContext;
 import concordat.http.JoiningHandler;
 import concordat.http.JoiningHttpClient;
+import concordat.spring.ParticipantsAutoConfiguration;
 import concordat.spring.SpringTransactions;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
@@ -188,6 +193,36 @@ class PlainTest {
                 assertThat(level).isEqualTo("serializable");
             }
         }
+    }
+
+    @Test
+    void aWriteThroughAnotherConnectionOfDruidIsRefused() {
+        DruidDataSource druid = new DruidDataSource();
+        druid.setUrl(System.getenv("JDBC_DATABASE_URL"));
+        new ApplicationContextRunner()
+                .withBean("pool", DruidDataSource.class, () -> druid)
+                .withBean(JdbcTransactionManager.class, () -> new JdbcTransactionManager(druid))
+                .withConfiguration(AutoConfigurations.of(ParticipantsAutoConfiguration.class))
+                .withPropertyValues("concordat.strict=true")
+                .run(
+                        beans -> {
+                            DataSource pool = beans.getBean(DruidDataSource.class);
+                            Participants strict = beans.getBean(Participants.class);
+                            strict.on(
+                                    "druid",
+                                    Object.class,
+                                    (connection, none) -> {
+                                        new JdbcTemplate(pool).execute("SELECT 1");
+                                        try (Connection other = pool.getConnection()) {
+                                            Databases.execute(
+                                                    other,
+                                                    "DELETE FROM concordat_fence WHERE false");
+                                        }
+                                        return null;
+                                    });
+                            assertThatThrownBy(() -> new Rehearsal(strict).step("druid", 1))
+                                    .hasMessageContaining("bypass:");
+                        });
     }
 
     @Test

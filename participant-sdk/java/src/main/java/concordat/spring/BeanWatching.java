@@ -7,6 +7,7 @@ import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
+import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Scopes;
 
 import org.aopalliance.intercept.MethodInterceptor;
@@ -22,14 +23,17 @@ import org.springframework.core.env.Environment;
 import org.springframework.core.task.SimpleAsyncTaskExecutor;
 import org.springframework.core.task.TaskDecorator;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 import java.lang.System.Logger.Level;
 import java.lang.reflect.Field;
+import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Arrays;
+import java.util.concurrent.atomic.AtomicReference;
 
 import javax.sql.DataSource;
 
@@ -126,18 +130,41 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         }
     }
 
-    private static Object connect(MethodInvocation call) throws Throwable {
-        if (call.getMethod().getReturnType() != Connection.class) { // Druid returns its own class
-            return call.proceed();
-        }
-        return OtherConnection.take(
-                () -> {
-                    try {
-                        return (Connection) call.proceed();
-                    } catch (Throwable thrown) {
-                        throw Failure.<SQLException>rethrow(thrown);
-                    }
-                });
+    private static Object connect(MethodInvocation call) throws SQLException {
+        AtomicReference<Connection> taken = new AtomicReference<>();
+        Connection watched =
+                OtherConnection.take(
+                        () -> {
+                            try {
+                                taken.set((Connection) call.proceed());
+                                return taken.get();
+                            } catch (Throwable thrown) {
+                                throw Failure.<SQLException>rethrow(thrown);
+                            }
+                        });
+        boolean fits =
+                watched == taken.get() || call.getMethod().getReturnType().isInstance(watched);
+        return fits ? watched : withClassOf(taken.get(), watched);
+    }
+
+    /** Druid declares its own class as the result of getConnection(). */
+    private static Object withClassOf(Connection taken, Connection watched) {
+        ProxyFactory proxies = new ProxyFactory(taken);
+        proxies.setProxyTargetClass(true);
+        proxies.addAdvice(
+                (MethodInterceptor)
+                        call -> {
+                            Method own = call.getMethod();
+                            Method usual =
+                                    ClassUtils.getMethodIfAvailable(
+                                            Connection.class,
+                                            own.getName(),
+                                            own.getParameterTypes());
+                            return usual == null
+                                    ? call.proceed()
+                                    : Proxies.forward(watched, usual, call.getArguments());
+                        });
+        return proxies.getProxy(taken.getClass().getClassLoader());
     }
 
     /** The task learns which work has started it. That does not make it part of the work. */
