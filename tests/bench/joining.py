@@ -17,7 +17,7 @@ for part in ("harness", "scenes"):
 
 from postgres import PostgresCluster
 from replicas import USUAL_STORES, create_template, replicas
-from stack import Cluster, call, register_participant
+from stack import Cluster, call
 from stage import new_id
 
 
@@ -54,7 +54,7 @@ def main():
         for language, name in USUAL_STORES.items():
             pair = [replicas(language, name, role, 1, postgres, cluster.urls, Path(folder))[0] for role in "ab"]
             for store in pair:
-                register_participant(cluster, store.participant, store.url)
+                store.register(cluster.urls[0])
             first, second = medians(count, cluster, *pair)
             print(
                 f"| {pair[0].declared['title']} | {first:.1f} ms | {second:.1f} ms | {second / first:.1f} |", flush=True

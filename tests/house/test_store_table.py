@@ -45,7 +45,7 @@ def rows_of_features():
 def rows_of_exceptions():
     yield "| where | exceptions to the guides |"
     yield "|---|---|"
-    groups = defaultdict(list, {one["title"]: list(one["without"]) for one in DATABASES.values()})
+    groups = defaultdict(list, {one["title"]: list(one["without"]) for one in DATABASES.values() if one["without"]})
     for language, store in stores():
         database = DATABASES[store["database"]]["title"] if "database" in store else "PostgreSQL"
         for scene, reason in store.get("without", {}).items():

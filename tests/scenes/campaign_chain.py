@@ -10,7 +10,7 @@ from partners import LOST, Request
 from postgres import PostgresCluster
 from replicas import USUAL_STORES, create_template, replicas, start
 from run_seed import generator, generator_for
-from stack import Cluster, call, register_participant, wait_until
+from stack import Cluster, call, wait_until
 from stub import Stub
 
 COUNT = int(os.environ.get("CONCORDAT_TRANSACTIONS", "2000"))
@@ -121,7 +121,7 @@ def test_each_purchase_is_in_all_books_once_or_in_none(tmp_path):
                 stack.callback(store.service.kill)
             stores[0].sql(f"CREATE TABLE account AS SELECT generate_series(0, {ACCOUNTS}) AS id, 0::bigint AS total")
             services.append(stack.enter_context(Balancer(stores)))
-            register_participant(cluster, stores[0].participant, services[-1].url)
+            stores[0].register(cluster.urls[0], services[-1].url)
         told, kills = purchases_under_kills(services, cluster, postgres)
         for service in services:
             service.wait_for_copies()

@@ -38,9 +38,9 @@ def start_language(language, declared, servers, cluster, folder):
     for store in stores:
         store.service = service
         store.dialect.create()
-        store.sql("CREATE TABLE account (id integer PRIMARY KEY, total bigint NOT NULL)")
+        store.sql("CREATE TABLE wallet (id integer PRIMARY KEY, total bigint NOT NULL)")
         store.sql("CREATE TABLE entry (id integer PRIMARY KEY)")
-        store.sql("INSERT INTO account VALUES " + ", ".join(f"({one}, 0)" for one in range(ACCOUNTS)))
+        store.sql("INSERT INTO wallet VALUES " + ", ".join(f"({one}, 0)" for one in range(ACCOUNTS)))
         for name in (store.participant, f"{store.participant}-seats"):
             register_participant(cluster, name, store.url)
     service.start()
@@ -56,7 +56,7 @@ def branch(store, number, protocol, refuses):
     """No undo or confirmation is idempotent, so the totals show one that is repeated or lost."""
 
     def add(amount):
-        return ["sql", f"UPDATE account SET total = total + {amount} WHERE id = {number % ACCOUNTS}"]
+        return ["sql", f"UPDATE wallet SET total = total + {amount} WHERE id = {number % ACCOUNTS}"]
 
     enter, remove = ["sql", f"INSERT INTO entry VALUES ({number})"], ["sql", f"DELETE FROM entry WHERE id = {number}"]
     refusal = [["refuse", "no"]] * refuses
@@ -117,7 +117,7 @@ def audit(store, told):
     assert committed, store.name
     assert {number for (number,) in store.sql("SELECT id FROM entry")} == committed, store.name
     totals = {one: sum(number for number in committed if number % ACCOUNTS == one) for one in range(ACCOUNTS)}
-    assert dict(store.sql("SELECT id, total FROM account")) == totals, store.name
+    assert dict(store.sql("SELECT id, total FROM wallet")) == totals, store.name
     assert store.sql("SELECT * FROM concordat_alarm") == [], store.name
 
 

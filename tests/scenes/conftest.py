@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import stage
+from handlers import POSTGRES_TABLES
 from mysql_server import MysqlServer
 from partners import Peer, ProxiedNode
 from postgres import UNSYNCED, PostgresCluster
@@ -14,7 +15,7 @@ from replicas import create_template
 from stack import Cluster, free_ports, program
 from stub import Stub
 
-SHARED_OPTIONS = ("--max-connections=500", "--innodb-monitor-enable=trx_rw_commits")
+SHARED_OPTIONS = ("--max-connections=800", "--innodb-monitor-enable=trx_rw_commits")
 # No scene crashes a server. With these options a commit costs MySQL half the processor time.
 OPTIONS = {
     "mysql": (
@@ -45,8 +46,8 @@ def pytest_collection_modifyitems(items):
 
 @pytest.fixture(scope="session")
 def postgres():
-    with PostgresCluster(max_connections=500, settings=UNSYNCED | {"autovacuum": "off", "jit": "off"}) as cluster:
-        create_template(cluster)
+    with PostgresCluster(max_connections=800, settings=UNSYNCED | {"autovacuum": "off", "jit": "off"}) as cluster:
+        create_template(cluster, POSTGRES_TABLES)
         yield cluster
 
 
@@ -129,7 +130,7 @@ def stores(server_of, group, node, tmp_path_factory):
     everything = [store for its_stores in by_language.values() for store in its_stores]
     for store in everything:
         store.service.wait_for_url(f"{store.url}/readyz", stage.START_SECONDS)
-        node.register(store.participant, store.url)
+        node.register_store(store)
     yield everything
     for service in services:
         service.kill()

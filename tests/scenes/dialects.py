@@ -5,6 +5,7 @@ import json
 
 import psycopg
 import pymysql
+from handlers import MYSQL_TABLES
 from sql_service import Calls
 from stack import wait_until
 
@@ -16,6 +17,9 @@ class Dialect:
 
     def sql(self, *statements):
         return self.server.execute(self.name, *statements)
+
+    def database_id(self):
+        return ",".join(one for (one,) in self.sql("SELECT id FROM concordat_identity ORDER BY id"))
 
     def roll_back_all(self):
         for gid in self.prepared():
@@ -37,7 +41,6 @@ class Dialect:
 
 
 class Postgres(Dialect):
-    tells_writes = True
     error_kinds = (
         *((code, "conflict") for code in ("40001", "40P01", "55P03", "57014")),
         ("23514", "refused"),
@@ -99,7 +102,6 @@ class Postgres(Dialect):
 
 
 class Mysql(Dialect):
-    tells_writes = False
     error_kinds = (("1205", "conflict"), ("1213", "conflict"), ("1264", "refused"), ("1290", "later"))
     duplicate_key = "1062"
     failing = "SELECT fail('1264')"
@@ -116,6 +118,7 @@ class Mysql(Dialect):
             "CREATE TABLE note (id varchar(100) NOT NULL) CHARSET utf8mb4",
             "CREATE FUNCTION fail(code int) RETURNS int NO SQL BEGIN "
             "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = code, MESSAGE_TEXT = 'as the scene says'; RETURN 0; END",
+            *MYSQL_TABLES,
         )
 
     def prepared(self):

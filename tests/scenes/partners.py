@@ -61,6 +61,9 @@ class ProxiedNode(Stub):
     def register(self, name, url):
         register_participant(self.cluster, name, url)
 
+    def register_store(self, store, url=None):
+        store.register(self.direct, url)
+
     def ask(self, method, path, **body):
         return call(method, f"{self.direct}/v1/transactions/{path}", body or None, 90)
 

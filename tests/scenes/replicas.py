@@ -8,12 +8,13 @@ from stack import free_ports, program
 USUAL_STORES = {"cpp": "statements", "go": "pgx", "java": "jpa", "python": "django", "typescript": "typeorm"}
 
 
-def create_template(postgres):
+def create_template(postgres, more=""):
     """Creates the database `scenes`, of which each store gets a copy."""
     postgres.create_database("scenes")
     apply = [program("concordat"), "schema", "apply", "--database", postgres.url("scenes")]
     subprocess.run(apply, check=True, timeout=60, stdout=subprocess.DEVNULL)
-    subprocess.run([postgres.binaries / "psql", "-Xqc", stage.TABLES, postgres.url("scenes")], check=True, timeout=60)
+    tables = f"{stage.TABLES};{more}"
+    subprocess.run([postgres.binaries / "psql", "-Xqc", tables, postgres.url("scenes")], check=True, timeout=60)
 
 
 def start(store):

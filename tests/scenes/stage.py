@@ -127,6 +127,11 @@ class Store:
         self.group = group
         self.service = None
 
+    def register(self, node, url=None):
+        """With the id of its database, as a service registers itself. Only then do its parts carry their votes."""
+        body, headers = {"base_url": url or self.url}, {"Concordat-Database": self.dialect.database_id()}
+        repeat(lambda: call("PUT", f"{node}/v1/participants/{self.participant}", body, 60, headers))
+
     def send(self, operation, xid, branch=0, headers=None, **members):
         body = {"operation": operation, "epoch": 1, "attempt": 1, "protocol": "2pc", "participant": self.participant}
         if operation == "prepare":

@@ -14,10 +14,6 @@ pytestmark = pytest.mark.timeout(func_only=True)
 HEADER, PROBE, OTHER = "Concordat-Database", "f" * 16, "0123456789abcdef"
 
 
-def ids_of(store):
-    return ",".join(one for (one,) in store.sql("SELECT id FROM concordat_identity ORDER BY id"))
-
-
 def ask(store, database):
     return call("GET", f"{store.url}/v1/branches/{new_id()}/0", headers={HEADER: database})
 
@@ -31,7 +27,7 @@ def test_a_request_for_another_database_writes_nothing(play):
     @play
     def _(store):
         xid, own, named = new_id(), probe(store), {HEADER: OTHER}
-        assert own == ids_of(store)
+        assert own == store.dialect.database_id()
         operations = ("prepare", "commit-one-phase", "commit", "abort", "seal")
         answers = [store.send(one, xid, headers=named, payload={"do": [["insert", xid]]}) for one in operations]
         ballot = {"ballot": {"round": 1, "proposer": 1}, "capability": "4f2a"}
@@ -56,7 +52,7 @@ def test_an_emptied_table_gets_its_id_back_and_each_row_counts(play):
     def _(store):
         own, added = probe(store), [f"{number:016x}" for number in range(1, 18)]
         store.sql("DELETE FROM concordat_identity")
-        assert wait_until(lambda: ids_of(store), "the service fills the table") == own
+        assert wait_until(lambda: store.dialect.database_id(), "the service fills the table") == own
         store.sql("INSERT INTO concordat_identity VALUES " + ", ".join(f"('{one}')" for one in added))
         repeat(lambda: ask(store, added[-1]))
         assert probe(store) == ",".join(added[:16])
@@ -128,7 +124,7 @@ def test_a_service_registers_with_the_ids_that_its_database_has(newcomers, node)
 
         node.scripts[store.participant] = lambda _: (409, {"code": "database-mismatch", "detail": "it has a holder"})
         store.sql((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
-        own = wait_until(lambda: ids_of(store), "the service draws an id")
+        own = wait_until(lambda: store.dialect.database_id(), "the service draws an id")
         wait_until(lambda: [one.headers.get(HEADER) for one in requests[-3:]] == [own] * 3, "it keeps trying")
         log = store.service.log_tail(1000)
         assert (log.count("the database has no id"), log.count("it has a holder")) == (1, 1), log

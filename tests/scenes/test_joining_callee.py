@@ -13,6 +13,8 @@ from test_decisions import full_pool
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
+GROUPED = "SELECT count(*) FROM (SELECT 1 UNION SELECT 2) AS two"  # MySQL writes it to a temporary table
+
 
 def request(store, xid, *actions, method="POST", path="/joined", headers=None):
     """On a busy machine the pool may time out before the work begins. Such a request is repeated."""
@@ -54,9 +56,10 @@ def test_a_joined_request_waits_for_the_decision(play, node):
 def test_without_the_header_an_endpoint_commits_by_itself(play, peer):
     @play
     def _(store):
-        item = new_id()
-        answer = request(store, None, ["insert", item], peer.call(lambda sent: (200, {"value": str(sent.xid)})))
-        assert (rejection(answer), answer.member("value"), store.items(item)) == ((200, None), "None", [item])
+        for path in ("/joined", "/unlisted"):
+            item, calls = new_id(), peer.call(lambda sent: (200, {"value": str(sent.xid)}))
+            answer = request(store, None, ["insert", item], calls, path=path)
+            assert (rejection(answer), answer.member("value"), store.items(item)) == ((200, None), "None", [item])
 
 
 def test_a_service_is_read_first_and_written_once(play, node, peer):
@@ -65,8 +68,8 @@ def test_a_service_is_read_first_and_written_once(play, node, peer):
     @play
     def _(store):
         xid, ran = node.open(), []
-        for method in ("GET", "POST" if store.dialect.tells_writes else "GET"):
-            assert receipts(request(store, xid, ["sql", "SELECT count(*) FROM item"], method=method)) == []
+        for method in ("GET", "POST"):
+            assert receipts(request(store, xid, ["sql", GROUPED], method=method)) == []
         steps = receipts(request(store, xid, ["insert", xid]))
         for method in ("GET", "POST"):
             assert rejection(request(store, xid, peer.reads(ran.append), method=method)) == (409, "already-joined")
@@ -90,6 +93,76 @@ def test_a_get_that_writes_is_a_step(play, node):
         assert len(receipts(request(store, xid, ["insert", xid], method="GET"))) == 1
         assert rejection(request(store, xid, method="GET")) == (409, "already-joined")
         assert (node.commit(xid, []), store.items(xid), store.prepared()) == ("aborted", [], [])
+
+
+def test_a_get_that_writes_in_a_stored_function_is_a_step(play, node):
+    @play
+    def _(store):
+        xid = node.open()
+        store.sql(f"INSERT INTO account VALUES ('{xid}', 100)")
+        steps = receipts(request(store, xid, ["sql", f"SELECT pay('{xid}')"], method="GET"))
+        assert (len(steps), node.commit(xid, steps)) == (1, "committed")
+        assert store.sql(f"SELECT v FROM account WHERE k = '{xid}'") == [(90,)]
+
+
+def test_a_get_with_only_hooks_lets_the_service_write(play, node):
+    @play
+    def _(store):
+        xid = node.open()
+        steps = receipts(request(store, xid, ["hooks", xid], method="GET"))
+        steps += receipts(request(store, xid, ["insert", xid]))
+        assert (len(steps), node.commit(xid, steps), store.items(xid)) == (2, "committed", [xid])
+        assert wait_until(lambda: store.notes(xid), "the hook runs") == [":commit"]
+
+
+@pytest.mark.sample("web")
+def test_a_get_that_finds_nothing_has_a_receipt(play, node):
+    @play
+    def _(store):
+        xid, missing = node.open(), ["answer", 404, 3]
+        answer = request(store, xid, ["sql", GROUPED], missing, method="GET")
+        assert (answer.status, answer.headers.get("concordat-steps")) == (404, "-")
+        assert rejection(request(store, xid, ["insert", xid], missing, method="GET")) == (404, None)
+        assert rejection(request(store, xid, missing)) == (404, None)
+        assert (node.steps(xid), store.items(xid)) == ([], [])
+
+
+@pytest.mark.sample("databases")
+def test_vote_and_decision_need_no_call_to_the_service(play, node, nobody):
+    """The node cannot reach the service, as if requests that wait for the part's row had taken all its threads."""
+
+    @play
+    def _(store):
+        node.register_store(store, nobody)
+        try:
+            ended = []
+            for verb, items in (("commit", 1), ("abort", 0)):
+                ended.append(xid := node.open())
+                steps = receipts(request(store, xid, ["insert", xid]))
+                node.ask("POST", f"{xid}/{verb}", **{"steps": steps} if items else {})
+                wait_until(lambda: store.prepared() == [], "the part fetches its decision")
+                assert len(store.items(xid)) == items
+        finally:
+            node.register_store(store)
+        assert [node.outcome(xid) for xid in ended] == ["committed", "aborted"]
+
+
+@pytest.mark.sample("databases")
+def test_a_part_carries_no_vote_for_another_database(play, node):
+    @play
+    def _(store):
+        xid = node.open()
+
+        def name_another(sent):
+            status, body, headers = sent.send_to(node.direct)
+            body.get("prepare", {})["database"] = "0123456789abcdef"
+            return status, body, headers
+
+        node.scripts[xid] = name_another
+        steps = receipts(request(store, xid, ["insert", xid]))
+        preferences = [sent.headers.get("Prefer") or sent.headers.get("prefer", "") for sent in node.requests[xid]]
+        assert ("carry-vote" in preferences[0], "voted" in "".join(preferences)) == (True, False)
+        assert (node.commit(xid, steps), store.items(xid)) == ("committed", [xid])
 
 
 def test_each_call_of_an_independent_endpoint_is_a_branch(play, node):
@@ -181,7 +254,7 @@ def test_a_callee_passes_the_receipts_of_its_callees_on(play, node, peer):
             xid = node.open()
             answer = request(store, xid, *own, peer.call(peer.writes), headers={"Concordat-Callers": "shop"})
             assert node.steps(xid)[0]["joined"]["callers"] == ["shop", store.participant]
-            steps = 2 if own or not store.dialect.tells_writes else 1
+            steps = 2 if own else 1
             assert (len(receipts(answer)), node.commit(xid, receipts(answer))) == (steps, "committed")
         xid = node.open()
         answer = request(store, xid, ["insert", xid], peer.call(peer.writes), ["try", peer.call(lambda _: (500, {}))])

@@ -58,8 +58,7 @@ def test_a_caller_needs_no_database(play, node, peer, transaction):
     def _(store):
         for database in (False, True):
             told = transaction(store, peer.call(peer.writes), database=database)
-            steps = 2 if database and not store.dialect.tells_writes else 1
-            assert (told["result"], len(node.steps(told["xid"]))) == ("committed", steps), told
+            assert (told["result"], len(node.steps(told["xid"]))) == ("committed", 1), told
 
 
 def test_an_error_of_the_caller_aborts_and_reaches_it(play, peer, aborts):

@@ -3,7 +3,6 @@
 import needs
 import pytest
 import stage
-from stack import call
 from stage import new_id
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -26,18 +25,6 @@ def test_a_prepare_without_xa_names_the_remedy(stores):
         xid = new_id()
         answer = store.work("prepare", xid, ["insert", xid], participant=store.participant)
         assert (answer.member("vote"), "reservation" in answer.member("reason"), store.items(xid)) == ("no", True, [])
-
-
-def test_a_joined_get_cannot_write_on_mysql(stores, node):
-    @play_on("mysql", stores, "a_joined_get_cannot_write_on_mysql")
-    def _(store):
-        xid = node.open()
-        for action in ("insert", "hooks"):
-            url = f"{store.url}/joined?do=%5B%5B%22{action}%22,%22{xid}%22%5D%5D"
-            answer = call("GET", url, None, 90, {"Concordat-Transaction": xid})
-            assert answer.status in (409, 500, 503) and "concordat-steps" not in answer.headers, answer.text
-        assert (node.steps(xid), store.items(xid)) == ([], [])
-        assert store.work("commit-one-phase", new_id(), ["insert", xid]).member("outcome") == "committed"
 
 
 @pytest.mark.parametrize("kind", ["mysql", "mariadb"])

@@ -24,7 +24,7 @@ from load_generator_runs import machine
 from mysql_server import MysqlServer
 from postgres import PostgresCluster
 from replicas import create_template, replicas
-from stack import Cluster, Program, call, free_ports, program, register_participant, wait_until
+from stack import Cluster, Program, call, free_ports, program, wait_until
 
 ROWS = 10_000  # for each branch, taken in turn: a transaction hardly ever waits for another one
 TITLES = {"cpp": "C++", "go": "Go", "java": "Java", "typescript": "TypeScript", "python": "Python"}
@@ -144,7 +144,7 @@ class Bench:
         (store,) = replicas(language, STORES[self.kind][language], role, 1, self.server, cluster.urls, self.folder)
         self.stack.callback(store.service.kill)
         self.fill(store.dialect)
-        register_participant(cluster, store.participant, store.url)
+        store.register(cluster.urls[0])
         return store
 
 

@@ -81,7 +81,12 @@ def test_a_part_carries_its_vote(api, path, xid, carrier):
     first, repeated = (api("POST", f"{path}/steps", step("a", carrier.name), CARRY).json["prepare"] for _ in range(2))
     body = json.loads(first["body"])
     assert (first, first["database"]) == (repeated, DATABASE["Concordat-Database"])
-    assert (body["operation"], body["joined"], body["attempt"], bool(body["coordinators"])) == ("prepare", True, 1, True)
+    assert (body["operation"], body["joined"], body["attempt"], bool(body["coordinators"])) == (
+        "prepare",
+        True,
+        1,
+        True,
+    )
     voted = api("POST", f"{path}/steps", step("a", carrier.name), {"Prefer": f"wait=0, {first['prefer']}"})
     assert (voted.status, voted.member("phase"), voted.member("prepare")) == (200, "prepared", None)
     assert api("POST", f"{path}/commit", {"steps": ["a"], "wait_for": "completion"}).member("state") == "committed"

@@ -2,6 +2,7 @@ package shared
 
 import (
 	"log/slog"
+	"reflect"
 	"runtime"
 	"slices"
 	"strconv"
@@ -11,10 +12,11 @@ import (
 
 const maxDoubtPlaces = 1000
 
+var module = strings.TrimSuffix(reflect.TypeFor[Doubt]().PkgPath(), "/internal/shared")
+
 // libraries are the beginnings of the functions that are not the application's.
 var libraries = []string{
-	"example.org/concordat.git/participant-sdk/go.", "example.org/concordat.git/participant-sdk/go/internal/",
-	"database/", "net/", "reflect.", "runtime.", "gorm.io/", "github.com/jackc/",
+	module + ".", module + "/internal/", "database/", "net/", "reflect.", "runtime.", "gorm.io/", "github.com/jackc/",
 }
 
 // Doubt says why work may differ from the same work alone. docs/internals/inner-transactions.md lists the kinds.

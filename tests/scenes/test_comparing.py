@@ -1,0 +1,198 @@
+"""With `strict`, a joined handler does what it does alone, or the transaction aborts and says why.
+
+Without `strict` it may differ only after a doubt, and all that 0.5.0 got right still commits.
+"""
+
+import contextlib
+import json
+import os
+from collections import defaultdict
+from pathlib import Path
+
+import pytest
+import stage
+from comparison import ABORTS, ESCAPES, SAME, Comparison, Run, doubts
+from handlers import HANDLERS, MYSQL, MYSQL_READ_COMMITTED, POSTGRES
+from stack import free_ports
+from test_joining_callee import receipts, rejection, request
+from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
+
+pytestmark = pytest.mark.timeout(func_only=True)
+
+RELEASED = Path(__file__).with_name("released")
+VARIANTS = {"postgresql": (POSTGRES,), "mysql": (MYSQL, MYSQL_READ_COMMITTED)}
+ATTEMPTS = 3  # a busy machine can make any transaction abort. A wrong result never gets another attempt
+
+
+@pytest.fixture(scope="module")
+def strict(stores, node, group, tmp_path_factory):
+    """The twin of each store that can join: another service with `strict`, on the same database."""
+    twins, logs = {}, tmp_path_factory.mktemp("strict")
+    with contextlib.ExitStack() as running:
+        for language, declared in stage.declarations().items():
+            own = {
+                one.name.partition("/")[2]: one for one in stores if one.name.startswith(f"{language}/") and one.joins
+            }
+            if not own:
+                continue
+            for (name, store), port in zip(own.items(), free_ports(len(own)), strict=True):
+                twins[store] = stage.Store(language, name, store.declared, port, store.dialect.server, group, "-strict")
+                twins[store].dialect = store.dialect
+            chosen = declared | {"stores": {name: store.declared for name, store in own.items()}}
+            arguments = chosen, [twins[one] for one in own.values()], [node.url], logs / f"{language}.log"
+            service = stage.scene_service(language, *arguments, strict=True)
+            service.start()
+            running.callback(service.kill)
+        for twin in twins.values():
+            twin.service.wait_for_url(f"{twin.url}/readyz", stage.START_SECONDS)
+            node.register_store(twin)
+        yield twins
+
+
+def compare(stores, node, peer, name, scene):
+    """Calls `scene(store, comparison, variant)` wherever the handler applies, and reports all failures."""
+    handler = HANDLERS[name]
+
+    def play(store):
+        for variant in (one for one in VARIANTS[store.kind] if one in handler.on):
+            scene(store, Comparison(store, node, peer, handler, variant), variant)
+
+    def takes_part(store):
+        return store.joins and not {"block", handler.needs} & store.declared.get("lacks", {}).keys()
+
+    stage.play(filter(takes_part, stores), name, play)
+
+
+def modes_of(name, store, comparison):
+    is_function = HANDLERS[name].is_function and "function" not in store.declared.get("lacks", {})
+    return {"joined": comparison.joined} | ({"function": comparison.as_function} if is_function else {})
+
+
+def judge(run, store, kind, is_allowed):
+    """Runs the handler until its verdict is allowed, or is no abort. `is_allowed` also hears of a doubt of this kind."""
+    for _ in range(ATTEMPTS):
+        before = doubts(store, kind) if kind else 0
+        verdict = run(store)
+        if is_allowed(verdict, bool(kind) and doubts(store, kind) > before):
+            return None
+        if verdict.word != ABORTS:
+            break
+    return f"{verdict.word}: {verdict.told}\n{store.service.log_tail(8)}"
+
+
+@pytest.mark.parametrize("name", HANDLERS)
+def test_a_handler_does_what_it_does_alone(stores, strict, node, peer, name):
+    handler = HANDLERS[name]
+
+    def scene(store, comparison, variant):
+        kind = store.declared.get("refuses", {}).get(name) or (handler.doubt if variant in handler.doubt_on else "")
+        language, _, own_name = store.name.partition("/")
+        released = json.loads((RELEASED / f"{language}.json").read_text(encoding="utf-8"))[own_name]
+        for mode, run in modes_of(name, store, comparison).items():
+            was_right = f"{name} {variant} {mode}" in released
+            may_abort = handler.may_abort and not was_right
+
+            def under_strict(verdict, has_doubt, may_abort=may_abort):
+                says_why = has_doubt and f"{kind}:" in verdict.told
+                if handler.is_refused or verdict.word == ABORTS:
+                    return verdict.word == ABORTS and (says_why or (may_abort and not handler.is_refused))
+                return verdict.word == SAME or (handler.limit and verdict.word != ESCAPES)
+
+            def by_default(verdict, has_doubt, may_abort=may_abort, was_right=was_right):
+                if handler.is_refused and not has_doubt:
+                    return False
+                if verdict.word == ESCAPES:
+                    return handler.escapes_by_default
+                if verdict.word == SAME or was_right:
+                    return verdict.word == SAME
+                return (
+                    has_doubt or handler.limit or (verdict.word == ABORTS and (may_abort or handler.aborts_by_default))
+                )
+
+            failure = judge(run, strict[store], kind, under_strict)
+            assert not failure, f"{variant}, {mode}, strict: {failure}"
+            failure = judge(run, store, kind, by_default)
+            assert not failure, f"{variant}, {mode}, by default: {failure}"
+
+    compare(stores, node, peer, name, scene)
+
+
+if os.environ.get("CONCORDAT_RECORD_RELEASED"):
+
+    def test_record(stores, node, peer):
+        """Writes what is right in every attempt. Run it alone, in a clone whose libraries are those of 0.5.0."""
+        right = defaultdict(lambda: defaultdict(list))
+        for name in HANDLERS:
+
+            def scene(store, comparison, variant, name=name):
+                language, _, own_name = store.name.partition("/")
+                cases = right[language][own_name]
+                for mode, run in modes_of(name, store, comparison).items():
+                    word = "fails alone"
+                    with contextlib.suppress(AssertionError):
+                        attempts = 1 if HANDLERS[name].callers == 1 else ATTEMPTS
+                        word = next((one for _ in range(attempts) if (one := run(store).word) != SAME), SAME)
+                    print(f"{store.name} | {name} | {variant} | {mode} | {word}\n", end="")
+                    cases += [f"{name} {variant} {mode}"] * (word == SAME and not HANDLERS[name].limit)
+
+            compare(stores, node, peer, name, scene)
+        for language, cases in right.items():
+            text = json.dumps(cases, indent=2, sort_keys=True)
+            (RELEASED / f"{language}.json").write_text(f"{text}\n", encoding="utf-8")
+
+
+@pytest.fixture
+def play_both(request, cast, strict):
+    """Like `play`, and the function also gets the store's twin with `strict`."""
+    name, able = request.node.originalname.removeprefix("test_"), [store for store in cast if store.joins]
+    return lambda scene: stage.play(able, name, lambda store: scene(store, strict[store]))
+
+
+@pytest.mark.sample("databases")
+def test_once_records_nothing_after_its_doubt(play_both, node, peer):
+    @play_both
+    def _(store, twin):
+        if "block" not in store.declared.get("lacks", {}):
+            xid, run = node.open(), Run(store, peer, store.kind)
+            actions = run.actions_of(HANDLERS["write_in_once"])
+            assert rejection(request(twin, xid, ["try", *actions], path="/handler")) == (409, "part-failed")
+            assert request(twin, None, *actions, path="/handler").member("value") == "ran"
+
+
+@pytest.mark.sample("databases")
+def test_a_doubt_is_logged_once_for_each_place(play_both, node, peer):
+    @play_both
+    def _(store, _twin):
+        def doubt():
+            xid, before = node.open(), doubts(store, "no-receipt")
+            assert receipts(request(store, xid, ["try", peer.call(lambda _: (500, {}), "GET")])) == []
+            assert doubts(store, "no-receipt") > before
+
+        for _ in range(30):
+            doubt()
+        assert 0 < store.service.log_tail(100_000).count("no-receipt:") < 30
+
+
+@pytest.mark.sample("web")
+def test_a_get_needs_a_receipt_and_the_context(play_both, peer, transaction, aborts):  # noqa: F811
+    @play_both
+    def _(_store, twin):
+        failing, seen = peer.call(lambda _: (500, {}), "GET"), []
+        assert "no-receipt:" in aborts(twin, ["try", failing])["error"]
+        aborts(twin, ["no-context", peer.reads(seen.append)])
+        assert (seen, transaction(twin, ["outside", ["try", failing]])["result"]) == ([], "committed")
+
+
+@pytest.mark.sample("databases")
+def test_a_request_after_an_independent_write_is_a_doubt(play_both, node):
+    @play_both
+    def _(store, twin):
+        for service in (store, twin):
+            xid, before = node.open(), doubts(service, "unseen-write")
+            steps = receipts(request(service, xid, ["insert", xid], path="/independent"))
+            answer = request(service, xid, ["sql", "SELECT count(*) FROM item"], method="GET")
+            if service is twin:
+                assert (rejection(answer), "unseen-write:" in answer.text) == ((409, "part-failed"), True)
+            else:
+                assert receipts(answer) == []
+            assert (doubts(service, "unseen-write") > before, node.commit(xid, steps)) == (True, "committed")
