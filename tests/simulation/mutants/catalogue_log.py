@@ -109,7 +109,8 @@ CONSENSUS_MUTANTS = [
         (statement(SNAPSHOT_CODEC, "put(*record, *part.add_transactions());", """
             if (core::is_finished(record->state)) {
                 put(*record, *part.add_transactions());
-            }"""),)),
+            }"""),),
+        others_ignored=True),
     Mutant(
         "snapshot_without_epoch", "C17", "the epoch is not written into snapshots",
         "world", ("I", "nodes that applied the same entries"),
