@@ -234,7 +234,7 @@ func TestOnlyStrictRefusesWhatReleasedProgramsPublish(t *testing.T) {
 		equal(t, lines.count(flaw), 1)
 	}
 	check(db, concordat.Event{Topic: "order", Payload: []byte{0}}, "base64")
-	check(db, concordat.Event{Topic: "order"}, "autocommit:")
+	check(db, concordat.Event{Topic: "order"}, "concordat: autocommit:")
 	equal(t, slices.Sorted(slices.Values(takeEvents(t, pool))), []string{` "AA=="`, " null"})
 	check(tx, concordat.Event{Topic: "order", Headers: map[string]string{"id": "7"}}, "header id")
 	check(tx, concordat.Event{Topic: "order", Payload: strings.Repeat("a", 900_000)}, "MaxPayloadBytes")
