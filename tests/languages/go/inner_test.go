@@ -153,6 +153,66 @@ func TestPgxKeepsItsOwnHookAndShowsItsBatches(t *testing.T) {
 	contains(t, panicOf(func() { concordat.WatchPgx(pool) }), "needs a *pgxpool.Config")
 }
 
+func watchedPool(t *testing.T) *pgxpool.Pool {
+	database(t)
+	config, err := pgxpool.ParseConfig(databaseURL)
+	must(t, err)
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		return errorOf(conn.Prepare(ctx, "choose", "SELECT set_config('app.tenant', $1, true)"))
+	}
+	pool, err := pgxpool.NewWithConfig(t.Context(), concordat.WatchPgx(config))
+	must(t, err)
+	t.Cleanup(pool.Close)
+	return pool
+}
+
+func TestALocalSettingEndsOrIsADoubt(t *testing.T) {
+	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+	const ended, unclear = "the tenant is <>", "unclear-setting:"
+	for _, one := range []struct {
+		outcome, statement string
+		values             []any
+		isDirect           bool
+	}{
+		{ended, "choose", []any{"a"}, false},
+		{ended, "SELECT set_config($1, $2, true)", []any{pgx.QueryExecModeExec, "app.tenant", "a"}, false},
+		{ended, "DO $$ BEGIN EXECUTE format('SET LOCAL app.tenant = %L', 'a'); END $$", nil, false},
+		{unclear, "SELECT set_config('app.' || $1, 'a', true)", []any{"tenant"}, false},
+		{unclear, "SELECT set_config(key, value, true) FROM json_each_text($1)", []any{`{"app.tenant": "a"}`}, false},
+		{unclear, "SELECT set_config(@name, 'a', true)", []any{pgx.NamedArgs{"name": "app.tenant"}}, false},
+		{unclear, "SET LOCAL app.tenant = 'a'", nil, true},
+	} {
+		t.Run(one.statement, func(t *testing.T) {
+			contains(t, join(func(request *http.Request) error {
+				must(t, service.WithTx(request.Context(), func(ctx context.Context, tx pgx.Tx) error {
+					execute := tx.Exec
+					if one.isDirect {
+						execute = tx.Conn().Exec
+					}
+					return errors.Join(errorOf(execute(ctx, one.statement, one.values...)),
+						errorOf(tx.Exec(ctx, insertOrder, "A-1", 1)))
+				}))
+				return service.WithTx(request.Context(), func(ctx context.Context, tx pgx.Tx) error {
+					var tenant string
+					must(t, tx.QueryRow(ctx, "SELECT current_setting('app.tenant')").Scan(&tenant))
+					return errors.New("the tenant is <" + tenant + ">")
+				})
+			}), one.outcome)
+		})
+	}
+}
+
+func TestStrictWorkLosesNoNotification(t *testing.T) {
+	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+	for _, statement := range []string{"NOTIFY news", "SELECT pg_notify('news', 'a')"} {
+		contains(t, join(func(request *http.Request) error {
+			return service.WithTx(request.Context(), func(ctx context.Context, tx pgx.Tx) error {
+				return errorOf(tx.Exec(ctx, statement))
+			})
+		}), "cannot prepare a notification")
+	}
+}
+
 func TestALevelAppliesAloneAndToACaller(t *testing.T) {
 	j := newJoiner(t)
 	var levels []string

@@ -3,10 +3,14 @@ package adapters
 import (
 	"context"
 	"reflect"
+	"strings"
 	"sync"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
+
+// unseenStatement stands for statements whose text the handle does not get. They may change any setting.
+const unseenStatement = "SELECT set_config(unknown, unknown, true)"
 
 // These constraints describe pgx without an import. The compiler infers all their type arguments from the pool.
 type (
@@ -133,10 +137,33 @@ func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, 
 
 // see runs under the guard.
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) see(ctx context.Context, statement string, values []any) {
-	h.watch.see(ctx, statement, values, func(ctx context.Context, statement string) (text string, err error) {
-		err = h.tx.QueryRow(ctx, statement).Scan(&text)
-		return text, err
-	})
+	if !h.watch.isOn() {
+		return
+	}
+	for len(values) > 0 && values[0] != nil && strings.HasPrefix(reflect.TypeOf(values[0]).String(), "pgx.Query") {
+		values = values[1:] // options precede the parameters
+	}
+	h.watch.see(ctx, preparedText(reflect.ValueOf(h.tx.Conn()), statement), values, h.peek)
+}
+
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) peek(ctx context.Context, query string) (text string, err error) {
+	err = h.tx.QueryRow(ctx, query).Scan(&text)
+	return text, err
+}
+
+// preparedText returns the SQL of a statement, which may be the name of one that the *pgx.Conn has prepared.
+func preparedText(conn reflect.Value, statement string) string {
+	prepared := shared.Field(conn, "preparedStatements")
+	if prepared.Kind() != reflect.Map || prepared.Type().Key() != reflect.TypeFor[string]() {
+		if strings.ContainsAny(statement, " \t\n") {
+			return statement
+		}
+		return unseenStatement
+	}
+	if text := shared.Field(prepared.MapIndex(reflect.ValueOf(statement)), "SQL"); text.Kind() == reflect.String {
+		return text.String()
+	}
+	return statement
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Commit(ctx context.Context) error {
@@ -223,7 +250,6 @@ func (h *pgxHandle[_, _, _, _, _, _, _, _, Prepared, _, _]) Prepare(
 ) (Prepared, error) {
 	h.guard.lock()
 	defer h.guard.unlock()
-	h.see(ctx, statement, nil)
 	return h.tx.Prepare(ctx, name, statement)
 }
 
@@ -231,4 +257,7 @@ func (h *pgxHandle[_, _, _, _, _, _, _, _, _, Objects, _]) LargeObjects() Object
 	return h.tx.LargeObjects()
 }
 
-func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, Conn]) Conn() Conn { return h.tx.Conn() }
+func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, Conn]) Conn() Conn {
+	h.watch.see(context.Background(), unseenStatement, nil, h.peek)
+	return h.tx.Conn()
+}

@@ -24,12 +24,16 @@ type Statement struct {
 	Local, Session []string // the settings that it changes
 	LocksTable     bool
 	Unlocks        bool // it releases a session lock of the database
+	HidesSetting   bool // it may change a setting locally, and does not show the name or the scope
+	Notifies       bool
 }
 
 var (
 	writingWords = []string{"insert", "update", "delete", "merge", "replace", "notify", "load"}
 	quietWords   = []string{"set", "reset", "show", "savepoint", "release", "rollback"}
-	settingName  = regexp.MustCompile(`^[a-z_][a-z0-9_.]*$`)
+	trueWords    = []string{"true", "t", "on", "yes", "1"}
+	falseWords   = []string{"false", "f", "off", "no", "0"}
+	settingName  = regexp.MustCompile(`^[a-z_]\w*(\.\w+)*$`)
 	dollarQuote  = regexp.MustCompile(`^\$([A-Za-z_]\w*)?\$`)
 )
 
@@ -78,11 +82,14 @@ func (s *Statement) add(t tokens, values []any) {
 		s.Effect = max(s.Effect, Unknown)
 	}
 	s.addSet(t)
+	s.Notifies = s.Notifies || t.at(0) == "notify"
 	for i, one := range t {
 		switch word, next := t.at(i), t.at(i+1); {
 		case one.isString && t.at(0) == "do":
 			s.addBlock(split(one.text, false))
-		case word == "pg_notify", t.at(0) == "with" && (t.at(i-1) == "(" || t.at(i-1) == ")") &&
+		case word == "pg_notify":
+			s.Effect, s.Notifies = Writes, true
+		case t.at(0) == "with" && (t.at(i-1) == "(" || t.at(i-1) == ")") &&
 			slices.Contains(writingWords, word) && next != "(":
 			s.Effect = Writes
 		case word == "for" && slices.Contains([]string{"update", "share", "no", "key"}, next),
@@ -102,6 +109,9 @@ func (s *Statement) addBlock(t tokens) {
 	for i := range t {
 		if slices.Contains([]string{";", "begin", "then", "else", "loop"}, t.at(i-1)) {
 			s.addSet(t[i:])
+		}
+		if t[i].isString && strings.HasPrefix(strings.ToLower(t[i].text), "set local ") { // for EXECUTE
+			s.addSet(split(t[i].text, false))
 		}
 		if t.at(i) == "set_config" && t.at(i+1) == "(" {
 			s.addSetConfig(t[i+2:], nil)
@@ -135,7 +145,7 @@ func (s *Statement) addSet(t tokens) {
 	}
 }
 
-// addSetConfig takes the tokens after the parenthesis. It counts a setting as local unless the text or a value says no.
+// addSetConfig takes the tokens after the parenthesis.
 func (s *Statement) addSetConfig(t tokens, values []any) {
 	depth, last := 0, 0
 	for i := 0; i < len(t) && depth >= 0 && t.at(i) != "set_config"; i++ {
@@ -148,22 +158,38 @@ func (s *Statement) addSetConfig(t tokens, values []any) {
 			last = i + 1
 		}
 	}
-	if last > 0 && last < len(t) {
-		s.addName(valueOf(t[0], values), !strings.HasPrefix(valueOf(t[last], values), "f"))
+	if last == 0 || last >= len(t) {
+		return
 	}
+	name, scope := "", valueOf(t[last:], values)
+	if t[0].isString || strings.HasPrefix(t.at(0), "$") {
+		name = valueOf(t, values)
+	}
+	isLocal := !slices.Contains(falseWords, scope)
+	s.HidesSetting = s.HidesSetting || isLocal && !slices.Contains(trueWords, scope)
+	s.addName(name, isLocal)
 }
 
-func valueOf(t token, values []any) string {
-	number, err := strconv.Atoi(strings.TrimPrefix(t.text, "$"))
-	if err == nil && !t.isString && t.text[0] == '$' && number >= 1 && number <= len(values) {
+// valueOf returns the first argument if it is one token, with or without a cast, and otherwise "".
+func valueOf(t tokens, values []any) string {
+	end := 1
+	if t.at(1) == ":" && t.at(2) == ":" {
+		end = 4
+	}
+	if t.at(end) != "," && t.at(end) != ")" {
+		return ""
+	}
+	number, err := strconv.Atoi(strings.TrimPrefix(t.at(0), "$"))
+	if err == nil && t.at(0)[0] == '$' && number >= 1 && number <= len(values) {
 		return strings.ToLower(fmt.Sprint(values[number-1]))
 	}
-	return strings.ToLower(t.text)
+	return strings.ToLower(t[0].text)
 }
 
 func (s *Statement) addName(name string, isLocal bool) {
 	switch {
 	case !settingName.MatchString(name):
+		s.HidesSetting = s.HidesSetting || isLocal
 	case isLocal:
 		s.Local = append(s.Local, name)
 	default:

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +25,11 @@ var (
 	earlyUnlock = &shared.Doubt{Kind: "early-unlock", Text: "a session lock of the database ends before the " +
 		"request's writes commit: lock the rows with FOR UPDATE"}
 	unclearSetting = &shared.Doubt{Kind: "unclear-setting", Text: "a setting of an earlier transaction may outlive " +
-		"its commit: open the pool with concordat.Driver, and set each name either locally or for the session"}
+		"its commit: open the pool with concordat.Driver, do not call tx.Conn, give set_config a plain name, and " +
+		"set each name either locally or for the session"}
+
+	// Work that only notifies takes no step, so its rollback would lose the notification.
+	errNotifies = errors.New("PostgreSQL cannot prepare a notification: publish an event, or notify in AfterCommit")
 
 	// StrongerLevel is the doubt about a level that comes too late.
 	StrongerLevel = &shared.Doubt{Kind: "stronger-level", Text: "a transaction asks for a stronger isolation level " +
@@ -323,6 +328,9 @@ func (t *Transactions) Watch(ctx context.Context, text string, values []any, pee
 	case statement.LocksTable && seen.doubtsLock, t.isMySQL && statement.Effect == Unknown && seen.doubtsRead:
 		seen.doubtsRead = false
 		err = cmp.Or(t.doubt(oldSnapshot), err)
+	}
+	if statement.Notifies && t.isStrict {
+		err = cmp.Or(err, errNotifies)
 	}
 	seen.isDirty = seen.isDirty || statement.Effect >= Locks
 	seen.hasRead = seen.hasRead || statement.Effect == Unknown

@@ -69,9 +69,10 @@ type session struct {
 	xid      string
 	isReader bool
 
-	catalog catalog
-	before  map[string]string // the values that a commit restores
-	unclear map[string]string // the values that it only compares
+	catalog   catalog
+	before    map[string]string // the values that a commit restores
+	unclear   map[string]string // the values that it only compares
+	hasHidden bool              // a statement may have changed a setting that is in neither map
 }
 
 func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, access string) (inner.Session, error) {
@@ -92,7 +93,7 @@ func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
 }
 
 func (s *session) Begin(ctx context.Context, _ bool) (err error) {
-	s.before, s.unclear = map[string]string{}, map[string]string{}
+	s.before, s.unclear, s.hasHidden = map[string]string{}, map[string]string{}, false
 	if s.catalog, err = s.db.readCatalog(ctx); err != nil {
 		return err
 	}
@@ -107,6 +108,7 @@ func (s *session) Begin(ctx context.Context, _ bool) (err error) {
 }
 
 func (s *session) Observe(ctx context.Context, statement inner.Statement, peek adapters.PeekFunc) error {
+	s.hasHidden = s.hasHidden || statement.HidesSetting
 	for _, name := range statement.Session {
 		delete(s.before, name)
 		delete(s.unclear, name)
@@ -144,7 +146,7 @@ func (s *session) Commit(ctx context.Context, isStrict bool) (hasUnclearSetting 
 			s.db.dropCatalog() // a migration may have dropped a constraint
 		}
 	}
-	return differing > 0, err
+	return differing > 0 || s.hasHidden, err
 }
 
 // runDeferred leaves a violation to the prepare, unless the service is strict.
