@@ -158,14 +158,58 @@ def test_a_read_only_transaction_cannot_write(engine, database):
     assert (response.status_code, response.json()["detail"][:10], rows(database)) == (409, "read-only:", [])
 
 
-def test_a_setting_that_may_be_local_is_a_doubt(url, database):
+@pytest.mark.parametrize(
+    ("setting", "name"),
+    [
+        ("SELECT set_config('app.tenant', 'north', 1 = 1)", "app.tenant"),
+        ("DO $$ BEGIN EXECUTE format('SET LOCAL app.%s = 1', 'tenant'); END $$", "with a computed name"),
+    ],
+)
+def test_a_setting_that_may_be_local_is_a_doubt(url, database, setting, name):
     def handler():
-        for statement in (f"{ADD}; SELECT set_config('app.tenant', 'north', 1 = 1)", TENANT):
+        for statement in (f"{ADD}; {setting}", TENANT):
             with service.local_transaction() as connection:
                 connection.execute(statement)
 
     service = orders_on(url, name="orders", strict=True)
-    assert commit_joined(service, handler).json()["detail"].startswith("unclear-setting: the setting app.tenant")
+    assert commit_joined(service, handler).json()["detail"].startswith(f"unclear-setting: the setting {name}")
+
+
+@pytest.mark.parametrize("last", ["SELECT 1", "SELECT 1 / 0"])
+def test_a_setting_of_the_session_does_not_return_to_the_pool(url, last):
+    engine = engine_of(url, pool_size=1, max_overflow=0)
+
+    def handler():
+        with engine.connect() as connection, contextlib.suppress(sa.exc.DataError):
+            for statement in ("SET app.tenant = 'north'", TENANT, "RESET app.tenant", last):
+                connection.exec_driver_sql(statement)
+                if statement == TENANT:
+                    connection.commit()
+
+    commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
+    with engine.connect() as connection:
+        assert connection.scalar(sa.text(TENANT)) == ""
+    engine.dispose()
+
+
+@pytest.mark.parametrize(
+    "choice",
+    [
+        "SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+        "SET default_transaction_isolation TO serializable",
+    ],
+)
+def test_the_level_of_the_session_holds_for_later_transactions(engine, choice):
+    levels = []
+
+    def handler():
+        with engine.connect() as connection:
+            connection.exec_driver_sql(choice)
+            connection.commit()
+            levels.append(connection.scalar(sa.text("SELECT current_setting('transaction_isolation')")))
+
+    commit_joined(Participants(SQLAlchemyStore(engine), name="orders", strict=True), handler)
+    assert levels == ["serializable"]
 
 
 class Site:
@@ -260,7 +304,9 @@ def test_a_write_on_another_thread_is_a_bypass(site, database):
     assert (b"bypass: " in site.post(view, strict=True).content, rows(database)) == (True, [])
 
 
-def test_a_replica_that_misses_the_requests_writes_is_a_doubt(site, monkeypatch):
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["same server", "other server"])
+def test_a_replica_that_misses_the_requests_writes_is_a_doubt(site, monkeypatch, host):
+    monkeypatch.setitem(connections["second"].settings_dict, "HOST", host)
     monkeypatch.setattr(router, "routers", [type("Router", (), {"db_for_read": lambda *_, **__: "second"})()])
     site.post(lambda: (site.orders.count(), site.orders.create(id="a")))
     assert "unseen-write" not in site.metrics
@@ -270,7 +316,7 @@ def test_a_replica_that_misses_the_requests_writes_is_a_doubt(site, monkeypatch)
 
 @pytest.mark.timeout(60)
 def test_outer_middleware_does_not_wait_for_its_own_request(site, database, monkeypatch):
-    monkeypatch.setattr("concordat_sdk._internal.django_bystanders.OWN_ROW_SECONDS", 0.05)
+    monkeypatch.setattr("concordat_sdk._internal.own_rows.SECONDS", 0.05)
     database.execute(ADD)
 
     def last_seen():

@@ -8,7 +8,6 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from types import SimpleNamespace
 
 import flask
 import MySQLdb
@@ -29,7 +28,8 @@ from concordat_sdk import (
     TryLater,
     WorkEnded,
 )
-from concordat_sdk._internal import django_bystanders
+from concordat_sdk._internal import own_rows
+from concordat_sdk._internal.inner.proxies import Driven
 from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
@@ -314,12 +314,29 @@ def test_endpoints_without_xa_work_but_do_not_join(store, lamps, caplog):
 
 def test_sql_after_the_prepare_has_a_short_wait_for_one_statement(server):
     with connector(server)() as driver:
-        django = SimpleNamespace(connection=driver, wrap_database_errors=contextlib.nullcontext())
+
+        async def query(sql):
+            return execute(driver, sql)
+
         read = functools.partial(DriverLink(driver).query, "SELECT @@innodb_lock_wait_timeout", ())
         execute(driver, "SET innodb_lock_wait_timeout = 50")
-        with django_bystanders._limit_on_mysql(django):
+        with Driven(own_rows.on_mysql(query)):
             assert read() == 5
         assert read() == 50
+
+
+def test_an_older_transaction_cannot_write_in_a_stored_function(server, lamps):
+    server.execute("stock", f"CREATE FUNCTION take() RETURNS int BEGIN {TAKE}; RETURN 1; END")
+    engine, other = (sa.create_engine(url_of(server, "mysqldb"), poolclass=sa.NullPool) for _ in range(2))
+    service = Participants(SQLAlchemyStore(engine), name="shop", strict=True)
+    with JoinedRehearsal(service), engine.begin() as older:
+        execute(older, "SELECT * FROM stock")
+        with service.transaction(), other.connect() as newer:
+            for _ in range(2):
+                execute(newer, "SELECT * FROM stock")
+        with pytest.raises(WorkEnded, match="bypass"), service.transaction():
+            execute(older, "SELECT take()")
+    assert lamps() == 10
 
 
 def test_the_first_transaction_of_a_part_can_be_repeated_after_a_deadlock(server, lamps):

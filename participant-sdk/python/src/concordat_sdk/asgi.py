@@ -61,6 +61,7 @@ class JoiningMiddleware:
                 return await self._app(scope, receive, send)
         request = Request(scope["method"], find(), web.asgi_headers(scope))
         response = await uninterrupted(self._serve(request, scope, receive))
+        response._limit_waits()
         sent = [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in response.headers]
         await send({"type": "http.response.start", "status": response.status, "headers": sent})
         await send({"type": "http.response.body", "body": bytes(response.body)})

@@ -9,7 +9,7 @@ from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
 
-from concordat_sdk._internal.asyncpg_lending import Handle, watch_pool
+from concordat_sdk._internal.asyncpg_lending import Handle, unwatch, watch_pool
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk.branch import Branch
@@ -29,10 +29,19 @@ class AsyncpgStore:
     def __init__(self, pool: asyncpg.Pool | Callable[[], asyncpg.Pool], *, pool_timeout: float = 5) -> None:
         self._get_pool = pool if callable(pool) and not hasattr(pool, "acquire") else lambda: pool
         self._pool_timeout = pool_timeout
+        self._given = pool
+        self._is_strict = False
 
     @property
     def _pool(self) -> Any:
-        return self._get_pool()
+        pool = self._get_pool()
+        if self._is_strict:
+            watch_pool(pool, is_strict=True)
+        return pool
+
+    def _watch_all(self) -> None:
+        self._is_strict = True
+        watch_pool(self._given, is_strict=True)  # a function may have no pool yet
 
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[asyncpg.Connection]:
@@ -72,7 +81,9 @@ class AsyncpgStore:
             async with borrower.transaction():
                 yield Handle(tx, borrower)
 
-        watch_pool(self._pool)
+        inner.database = self._pool
+        watch_pool(inner.database)
+        unwatch(tx)
         inner.lend(gate, block, lambda sql: _run(tx, sql, ()))
         with gate.function():
             try:

@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.work_state import beside_work
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.errors import Unavailable, is_connection_lost, message
@@ -39,7 +40,7 @@ class DecisionConnections:
 
     async def use(self, job: Job) -> Any:
         """Like `query`, for several statements on one connection."""
-        with beside_work():
+        with beside_work(), own_rows.unlimited():
             return await self._use_any(job)
 
     async def _use_any(self, job: Job) -> Any:
@@ -54,7 +55,7 @@ class DecisionConnections:
 
     async def query_apart(self, sql: str, values: Sequence[Value], fallback: Adapter) -> Any:
         """Runs SQL that may wait for a decision: on a new connection, or else on the pool of `fallback`."""
-        with beside_work():
+        with beside_work(), own_rows.unlimited():
             connection = await self._open(Unavailable)
             if connection is None:
                 return await fallback.query(sql, values, None)

@@ -16,7 +16,7 @@ from concordat_sdk import sql as statements
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
-from concordat_sdk._internal.psycopg_lending import BORROWER, handle_of, watch_pool
+from concordat_sdk._internal.psycopg_lending import BORROWER, handle_of, unwatch, watch_pool
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, Proxy, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost
@@ -38,6 +38,15 @@ class PsycopgStore:
         self._hides_pool = not _is_pool(owner)
         self._pool = None if self._hides_pool else owner
         self._connect_outside: Connect | None = None
+        self._is_strict = False
+
+    def _watch_all(self) -> None:
+        self._is_strict = True
+        self._watch(self._pool)
+
+    def _watch(self, pool: Any) -> None:
+        if _is_pool(pool) and hasattr(pool, "getconn"):
+            watch_pool(pool, lambda connection, sql: _run(connection, sql, ()), is_strict=self._is_strict)
 
     @contextmanager
     def transaction(self) -> Iterator[Connection]:
@@ -94,8 +103,9 @@ class PsycopgStore:
             with Driven(borrower.transaction()):
                 yield handle_of(tx, borrower)
 
-        if _is_pool(pool := getattr(tx, "_pool", None)):
-            watch_pool(pool, lambda connection, sql: _run(connection, sql, ()))
+        inner.database = getattr(tx, "_pool", None)
+        self._watch(inner.database)
+        unwatch(tx)
         with gate.function(), closing(gate):
             if psycopg.Connection in type(tx).__mro__:  # a wrapper can pass `isinstance`
                 inner.lend(gate, block, query)
@@ -128,6 +138,8 @@ class PsycopgStore:
             with model.transaction():
                 session = _run(model, statements.SESSION_SETTINGS, ())
             self._pool = pool if _is_pool(pool := getattr(model, "_pool", None)) else None
+            if self._is_strict:
+                self._watch(pool)
             copy = _copier(model) if self._pool is None else functools.partial(_connect_like_pool, pool)
         if self._pool is None and model.closed:  # `connect` opens a new connection each time
             return self._connect

@@ -67,6 +67,8 @@ class Service(Generic[Tx]):
         )
         if settings.name:
             store.enable_joining()
+        if settings.strict:  # work must notice the connections that were taken before it began
+            store.optional("_watch_all")
         self._was_started = False
         self._reset()
         self._process = os.getpid()

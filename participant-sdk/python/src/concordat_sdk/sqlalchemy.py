@@ -101,7 +101,7 @@ class SessionWork:
         connection = cast("sa.Connection", self.connection)
         lending.watch_engines()
         inner.lend(gate, block, lending.query_of(connection.engine, connection.connection))
-        inner.root.fails_by_rollback = True
+        inner.root.fails_by_rollback, inner.database = True, lending.database_of(connection.engine)
         self._borrower, self._drive = Borrower(inner, is_root=True), lending.drive_of(connection.engine)
         with lending.reporting(connection, self._borrower):
             yield
@@ -241,8 +241,8 @@ class DecisionConnection:
 class SQLAlchemyStore:
     """Runs the work in a session of the engine. `sessions` makes the sessions, if `sessionmaker(engine)` does not.
 
-    Joined work raises Doubt if it writes through a connection from before the transaction. On such a connection it
-    does not detect a SELECT of a function that writes.
+    Joined work raises Doubt if it writes through a connection from before the transaction. Only `strict` detects
+    a SELECT of a function that writes.
 
     On MySQL a listener for `begin` or `after_begin` must not write or send SET TRANSACTION, because the package begins
     the transaction again. A failed flush ends the work, unless it is inside `begin_nested()`.

@@ -9,6 +9,7 @@ from typing import Any
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from concordat_sdk import web
+from concordat_sdk._internal import own_rows
 from concordat_sdk.client import Client
 from concordat_sdk.concurrency import run
 from concordat_sdk.joining.callee import Callee, HeldResponse, Request
@@ -43,6 +44,7 @@ class JoiningMiddleware:
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         """Serves a request."""
+        own_rows.request_waits.set(None)  # the thread's last request has ended
         method, path = (
             environ["REQUEST_METHOD"],
             environ.get("PATH_INFO", "").encode("latin-1").decode(errors="replace"),
@@ -55,6 +57,7 @@ class JoiningMiddleware:
         endpoint = self._callee.find(method, path, self._route_of(environ))
         request = Request(method, endpoint, web.wsgi_headers(environ), environ)
         response = run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
+        response._limit_waits()
         start_response(f"{response.status} {http.client.responses.get(response.status, 'Unknown')}", response.headers)
         return [bytes(response.body)]
 

@@ -11,13 +11,15 @@ import asyncpg  # type: ignore[import-untyped]
 from asyncpg.prepared_stmt import PreparedStatement  # type: ignore[import-untyped]
 
 from concordat_sdk._internal.inner.borrower import Borrower
-from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.bystander import Bystander, is_watching
+from concordat_sdk._internal.inner.messages import UNGUARDED
 from concordat_sdk._internal.inner.proxies import Transparent
-from concordat_sdk._internal.inner.statements import OPAQUE, checked_level
+from concordat_sdk._internal.inner.statements import OPAQUE, Effect, checked_level, read_statement
 from concordat_sdk._internal.work_state import current_work
 
 WITH_TEXT = ("execute", "executemany", "fetch", "fetchmany", "fetchrow", "fetchval", "copy_from_query")
 COPIES = ("copy_to_table", "copy_records_to_table")
+ORIGINAL = "concordat_original"  # the attribute of a watching class that has its base
 
 
 class Handle(Transparent):
@@ -41,7 +43,7 @@ class Handle(Transparent):
         borrower: Borrower = self._observer
         borrower.inner.gate.require_open()
         result = method(*arguments, **options)
-        given = (self._sql, *arguments) if self._sql else arguments or (options.get("query", options.get("command")),)
+        given = (self._sql, *arguments) if self._sql else arguments or (_text((), options),)
         if name == "transaction":
             return _Transaction(result, borrower, self._target, options)
         if name == "cursor":
@@ -130,40 +132,85 @@ class _Transaction(Transparent):
             await send()
 
 
-def watch_pool(pool: Any) -> None:
-    """Makes the pool watch the connections that the work takes from it. Its objects have no attributes to replace."""
-    if issubclass(type(pool), asyncpg.Pool) and not hasattr(type(pool), "concordat_watches"):
-        pool.__class__ = _watching_pool(type(pool))  # type: ignore[arg-type]
+def watch_pool(pool: Any, *, is_strict: bool = False) -> None:
+    """Makes the pool watch the connections that the work takes from it, and with `is_strict` all others too.
+
+    Its objects have no attributes to replace.
+    """
+    if issubclass(type(pool), asyncpg.Pool) and (is_strict or not hasattr(type(pool), ORIGINAL)):
+        pool.__class__ = _watching_pool(getattr(type(pool), ORIGINAL, type(pool)), is_strict)  # type: ignore[arg-type]
+
+
+def unwatch(connection: Any) -> None:
+    """Takes what the pool has lent."""
+    if original := getattr(type(getattr(connection, "_con", None)), ORIGINAL, None):
+        connection._con.__class__ = original
 
 
 @functools.cache
-def _watching_pool(base: Any) -> type:
+def _watching_pool(base: Any, is_strict: bool) -> type:
     async def acquire(pool: Any, *arguments: Any, **options: Any) -> Any:
         proxy = await base._acquire(pool, *arguments, **options)
-        if current_work():
+        if is_strict or is_watching():
             proxy._con.__class__ = _watched_connection(type(proxy._con))  # type: ignore[arg-type]
         return proxy
 
     async def release(pool: Any, connection: Any, **options: Any) -> Any:
-        if original := getattr(type(getattr(connection, "_con", None)), "concordat_original", None):
-            connection._con.__class__ = original
+        unwatch(connection)
         return await base.release(pool, connection, **options)
 
-    members = {"__slots__": (), "concordat_watches": True, "_acquire": acquire, "release": release}
-    return type(base.__name__, (base,), members)
+    return type(base.__name__, (base,), {"__slots__": (), ORIGINAL: base, "_acquire": acquire, "release": release})
 
 
 @functools.cache
 def _watched_connection(base: Any) -> type:
+    def bystander_of(connection: Any) -> Bystander:
+        pool = getattr(getattr(connection._proxy, "_holder", None), "_pool", None)
+        query = functools.partial(base.execute, connection)
+        return Bystander("postgresql", query, lambda: not connection.is_in_transaction(), pool)
+
     def watched(name: str) -> Callable[..., Any]:
         async def call(connection: Any, *arguments: Any, **options: Any) -> Any:
-            query = functools.partial(base.execute, connection)
-            bystander = Bystander("postgresql", query, lambda: not connection.is_in_transaction())
-            async with bystander.sending("COPY FROM" if name in COPIES else next(iter(arguments), None)):
+            if not is_watching():
+                return await getattr(base, name)(connection, *arguments, **options)
+            async with bystander_of(connection).sending("COPY FROM" if name in COPIES else _text(arguments, options)):
                 return await getattr(base, name)(connection, *arguments, **options)
 
         return call
 
-    members = {name: watched(name) for name in (*WITH_TEXT, *COPIES, "prepare") if hasattr(base, name)}
-    created: type = type(base)(base.__name__, (base,), {"__slots__": (), "concordat_original": base, **members})
+    async def prepare(connection: Any, *arguments: Any, **options: Any) -> Any:
+        prepared = await base.prepare(connection, *arguments, **options)
+        return _WatchedStatement(prepared, bystander_of(connection))
+
+    def cursor(connection: Any, *arguments: Any, **options: Any) -> Any:
+        _note_cursor(_text(arguments, options))
+        return base.cursor(connection, *arguments, **options)
+
+    members = {name: watched(name) for name in (*WITH_TEXT, *COPIES) if hasattr(base, name)}
+    members |= {"prepare": prepare, "cursor": cursor}
+    created: type = type(base)(base.__name__, (base,), {"__slots__": (), ORIGINAL: base, **members})
     return created
+
+
+class _WatchedStatement(Transparent):
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._target, name)
+        if name == "cursor":
+            _note_cursor(self._target.get_query())
+        return functools.partial(self._send, value) if name in (*WITH_TEXT, "explain") else value
+
+    async def _send(self, method: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        async with self._observer.sending(self._target.get_query()):
+            return await method(*arguments, **options)
+
+
+def _text(arguments: tuple[Any, ...], options: dict[str, Any]) -> object:
+    return arguments[0] if arguments else options.get("query", options.get("command"))
+
+
+def _note_cursor(sql: object) -> None:
+    """A cursor runs its query while it fetches, where nothing keeps it from writing."""
+    if (work := current_work()) and (work.is_strict or read_statement(sql).effect is Effect.WRITES):
+        work.doubt("bypass", UNGUARDED)

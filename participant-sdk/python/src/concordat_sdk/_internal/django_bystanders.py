@@ -2,31 +2,28 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import logging
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 from django.core.signals import request_finished  # type: ignore[import-untyped]
 from django.db import OperationalError, connections, router  # type: ignore[import-untyped]
 from django.db.backends.signals import connection_created  # type: ignore[import-untyped]
 
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.django_lending import LENT
 from concordat_sdk._internal.inner.bystander import Bystander
 from concordat_sdk._internal.inner.proxies import Driven, first_value
+from concordat_sdk._internal.inner.server import Query
 from concordat_sdk._internal.inner.statements import read_statement
 from concordat_sdk._internal.work_state import current, current_work
+from concordat_sdk.concurrency import run
 from concordat_sdk.errors import error_code
 from concordat_sdk.gate import is_in_transaction
 
-OWN_ROW_SECONDS = 5
-LOCK_TIMEOUTS = ("55P03", 1205)
-OWN_ROW = (
-    "this statement has waited for a lock after the request's joined work was prepared, and that work keeps its rows "
-    "until the response has left: list JoiningMiddleware first in MIDDLEWARE, and JoinedViewMiddleware last"
-)
+OWN_ROW = f"{own_rows.WAITED}: list JoiningMiddleware first in MIDDLEWARE, and JoinedViewMiddleware last"
 REPLICA = (
     "a router sends this read to the database {!r}, which cannot see the writes of joined work: "
     "let db_for_read() return the primary while concordat_sdk.current_xid() is set"
@@ -51,14 +48,24 @@ connection_created.connect(_watch)
 def _execute(execute: Callable[..., Any], sql: object, values: Any, many: bool, context: dict[str, Any]) -> Any:
     if current.get() is None or hasattr(connection := context["connection"], LENT):
         return execute(sql, values, many, context)
+    bystander = Bystander(
+        connection.vendor, _query_of(connection), lambda: _is_bare(connection), database_of(connection)
+    )
+    with Driven(bystander.sending(sql, opens_cursor=bool(getattr(context["cursor"], "name", None)))):
+        return execute(sql, values, many, context)
 
+
+def database_of(connection: Any) -> object:
+    """Returns a value that is equal for the aliases of one database."""
+    return [connection.vendor, *(connection.settings_dict.get(name) for name in ("HOST", "PORT", "NAME"))]
+
+
+def _query_of(connection: Any) -> Query:
     async def query(text: str) -> Any:
         with connection.wrap_database_errors:
             return first_value(connection.connection, text)
 
-    bystander = Bystander(connection.vendor, query, lambda: _is_bare(connection))
-    with Driven(bystander.sending(sql, opens_cursor=bool(getattr(context["cursor"], "name", None)))):
-        return execute(sql, values, many, context)
+    return query
 
 
 def _is_bare(connection: Any) -> bool:
@@ -72,9 +79,9 @@ def _watch_router() -> None:
 
     def db_for_read(model: Any, **hints: Any) -> Any:
         alias, work = choose(model, **hints), current_work()
-        if work and work.inner and work.inner.has_visible_writes:
-            primary = router.db_for_write(model, **hints)
-            if primary != alias and getattr(connections[primary], LENT, None) is work.inner:
+        if work and (inner := work.inner) and database_of(connections[alias]) != inner.database:  # see Bystander
+            is_replica = getattr(connections[router.db_for_write(model, **hints)], LENT, None) is inner
+            if is_replica and run(inner.hides_writes()):
                 work.doubt("unseen-write", REPLICA.format(alias))
         return alias
 
@@ -99,11 +106,12 @@ class OwnRows:
         is_mysql = connection.vendor == "mysql"
         if hasattr(connection, LENT) or not (self._is_prepared() and read_statement(sql, is_mysql=is_mysql).effect):
             return execute(sql, values, many, context)
+        query = _query_of(connection)
         try:
-            with (_limit_on_mysql if is_mysql else _limit_on_postgres)(connection):
+            with Driven(own_rows.on_mysql(query) if is_mysql else own_rows.on_postgres(query, _is_bare(connection))):
                 return execute(sql, values, many, context)
         except OperationalError as error:
-            if error_code(error) not in LOCK_TIMEOUTS:
+            if error_code(error) not in own_rows.LOCK_TIMEOUTS:
                 raise
             logging.getLogger("concordat").error("%s", OWN_ROW)
             raise OperationalError(OWN_ROW) from error
@@ -115,35 +123,3 @@ _installed: weakref.WeakSet[OwnRows] = weakref.WeakSet()  # while it is empty, t
 def _forget_own_rows(**_: Any) -> None:
     for connection in connections.all(initialized_only=True) if _installed else ():
         connection.execute_wrappers[:] = [one for one in connection.execute_wrappers if not isinstance(one, OwnRows)]
-
-
-@contextlib.contextmanager
-def _limit_on_postgres(connection: Any) -> Iterator[None]:
-    """A local setting also works behind a pooler."""
-    is_bare = _is_bare(connection)
-    limit = (
-        f"SELECT set_config('lock_timeout', '{OWN_ROW_SECONDS}s', true) "
-        f"WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1 ms' AND '{OWN_ROW_SECONDS} s'"
-    )
-    try:
-        with connection.wrap_database_errors:
-            for statement in ("BEGIN", limit) if is_bare else (limit,):
-                first_value(connection.connection, statement)
-        yield
-    finally:
-        if is_bare:
-            with connection.wrap_database_errors:
-                first_value(connection.connection, "COMMIT")
-
-
-@contextlib.contextmanager
-def _limit_on_mysql(connection: Any) -> Iterator[None]:
-    name = "@@innodb_lock_wait_timeout"
-    limit = f"CAST(LEAST({name}, {OWN_ROW_SECONDS}) AS UNSIGNED)"
-    with connection.wrap_database_errors:
-        first_value(connection.connection, f"SET @concordat_wait = {name}, {name} = {limit}")
-    try:
-        yield
-    finally:
-        with connection.wrap_database_errors:
-            first_value(connection.connection, f"SET {name} = @concordat_wait")

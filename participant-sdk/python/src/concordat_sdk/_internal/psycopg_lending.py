@@ -9,15 +9,16 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from concordat_sdk._internal.inner.borrower import Borrower
-from concordat_sdk._internal.inner.bystander import Bystander
+from concordat_sdk._internal.inner.bystander import Bystander, is_watching
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
 from concordat_sdk._internal.inner.statements import CURSOR, OPAQUE
-from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.gate import ENDED, is_in_transaction
 
 BORROWER = "concordat_borrower"  # the attribute of a handle
+WATCHED = "concordat_watched"  # the attribute of a watched connection that has its attributes
+WATCHES_ALL = "concordat_watches_all"  # the attribute of a watched pool
 
 
 def handle_of(connection: Any, borrower: Borrower) -> Any:
@@ -91,29 +92,40 @@ def _block(manager: Any, borrower: Borrower) -> Iterator[Any]:
     send("ROLLBACK TO" if block.force_rollback else "RELEASE", manager.__exit__, None, None, None)
 
 
-def watch_pool(pool: Any, query: Callable[[Any, str], Any]) -> None:
-    """Makes the pool watch the connections that the work takes from it."""
-    if "concordat_watches" in vars(pool):
+def watch_pool(pool: Any, query: Callable[[Any, str], Any], *, is_strict: bool = False) -> None:
+    """Makes the pool watch the connections that the work takes from it, and with `is_strict` all others too."""
+    is_watched = WATCHES_ALL in vars(pool)
+    vars(pool)[WATCHES_ALL] = is_strict or vars(pool).get(WATCHES_ALL, False)
+    if is_watched:
         return
     getconn, putconn = pool.getconn, pool.putconn
 
     def get(*arguments: Any, **options: Any) -> Any:
         connection = getconn(*arguments, **options)
-        if current_work():
-            _watch(connection, query)
+        if vars(pool)[WATCHES_ALL] or is_watching():
+            _watch(connection, query, pool)
         return connection
 
     def put(conn: Any) -> None:
-        vars(conn).pop("cursor", None)
+        unwatch(conn)
         putconn(conn)
 
-    vars(pool).update(getconn=get, putconn=put, concordat_watches=True)
+    vars(pool).update(getconn=get, putconn=put)
 
 
-def _watch(connection: Any, query: Callable[[Any, str], Any]) -> None:
+def unwatch(connection: Any) -> None:
+    """Takes a connection, or a wrapper of one."""
+    if members := getattr(connection, WATCHED, None):
+        del members["cursor"], members[WATCHED]
+
+
+def _watch(connection: Any, query: Callable[[Any, str], Any], pool: Any) -> None:
     async def send(sql: str) -> Any:
         return query(connection, sql)
 
-    cursor = connection.cursor
-    bystander = Bystander("postgresql", send, lambda: connection.autocommit and not is_in_transaction(connection))
-    vars(connection)["cursor"] = lambda *arguments, **options: ObservedCursor(cursor(*arguments, **options), bystander)
+    def cursor(*arguments: Any, **options: Any) -> ObservedCursor:
+        return ObservedCursor(create(*arguments, **options), bystander)
+
+    create = connection.cursor
+    bystander = Bystander("postgresql", send, lambda: connection.autocommit and not is_in_transaction(connection), pool)
+    vars(connection).update({"cursor": cursor, WATCHED: vars(connection)})

@@ -8,11 +8,21 @@ from collections.abc import Iterator
 from typing import Any
 
 import sqlalchemy as sa
+from sqlalchemy.engine.default import DefaultExecutionContext
 from sqlalchemy.orm import Session
 
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.bystander import Bystander
-from concordat_sdk._internal.inner.proxies import Drive, Driven, LentConnection, ObservedConnection, first_value
+from concordat_sdk._internal.inner.proxies import (
+    Drive,
+    Driven,
+    LentConnection,
+    ObservedCursor,
+    Transparent,
+    WatchedConnection,
+    first_value,
+)
 from concordat_sdk._internal.inner.server import Query
 from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.concurrency import run
@@ -108,18 +118,37 @@ def block_of_handle(session: Session, borrower: Borrower, drive: Drive, *, may_f
 
 @functools.cache
 def watch_engines() -> None:
-    """Watches the connections that work opens beside its own."""
-    connect = sa.Engine.raw_connection
+    """Watches the connections that work opens beside its own, and the cursors of older connections."""
+    connect, create = sa.Engine.raw_connection, DefaultExecutionContext.create_cursor
 
     @functools.wraps(connect)
     def raw_connection(engine: sa.Engine) -> Any:
         driver = connect(engine)
-        return _watched(engine, driver) if current_work() else driver
+        if current_work() is None:
+            return driver
+        return WatchedConnection(driver, _bystander(engine, driver), drive_of(engine))
 
+    @functools.wraps(create)
+    def create_cursor(context: DefaultExecutionContext) -> Any:
+        cursor, work = create(context), current_work()
+        if not (work.inner and work.inner.is_lent if work else own_rows.is_limited()):
+            return cursor
+        engine, driver = context.root_connection.engine, context.root_connection._dbapi_connection
+        is_of_dialect = type(driver).__name__ == "_AdhocProxiedConnection"  # an engine reads the server's version
+        if is_of_dialect or issubclass(type(driver), Transparent):
+            return cursor
+        return ObservedCursor(cursor, _bystander(engine, driver), drive_of(engine))
+
+    DefaultExecutionContext.create_cursor = create_cursor  # type: ignore[method-assign,assignment]
     sa.Engine.raw_connection = raw_connection  # type: ignore[method-assign,assignment]
 
 
-def _watched(engine: sa.Engine, driver: Any) -> ObservedConnection:
+def database_of(engine: sa.Engine) -> object:
+    """Blocking code cannot ask a connection of an asynchronous engine, so such engines differ."""
+    return engine.url.host, engine.url.port, engine.url.database, engine.dialect.is_async
+
+
+def _bystander(engine: sa.Engine, driver: Any) -> Bystander:
     async def query(sql: str) -> Any:
         if engine.dialect.is_async:
             return await sa.util.greenlet_spawn(first_value, driver, sql)
@@ -131,4 +160,4 @@ def _watched(engine: sa.Engine, driver: Any) -> ObservedConnection:
         has_autocommit = getattr(driver.dbapi_connection, "autocommit", False) is True
         return has_autocommit and not is_in_transaction(driver.driver_connection)
 
-    return ObservedConnection(driver, Bystander(engine.dialect.name, query, is_bare), drive_of(engine))
+    return Bystander(engine.dialect.name, query, is_bare, database_of(engine))

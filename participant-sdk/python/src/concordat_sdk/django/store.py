@@ -10,7 +10,7 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import-untyped]
 from django.db import InterfaceError, OperationalError, connections, transaction  # type: ignore[import-untyped]
 
-from concordat_sdk._internal.django_bystanders import OwnRows, watch_connections
+from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watch_connections
 from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
 from concordat_sdk._internal.inner.proxies import first_value
@@ -90,6 +90,7 @@ class DjangoStore:
                 yield _Handle(connection, gate)
 
         watch_connections()
+        inner.database = database_of(connection)
         inner.lend(gate, block, query)
         with (
             forbid_silent_rollback(connection) if branch.is_joined and inner.has_handle else nullcontext(),

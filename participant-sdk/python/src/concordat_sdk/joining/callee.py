@@ -11,12 +11,13 @@ from http import HTTPStatus
 from typing import Any, Protocol
 
 from concordat_sdk import tracing
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk.errors import Doubt
 from concordat_sdk.exchange import is_xid
 from concordat_sdk.joining.endpoints import Endpoint, endpoints_of
 from concordat_sdk.joining.member import NO_NAME, Member
-from concordat_sdk.joining.part import Entry, Part
+from concordat_sdk.joining.part import DatabasePart, Entry, Part
 from concordat_sdk.joining.scope import (
     CALLERS,
     READS,
@@ -64,6 +65,11 @@ class HeldResponse:
         if self.is_too_large:
             raise PartFailed("response-too-large", "the response of a joined request exceeds 1 MiB")
         self.body += chunk
+
+    def _limit_waits(self) -> None:
+        """Keeps outer middleware in this context from waiting for the rows of the part."""
+        if isinstance(self._part, DatabasePart) and self._part._is_prepared:
+            own_rows.request_waits.set(self._part._awaits_decision)
 
     def set_header(self, name: str, value: str | None) -> None:
         """Replaces a header. None removes it."""

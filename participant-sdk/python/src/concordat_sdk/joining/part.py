@@ -162,6 +162,9 @@ class DatabasePart(Part):
                     raise RollBack
                 except BaseException as error:
                     first = error
+                    if self._inner and not self._is_prepared:
+                        with contextlib.suppress(Exception):  # the store's rollback then fails too
+                            await self._inner.server.restore_session()
                     raise
         except Exception:
             if first is None:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequenc
 from typing import Any, Literal
 
 from concordat_sdk import tracing
-from concordat_sdk._internal import work_state
+from concordat_sdk._internal import own_rows, work_state
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.errors import Doubt, NoTransaction, describe
@@ -163,7 +163,8 @@ def _opening(xid: str) -> Iterator[None]:
     running = request.transactions if isinstance(request, _PlainRequest) else set()
     running.add(xid)
     try:
-        with outside():  # the context may still have a part that has ended, whose connection is not for the new one
+        # The context may still have a part that has ended, whose connection is not for the new one.
+        with outside(), own_rows.unlimited():
             yield
     finally:
         running.discard(xid)

@@ -8,9 +8,8 @@ from contextlib import AbstractContextManager, closing, contextmanager, nullcont
 from typing import Any, cast
 
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
-from concordat_sdk._internal.inner.bystander import Bystander
-from concordat_sdk._internal.inner.proxies import Driven, ObservedConnection, ObservedCursor, Transparent
-from concordat_sdk._internal.work_state import current_work
+from concordat_sdk._internal.inner.bystander import Bystander, is_watching
+from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor, Transparent, WatchedConnection
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import WorkEnded, is_connection_lost, is_of_mysql_driver
 from concordat_sdk.gate import Gate
@@ -38,10 +37,14 @@ class MySQLStore:
             raise TypeError(NOT_NEW)
         self._connect = connect
         self._pool = Pool(self._open, pool_size, pool_timeout)
+        self._is_strict = False
+
+    def _watch_all(self) -> None:
+        self._is_strict = True
 
     def transaction(self) -> AbstractContextManager[Any]:
         """Lends a connection. Commits at the end of the block, or rolls back after an error."""
-        return _watched(self._pool.transaction()) if current_work() else self._pool.transaction()
+        return _watched(self._pool) if self._is_strict or is_watching() else self._pool.transaction()
 
     def close(self) -> None:
         """Closes the connections of the pool that are not in use."""
@@ -62,7 +65,7 @@ class MySQLStore:
 
     def hold_connection(self, tx: Any) -> AbstractContextManager[DriverLink]:
         """Yields the link for the package's own statements."""
-        return nullcontext(DriverLink(tx))
+        return nullcontext(DriverLink(_unwatched(tx)))
 
     def has_autocommit(self, tx: Any) -> bool:
         """Tells whether a statement on `tx` may commit by itself."""
@@ -76,6 +79,7 @@ class MySQLStore:
     def guard_work(self, tx: Any, _branch: object) -> Iterator[Any]:
         """Yields a proxy of the connection that stops working with the function, and so do its cursors."""
         gate, inner = MysqlGate(), cast("Any", _branch)._state._inner
+        tx, inner.database = _unwatched(tx), self._pool
 
         @contextmanager
         def block(admits_guests: bool) -> Iterator[Any]:
@@ -159,13 +163,17 @@ class _Cursor(ObservedCursor):
 
 
 @contextmanager
-def _watched(transaction: AbstractContextManager[Any]) -> Iterator[Any]:
-    with transaction as connection:
+def _watched(pool: Pool) -> Iterator[Any]:
+    with pool.transaction() as connection:
 
         async def query(sql: str) -> Any:
             return DriverLink(connection).query(sql, ())
 
-        yield ObservedConnection(connection, Bystander("mysql", query, connection.get_autocommit))
+        yield WatchedConnection(connection, Bystander("mysql", query, connection.get_autocommit, pool))
+
+
+def _unwatched(connection: Any) -> Any:
+    return connection._target if type(connection) is WatchedConnection else connection
 
 
 def _refuse(method: str, *_arguments: object, **_options: object) -> None:

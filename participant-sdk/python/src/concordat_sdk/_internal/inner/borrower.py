@@ -25,6 +25,7 @@ class Borrower:
         self.is_copying = False
         self.tx: Transaction | None = None
         self._fails_by_rollback = fails_by_rollback
+        self._session_level: str | None = None
         self._next: Statement | None = None  # on MySQL, SET TRANSACTION precedes its transaction
 
     def begin(self, **members: Any) -> Transaction:
@@ -81,7 +82,7 @@ class Borrower:
         async with self.inner.statement(tx, statement):
             yield True
         if statement.is_for_session:
-            self.level = statement.level or self.level
+            self._session_level = statement.level or self._session_level
 
     async def expose(self) -> None:
         """Hears that the application has got the driver's connection, whose statements pass unseen."""
@@ -112,7 +113,8 @@ class Borrower:
         return self._new(is_bare=True) if self.has_autocommit else self.begin()
 
     def _new(self, **members: Any) -> Transaction:
-        tx = Transaction(self.level, self.is_read_only, fails_by_rollback=self._fails_by_rollback, **members)
+        level = self.level or self._session_level
+        tx = Transaction(level, self.is_read_only, fails_by_rollback=self._fails_by_rollback, **members)
         tx.admits_guests = self.admits_guests
         if self._next:
             tx.level, tx.is_read_only = self._next.level or tx.level, self._next.is_read_only

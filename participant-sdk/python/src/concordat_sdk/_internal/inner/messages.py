@@ -22,4 +22,12 @@ ROLLED_BACK = "a session has rolled back its writes: call commit() to keep them,
 SESSION_LOCK = "a lock of the database's session ends before the writes commit: use a lock of the transaction"
 STRONGER = f"a transaction asks for {{}}, but an earlier one has written or locked at {{}}: {ONE_LEVEL}"
 UNCOMMITTED = "a session has changes that are not committed: call commit() inside the transaction"
+UNGUARDED = (
+    "a cursor or an older transaction of another connection could write, and would commit by itself: "
+    "use the store's connection, or concordat_sdk.outside()"
+)
+UNSEEN = (
+    "this statement uses another connection than the transaction, and cannot see its writes: "
+    "use the store's connection, or concordat_sdk.outside()"
+)
 WAITED = "this transaction has waited 5 s for another one of the same work: run them one after the other"

@@ -78,7 +78,6 @@ class MysqlServer(Server):
         return bool(self._opened.get("lock"))
 
     async def has_unseen_writes(self) -> bool:
-        """Tells whether the real transaction has written in a statement whose text does not show it."""
         return self._first_counter is not None and await self._count() != self._first_counter
 
     async def lock(self) -> None:

@@ -61,12 +61,16 @@ class PostgresServer(Server):
         self._catalog = catalog
         self._handle_sets_constraints = False
         self._handle_has_written = False
+        self._session: dict[str, str | None] = {}  # the values before the work has set them for the session
+        self._committed: dict[str, str | None] = {}  # those that a restart may have replaced
 
     async def _read_level(self) -> str:
         return str(await self.query("SELECT pg_catalog.current_setting('transaction_isolation')"))
 
     async def restart(self, level: str, *, commits: bool, joining: str = "rejoin") -> None:
         ending = f"{REQUIRE_NO_WRITE}; {self._opened['commit']}" if commits else "ROLLBACK"
+        if commits:
+            self._committed = dict(self._session)
         try:
             await self.query(f"{ending}; BEGIN ISOLATION LEVEL {level}; {self._opened[joining]}")
         except Exception as error:
@@ -90,6 +94,9 @@ class PostgresServer(Server):
 
     async def observe(self, tx: Transaction, statement: Statement, work: WorkState, *, is_asked: bool) -> None:
         tx.has_settings |= bool(statement.local or statement.session or statement.calls)
+        if self._opened:
+            names = [name for name in statement.session if name not in self._session]
+            self._session |= {name: tx.restored.get(name, value) for name, value in (await self._values(names)).items()}
         if tx.is_bare and not work.is_strict:
             tx.keeps_real |= bool(statement.local)
             return
@@ -110,6 +117,14 @@ class PostgresServer(Server):
 
     async def has_written(self, tx: Transaction) -> bool:
         return bool(await self.query(SAVEPOINT_HAS_WRITTEN if tx.savepoint or tx.has_outer_savepoint else HAS_WRITTEN))
+
+    async def has_unseen_writes(self) -> bool:
+        return bool(await self.query(HAS_WRITTEN))
+
+    async def restore_session(self) -> None:
+        # The work's own RESET is rolled back with its last transaction.
+        if restoring := _assignments(self._committed, first=FIRST_RESTORED, is_local=False):
+            await self._send("ROLLBACK", "BEGIN READ ONLY", *restoring, "COMMIT", "BEGIN")
 
     async def roll_back(self, tx: Transaction) -> None:
         await self._send(f"ROLLBACK TO {tx.savepoint}", f"RELEASE {tx.savepoint}")
@@ -171,11 +186,13 @@ def literal(value: str | int | None) -> str:
     return f"pg_catalog.convert_from(pg_catalog.decode('{value.encode().hex()}', 'hex'), 'UTF8')"
 
 
-def _assignments(values: Mapping[str, str | None], first: Iterable[str] = (), last: Iterable[str] = ()) -> list[str]:
+def _assignments(
+    values: Mapping[str, str | None], first: Iterable[str] = (), last: Iterable[str] = (), *, is_local: bool = True
+) -> list[str]:
     ranks = {name: rank - 9 for rank, name in enumerate(first)} | {name: rank + 1 for rank, name in enumerate(last)}
     pairs = [(literal(name), literal(values[name] or "")) for name in sorted(values, key=lambda one: ranks.get(one, 0))]
     return [
-        f"SELECT pg_catalog.set_config({name}, {value}, true) "
+        f"SELECT pg_catalog.set_config({name}, {value}, {is_local}) "
         f"WHERE coalesce(pg_catalog.current_setting({name}, true), '') <> {value}"
         for name, value in pairs
     ]

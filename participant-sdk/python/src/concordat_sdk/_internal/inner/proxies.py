@@ -85,6 +85,18 @@ class ObservedConnection(Transparent):
         return ObservedCursor(self._target.cursor(*arguments, **options), self._observer, self._drive, owner=self)
 
 
+class WatchedConnection(ObservedConnection):
+    """Reports to a Bystander, also the statements that psycopg and the drivers for MySQL send without a cursor."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._target, name)
+        if name in ("execute", "query"):
+            return functools.partial(ObservedCursor(self._target, self._observer, self._drive)._execute, value)
+        return value
+
+
 class LentConnection(ObservedConnection):
     """Sends its COMMIT and ROLLBACK to a Borrower. Those of the work's own handle reach the driver, and fail it."""
 

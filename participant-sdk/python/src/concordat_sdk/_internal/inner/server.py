@@ -57,6 +57,10 @@ class Server(ABC):
         """Asks the database about the newest transaction."""
 
     @abstractmethod
+    async def has_unseen_writes(self) -> bool:
+        """Tells whether the real transaction may have written in a statement whose text does not show it."""
+
+    @abstractmethod
     async def roll_back(self, tx: Transaction) -> None:
         """Undoes a transaction that has a savepoint."""
 
@@ -69,6 +73,9 @@ class Server(ABC):
 
     async def save_settings(self, tx: Transaction) -> None:
         """Reads the local settings of a reader that steps aside."""
+
+    async def restore_session(self) -> None:
+        """Ends work that is not prepared. Undoes the settings of the session that a restart has committed."""
 
     async def has_deferred_constraints(self) -> bool:
         """Tells whether a COMMIT can find a violation."""

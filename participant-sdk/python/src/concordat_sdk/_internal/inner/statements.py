@@ -22,6 +22,8 @@ _TRUTH = dict.fromkeys(("true", "t", "on", "yes", "1"), True) | dict.fromkeys(("
 _ROW_LOCK = re.compile(r" for (?:update|share|no key update|key share) | lock in share mode ")
 _LOCK = re.compile(r"pg_(?:try_)?advisory_xact_lock|concordat_fenced")
 _UNLOCK = re.compile(r"pg_advisory_unlock|release_lock$|release_all_locks$")
+_LEVEL_SETTING = re.compile(r" (default_transaction|transaction|tx)_isolation (?:=|to) (\w+(?: \w+)?) ")
+_SETTING = re.compile(r"\w+(?:\.\w+)*")
 _PLAIN_WRITE = re.compile(r"\s*+(?:insert|update|delete)\s", re.IGNORECASE)
 _NOTABLE = re.compile(r";|set_config|pg_advisory_unlock|release_|pg_notify|concordat_", re.IGNORECASE)
 _OPEN, _CLOSE, _COMMA, _CAST, _END = (Token(SIGN, sign) for sign in ("(", ")", ",", "::", ";"))
@@ -152,17 +154,29 @@ def _read_set(statement: Statement, tokens: list[Token], words: str, is_mysql: b
         _read_level(statement, words)
     elif words.startswith(" set constraints "):
         statement.sets_constraints = True
+    elif (found := _level_setting(tokens)) and (is_mysql or found[1] == "transaction"):
+        statement.level, statement.is_for_session = found[2], is_mysql
+        statement.control = "" if is_mysql else "set"
     elif not is_mysql and len(tokens) > 1:
+        if found and tokens[1].value != "local":
+            statement.level, statement.is_for_session = found[2], True
         names = statement.local if tokens[1].value == "local" else statement.session
         if " session authorization " in words:
             names += ["session_authorization", "role"]
         elif name := _dotted(tokens[2:] if tokens[1].value in ("local", "session") else tokens[1:]):
             names += _ALIASES.get(name, [name])
+            statement.hides_setting |= names is statement.local and not _SETTING.fullmatch(name)
+
+
+def _level_setting(tokens: list[Token]) -> re.Match[str] | None:
+    values = " ".join(one.value for one in tokens).lower().replace("-", " ")
+    found = _LEVEL_SETTING.search(f" {values} ")
+    return found if found and found[2] in LEVELS and " global " not in values else None
 
 
 def _dotted(tokens: list[Token]) -> str:
     end = 1
-    while end + 1 < len(tokens) and tokens[end] == Token(SIGN, "."):
+    while end < len(tokens) and tokens[end] == Token(SIGN, "."):
         end += 2
     return "".join(one.value for one in tokens[:end])
 
@@ -170,6 +184,9 @@ def _dotted(tokens: list[Token]) -> str:
 def _read_body(statement: Statement, body: str) -> None:
     for tokens in _split(body, False):
         _read_calls(statement, tokens)
+        for text in (one.value for one in tokens if one.kind == TEXT and one.value.lower().startswith("set local ")):
+            dynamic = list(tokens_of(text.replace("%s", "%"), False))  # for EXECUTE
+            _read_set(statement, dynamic, f" {' '.join(one.value for one in dynamic)} ", False)
         for position, token in enumerate(tokens):
             begins = not position or tokens[position - 1].value in ("begin", "then", "else", "loop")
             if begins and token.kind == WORD and token.value in ("set", "reset"):

@@ -42,6 +42,8 @@ class InnerTransactions:
         self.watchers = 0  # locks that need `commits` to include the writes of stored functions
         self.block: Callable[[bool], Any]  # returns the store's context manager for a transaction that may admit guests
         self.gate: Gate
+        self.database: object = None  # see Bystander
+        self._has_unclear_commit = False  # with `strict`: a committed transaction may have written in a stored function
         self._is_function = is_function
         self._is_whole = self._is_held = is_function
         self._is_used = False  # an inner transaction has ended in the real one, which is not held
@@ -70,10 +72,22 @@ class InnerTransactions:
         """Whether the calling thread or task is inside `statement`."""
         return self._turns.is_mine()
 
-    @property
-    def has_visible_writes(self) -> bool:
-        """Whether the work has committed a write that it could read on any connection if it ran alone."""
-        return not self.has_handle and self.commits > 0
+    async def hides_writes(self) -> bool:
+        """Tells whether the work has committed a write that it could read on any connection if it ran alone."""
+        return not self.has_handle and await self.has_committed_writes()
+
+    async def has_committed_writes(self) -> bool:
+        """Only with `strict` it asks about stored functions. A row lock may then count as a write."""
+        if self._has_unclear_commit and not (self.has_written or self.is_sending):
+            async with self._turns.taken():
+                await self._ask_about_commits()
+        return self.has_written or self._has_unclear_commit
+
+    async def _ask_about_commits(self) -> None:
+        is_busy = any(tx.error or (tx.keeps_real and self.server.is_mysql) for tx in (self.root, *self._open))
+        if self._has_unclear_commit and self.work.is_open and not (is_busy or self._broken):
+            with self._own_statements():
+                self._has_unclear_commit = await self.server.has_unseen_writes()
 
     def alone(self) -> contextlib.AbstractAsyncContextManager[None]:
         """Returns a block in which no other thread or task sends anything."""
@@ -92,6 +106,8 @@ class InnerTransactions:
             with Gate.statement(self.gate):  # a subclass would take a turn of its own
                 try:
                     await self._prepare_for(tx, statement)
+                    if statement.unlocks:
+                        await self._ask_about_commits()
                     yield
                 except BaseException as error:
                     await self._note_error(tx, statement, error)
@@ -289,7 +305,7 @@ class InnerTransactions:
     async def _restart(self, level: str, *, commits: bool) -> None:
         with self._own_statements():
             await self.server.restart(level, commits=commits)
-        self._is_used = self._must_roll_back = False
+        self._is_used = self._must_roll_back = self._has_unclear_commit = False
         self._first_reader = None
 
     async def _check(self, tx: Transaction, statement: Statement) -> None:
@@ -327,7 +343,7 @@ class InnerTransactions:
         self.has_notified |= statement.notifies
         if self._reads(statement):
             tx.has_read, self._first_reader = True, self._first_reader or tx
-        if statement.unlocks and self.has_written:  # the statement had to run, or the lock would stay
+        if statement.unlocks and (self.has_written or self._has_unclear_commit):  # it had to run, or the lock stays
             self.work.note_doubt("early-unlock", messages.SESSION_LOCK)
         if tx is self.root:
             self._count(writes, tx.has_locked)
@@ -393,6 +409,7 @@ class InnerTransactions:
             self._ended = tx
         if is_checked:
             await self._send_end()
+        self._has_unclear_commit |= self.work.is_strict and tx.may_have_written
         self._count(tx.has_written or tx.counts_as_written, tx.has_locked)
 
     def _count(self, has_written: bool, has_locked: bool) -> None:
