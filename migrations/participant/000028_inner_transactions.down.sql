@@ -35,6 +35,20 @@ BEGIN
     RETURN concordat_guard_work(the_xid, -1);
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_has_written(the_xid text) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM concordat_require_joined(the_xid);
+    IF pg_current_xact_id_if_assigned() IS NULL THEN
+        RETURN false;
+    END IF;
+    -- A reader that has written after all must keep later readers out, for they would see old values.
+    IF NOT pg_try_advisory_xact_lock(nullif(current_setting('concordat.shared_lock'), '')::bigint) THEN
+        RAISE lock_not_available USING MESSAGE = 'a GET request has written while another request of its transaction was reading';
+    END IF;
+    RETURN true;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_claim_joined(the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
@@ -58,6 +72,8 @@ DROP FUNCTION concordat_catalog;
 DROP FUNCTION concordat_part_key;
 
 DROP FUNCTION concordat_misses_write;
+
+DROP FUNCTION concordat_refuse_foreign_write;
 
 DROP FUNCTION concordat_open_part;
 

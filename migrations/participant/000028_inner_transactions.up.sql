@@ -23,6 +23,7 @@ LANGUAGE sql IMMUTABLE AS $$
       FROM unnest((regexp_split_to_array(source, '\mset_config\s*\(', 'i'))[2:]) AS call
     UNION ALL
     SELECT CASE WHEN words[2] ~ '^time\s' THEN 'timezone'
+                WHEN words[2] IN ('session', 'authorization') THEN 'session_authorization'
                 WHEN words[2] = 'schema' THEN 'search_path'
                 ELSE replace(words[2], '"', '') END,
            words[1] IS NOT DISTINCT FROM 'local'
@@ -72,6 +73,17 @@ EXCEPTION WHEN no_data_found THEN
     RETURN false;
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_refuse_foreign_write() RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_foreign_table) THEN
+        IF EXISTS (SELECT FROM pg_locks l JOIN pg_foreign_table t ON t.ftrelid = l.relation
+                    WHERE l.pid = pg_backend_pid() AND l.mode = 'RowExclusiveLock') THEN
+            RAISE feature_not_supported USING MESSAGE = 'joined work cannot write to a foreign table';
+        END IF;
+    END IF;
+END $$;
+
 CREATE OR REPLACE FUNCTION concordat_open_part(the_xid text, participant text, access text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -86,7 +98,9 @@ BEGIN
     RETURN json_build_object(
         'closing', closing,
         'level', current_setting('transaction_isolation'),
-        'commit', 'CLOSE concordat_guard; COMMIT',
+        'commit', CASE WHEN EXISTS (SELECT FROM pg_foreign_table)
+                       THEN format('SELECT %I.concordat_refuse_foreign_write(); ', current_schema()) ELSE '' END
+                  || 'CLOSE concordat_guard; COMMIT',
         'rejoin', rejoin || quote_literal(access) || ')',
         'rejoin_unlocked', rejoin || 'NULL)',
         'misses_write', access <> 'independent' AND concordat_misses_write(the_xid, participant));
@@ -101,6 +115,21 @@ BEGIN
         RAISE lock_not_available USING MESSAGE = 'another request of the transaction has joined meanwhile';
     END IF;
     PERFORM set_config('role', current_setting('concordat.role'), true); -- the application may have chosen one
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_has_written(the_xid text) RETURNS boolean
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+BEGIN
+    PERFORM concordat_require_joined(the_xid);
+    IF pg_current_xact_id_if_assigned() IS NULL THEN
+        PERFORM concordat_refuse_foreign_write();
+        RETURN false;
+    END IF;
+    -- A reader that has written after all must keep later readers out, for they would see old values.
+    IF NOT pg_try_advisory_xact_lock(nullif(current_setting('concordat.shared_lock'), '')::bigint) THEN
+        RAISE lock_not_available USING MESSAGE = 'a GET request has written while another request of its transaction was reading';
+    END IF;
+    RETURN true;
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_claim_joined(the_xid text, the_branch integer) RETURNS text
@@ -135,7 +164,7 @@ LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
          GROUP BY s.setting HAVING bool_or(s.is_local IS NOT FALSE)
     ), readable AS (
         SELECT * FROM named
-         WHERE setting ~ '^\w+\.[\w.]+$' OR setting = 'role'
+         WHERE setting ~ '^\w+\.[\w.]+$' OR setting IN ('role', 'session_authorization')
             OR setting !~ '^transaction_' AND EXISTS (SELECT FROM pg_settings s WHERE lower(s.name) = named.setting)
     )
     SELECT json_build_object(
@@ -159,7 +188,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_catalog concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_next_context concordat_open_part concordat_part_key concordat_receive concordat_rejoin concordat_settings_in concordat_stored_use concordat_use_of concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_catalog concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_next_context concordat_open_part concordat_part_key concordat_receive concordat_refuse_foreign_write concordat_rejoin concordat_settings_in concordat_stored_use concordat_use_of concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;

@@ -102,7 +102,7 @@ func (b *joinedBranch[Tx]) transact(ctx context.Context, work func(context.Conte
 
 func (b *joinedBranch[Tx]) runIn(
 	ctx context.Context, tx adapters.Transaction[Tx], work func(context.Context) error,
-) error {
+) (err error) {
 	db, steady := b.protocol.db, context.WithoutCancel(ctx)
 	session, err := db.Join(steady, tx.TxAccess, b.key.XID, b.branch.Participant, b.part.Access)
 	if err != nil {
@@ -111,6 +111,11 @@ func (b *joinedBranch[Tx]) runIn(
 	if session == nil {
 		return joining.ErrAlreadyJoined
 	}
+	defer func() {
+		if err != errPrepared {
+			session.Abandon(steady)
+		}
+	}()
 	if b.joined, err = beginJoinedWork(steady, b.part, session, tx.Watch); err != nil {
 		return err
 	}

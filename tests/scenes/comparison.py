@@ -64,7 +64,10 @@ class Run:
         return take, action, self._peer.reads(lambda _: self._mutex.release())
 
     def actions_of(self, handler):
-        return json.loads(json.dumps(handler.actions(self)).replace("{k}", self.key))
+        return self.with_key(handler.actions(self))
+
+    def with_key(self, actions):
+        return json.loads(json.dumps(actions).replace("{k}", self.key))
 
     def data(self):
         tables = ("account", "ledger", "fact")

@@ -94,6 +94,26 @@ class Postgres(Dialect):
         with calls.connection:
             calls.prepare(xid, 0, call | {"payload": {"steps": [statement], "vote": "yes"}})
 
+    @contextlib.contextmanager
+    def foreign_table(self):
+        """The function write_abroad() adds a fact through postgres_fdw."""
+        own = psycopg.conninfo.conninfo_to_dict(self.url)
+        place = ", ".join(f"{name} '{own[name]}'" for name in ("host", "port", "dbname"))
+        login = ", ".join(f"{name} '{own[name]}'" for name in ("user", "password") if name in own)
+        with psycopg.connect(self.url, autocommit=True) as session:
+            session.execute(
+                f"""CREATE EXTENSION postgres_fdw;
+                CREATE SERVER abroad FOREIGN DATA WRAPPER postgres_fdw OPTIONS ({place});
+                CREATE USER MAPPING FOR PUBLIC SERVER abroad OPTIONS ({login});
+                CREATE FOREIGN TABLE abroad (k text, v text) SERVER abroad OPTIONS (table_name 'fact');
+                CREATE OR REPLACE FUNCTION write_abroad(k text) RETURNS integer LANGUAGE plpgsql AS
+                $$ BEGIN INSERT INTO abroad VALUES (k, 'abroad'); RETURN 1; END $$"""
+            )
+            try:
+                yield
+            finally:
+                session.execute("DROP EXTENSION postgres_fdw CASCADE")
+
     def prepare_joined(self, xid, participant, statement):
         with psycopg.connect(self.url) as session:
             session.execute("SELECT concordat_join(%s, %s)", (xid, participant))

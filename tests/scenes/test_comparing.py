@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 import stage
-from comparison import ABORTS, ESCAPES, SAME, Comparison, Run, doubts
-from handlers import HANDLERS, MYSQL, MYSQL_READ_COMMITTED, POSTGRES
-from stack import free_ports
+from comparison import ABORTS, ESCAPES, SAME, UNTOUCHED, Comparison, Run, doubts
+from handlers import FAIL, HANDLERS, MYSQL, MYSQL_READ_COMMITTED, NOTE, POSTGRES, READ
+from stack import call, free_ports
 from test_joining_callee import receipts, rejection, request
 from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
 
@@ -157,6 +157,44 @@ def test_once_records_nothing_after_its_doubt(play_both, node, peer):
             actions = run.actions_of(HANDLERS["write_in_once"])
             assert rejection(request(twin, xid, ["try", *actions], path="/handler")) == (409, "part-failed")
             assert request(twin, None, *actions, path="/handler").member("value") == "ran"
+
+
+def test_a_setting_that_is_reset_stays_out_of_the_pool(play_both, node, peer):
+    """The first transaction really commits its SET. The rollback of the part undoes the RESET."""
+
+    @play_both
+    def _(store, _twin):
+        if store.kind != POSTGRES or "block" in store.declared.get("lacks", {}):
+            return
+        for middle, ending in ((READ, []), (NOTE, [FAIL])):
+            xid, run = node.open(), Run(store, peer, POSTGRES)
+            blocks = ["write", "SET app.leak = 'yes'"], middle, ["write", "RESET app.leak"]
+            request_of = {"do": run.with_key([*map(run.block, blocks), *ending])}
+            answer = call("POST", f"{store.url}/handler", request_of, 90, {"Concordat-Transaction": xid})
+            assert answer.status == (500 if ending else 200), answer.text
+            show = run.block(["read", "SELECT concat('<', current_setting('app.leak', true), '>')"])
+            assert {store.post("/handler", do=[show]).member("value") for _ in range(stage.POOL)} == {"<>"}
+
+
+@pytest.mark.parametrize("is_last", [True, False])
+@pytest.mark.sample("databases")
+def test_a_write_to_a_foreign_table_aborts(play_both, node, peer, is_last):
+    """It takes no transaction id here, and PostgreSQL cannot prepare it."""
+
+    @play_both
+    def _(store, _twin):
+        if store.kind != POSTGRES:
+            return
+        xid, run = node.open(), Run(store, peer, POSTGRES)
+        with store.dialect.foreign_table():
+            write = f"SELECT concat(write_abroad('{run.key}'))"
+            if "block" in store.declared.get("lacks", {}):
+                answer = request(store, xid, ["sql", write])
+            else:
+                blocks = [run.block(["read", write]), *[run.block(READ)] * (not is_last)]
+                answer = request(store, xid, *run.with_key(blocks), path="/handler")
+        assert (rejection(answer)[0] in (409, 500), "foreign table" in answer.text) == (True, True), answer.text
+        assert run.data() == UNTOUCHED
 
 
 @pytest.mark.sample("databases")

@@ -9,6 +9,7 @@ LANGUAGE sql IMMUTABLE AS $$
       FROM unnest((regexp_split_to_array(source, '\mset_config\s*\(', 'i'))[2:]) AS call
     UNION ALL
     SELECT CASE WHEN words[2] ~ '^time\s' THEN 'timezone'
+                WHEN words[2] IN ('session', 'authorization') THEN 'session_authorization'
                 WHEN words[2] = 'schema' THEN 'search_path'
                 ELSE replace(words[2], '"', '') END,
            words[1] IS NOT DISTINCT FROM 'local'
@@ -32,7 +33,7 @@ LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
          GROUP BY s.setting HAVING bool_or(s.is_local IS NOT FALSE)
     ), readable AS (
         SELECT * FROM named
-         WHERE setting ~ '^\w+\.[\w.]+$' OR setting = 'role'
+         WHERE setting ~ '^\w+\.[\w.]+$' OR setting IN ('role', 'session_authorization')
             OR setting !~ '^transaction_' AND EXISTS (SELECT FROM pg_settings s WHERE lower(s.name) = named.setting)
     )
     SELECT json_build_object(

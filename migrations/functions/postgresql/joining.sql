@@ -50,6 +50,18 @@ EXCEPTION WHEN no_data_found THEN
     RETURN false;
 END $$;
 
+-- A write to a foreign table takes no transaction id here, so it looks like a read. PostgreSQL cannot prepare it.
+CREATE OR REPLACE FUNCTION concordat_refuse_foreign_write() RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF EXISTS (SELECT FROM pg_foreign_table) THEN
+        IF EXISTS (SELECT FROM pg_locks l JOIN pg_foreign_table t ON t.ftrelid = l.relation
+                    WHERE l.pid = pg_backend_pid() AND l.mode = 'RowExclusiveLock') THEN
+            RAISE feature_not_supported USING MESSAGE = 'joined work cannot write to a foreign table';
+        END IF;
+    END IF;
+END $$;
+
 -- The first call in the transaction of a request. Returns NULL as concordat_join() does, or else a JSON object.
 -- docs/internals/inner-transactions.md explains its members. Its statements work under any role and search path.
 CREATE OR REPLACE FUNCTION concordat_open_part(the_xid text, participant text, access text) RETURNS text
@@ -66,7 +78,9 @@ BEGIN
     RETURN json_build_object(
         'closing', closing,
         'level', current_setting('transaction_isolation'),
-        'commit', 'CLOSE concordat_guard; COMMIT',
+        'commit', CASE WHEN EXISTS (SELECT FROM pg_foreign_table)
+                       THEN format('SELECT %I.concordat_refuse_foreign_write(); ', current_schema()) ELSE '' END
+                  || 'CLOSE concordat_guard; COMMIT',
         'rejoin', rejoin || quote_literal(access) || ')',
         'rejoin_unlocked', rejoin || 'NULL)',
         'misses_write', access <> 'independent' AND concordat_misses_write(the_xid, participant));
@@ -98,6 +112,7 @@ LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 BEGIN
     PERFORM concordat_require_joined(the_xid);
     IF pg_current_xact_id_if_assigned() IS NULL THEN
+        PERFORM concordat_refuse_foreign_write();
         RETURN false;
     END IF;
     -- A reader that has written after all must keep later readers out, for they would see old values.

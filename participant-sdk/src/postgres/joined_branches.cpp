@@ -217,8 +217,19 @@ std::expected<bool, PartFailure> JoinedWork::has_written(Connection& connection,
     if (!asked) {
         return failure(xid, asked.error());
     }
-    if (const bool written = asked->back().is_true(0, 0); !written || access != JoinAccess::read) {
-        return written;
+    if (!asked->back().is_true(0, 0)) {
+        // A write to a foreign table takes no transaction id. The prepare will refuse it.
+        const auto foreign = connection.run(
+            "SELECT CASE WHEN EXISTS (SELECT FROM pg_foreign_table) THEN EXISTS (SELECT FROM "
+            "pg_locks JOIN pg_foreign_table ON ftrelid = relation WHERE pid = pg_backend_pid() AND "
+            "mode = 'RowExclusiveLock') END");
+        if (!foreign) {
+            return failure(xid, foreign.error());
+        }
+        return foreign->back().is_true(0, 0);
+    }
+    if (access != JoinAccess::read) {
+        return true;
     }
     // Later readers would see old values.
     const auto locked = connection.execute({try_lock(xid, JoinAccess::write)});

@@ -50,6 +50,8 @@ type Session interface {
 	HasWritten(ctx context.Context) (bool, error)
 	// End follows the work, and returns whether that needs a step. On MySQL, locks alone need none after a redirect.
 	End(ctx context.Context, hasHooks, isRedirect bool) (needsStep bool, err error)
+	// Abandon follows work that is not prepared. Its rollback would undo a RESET, and keep the SET before a Restart.
+	Abandon(ctx context.Context)
 }
 
 // Opening is the result of concordat_open_part().

@@ -117,6 +117,9 @@ func (s *session) End(ctx context.Context, hasHooks, isRedirect bool) (needsStep
 	return hasWritten || hasHooks, err
 }
 
+// Abandon has nothing to do, because no rollback undoes a SET of MySQL.
+func (s *session) Abandon(context.Context) {}
+
 func (db *Database) ClaimJoined(
 	ctx context.Context, tx adapters.TxAccess, key participant.BranchKey,
 ) (participant.WorkEnding, error) {

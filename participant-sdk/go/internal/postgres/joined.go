@@ -22,6 +22,7 @@ const (
 	changed     = " FROM json_array_elements($1::text::json) AS pair" +
 		" WHERE coalesce(current_setting(pair ->> 0, true), '') <> pair ->> 1"
 	restoreSettings = "SELECT count(set_config(pair ->> 0, pair ->> 1, true))" + changed
+	restoreSession  = "SELECT count(set_config(pair ->> 0, pair ->> 1, false))" + changed
 	compareSettings = "SELECT count(*)" + changed
 )
 
@@ -72,11 +73,13 @@ type session struct {
 	catalog   catalog
 	before    map[string]string // the values that a commit restores
 	unclear   map[string]string // the values that it only compares
+	original  map[string]string // of the settings that the work has set for the session
+	hasKept   bool              // a restart has committed some of those
 	hasHidden bool              // a statement may have changed a setting that is in neither map
 }
 
 func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, access string) (inner.Session, error) {
-	s := &session{db: db, tx: tx, xid: xid, isReader: access == "read"}
+	s := &session{db: db, tx: tx, xid: xid, isReader: access == "read", original: map[string]string{}}
 	err := db.decode(ctx, tx.Query, &s.opened, "open_part", xid, name, access)
 	if shared.SQLState(err) == "42883" {
 		return nil, participant.ErrOldJoin
@@ -89,6 +92,7 @@ func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, a
 func (s *session) Opening() inner.Opening { return s.opened.Opening }
 
 func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
+	s.hasKept = len(s.original) > 0
 	return s.tx.Between(ctx, nil, s.opened.Commit+"; BEGIN ISOLATION LEVEL "+level.String()+"; "+s.opened.Rejoin)
 }
 
@@ -109,6 +113,9 @@ func (s *session) Begin(ctx context.Context, _ bool) (err error) {
 
 func (s *session) Observe(ctx context.Context, statement inner.Statement, peek adapters.PeekFunc) error {
 	s.hasHidden = s.hasHidden || statement.HidesSetting
+	if err := remember(ctx, s.original, statement.Session, peek); err != nil {
+		return err
+	}
 	for _, name := range statement.Session {
 		delete(s.before, name)
 		delete(s.unclear, name)
@@ -137,9 +144,9 @@ func (s *session) Commit(ctx context.Context, isStrict bool) (hasUnclearSetting 
 	if err := s.runDeferred(ctx, isStrict); err != nil {
 		return false, err
 	}
-	differing, err := s.countChanged(ctx, compareSettings, s.unclear)
+	differing, err := countChanged(ctx, s.tx.Between, compareSettings, s.unclear)
 	if err == nil {
-		_, err = s.countChanged(ctx, restoreSettings, s.before)
+		_, err = countChanged(ctx, s.tx.Between, restoreSettings, s.before)
 	}
 	if err == nil && s.catalog.Defer != "" {
 		if err = s.tx.Between(ctx, nil, s.catalog.Defer); err != nil {
@@ -163,7 +170,9 @@ func (s *session) runDeferred(ctx context.Context, isStrict bool) error {
 }
 
 // countChanged lists the user and the role first, because they decide which settings may change.
-func (s *session) countChanged(ctx context.Context, statement string, values map[string]string) (count int, err error) {
+func countChanged(
+	ctx context.Context, tx adapters.QueryFunc, statement string, values map[string]string,
+) (count int, err error) {
 	var pairs [][2]string
 	for name, value := range values {
 		pairs = append(pairs, [2]string{name, value})
@@ -171,7 +180,7 @@ func (s *session) countChanged(ctx context.Context, statement string, values map
 	rank := func(pair [2]string) int { return slices.Index([]string{"role", "session_authorization"}, pair[0]) }
 	slices.SortFunc(pairs, func(a, b [2]string) int { return rank(b) - rank(a) })
 	if len(pairs) > 0 {
-		err = s.tx.Between(ctx, &count, statement, shared.MustJSON(pairs))
+		err = tx(ctx, &count, statement, shared.MustJSON(pairs))
 	}
 	return count, err
 }
@@ -186,9 +195,17 @@ func (s *session) End(ctx context.Context, hasHooks, _ bool) (hasWritten bool, e
 		err = s.db.call(ctx, s.tx.Query, &hasWritten, "has_written", s.xid)
 	}
 	if err == nil && !hasWritten && hasHooks && s.isReader {
+		s.Abandon(ctx)
 		err = s.tx.Query(ctx, nil, "ROLLBACK; BEGIN; "+s.opened.RejoinUnlocked+"; "+s.opened.Closing)
 	}
 	return hasWritten || hasHooks, err
+}
+
+func (s *session) Abandon(ctx context.Context) {
+	if s.hasKept && s.tx.Query(ctx, nil, "ROLLBACK; BEGIN READ ONLY") == nil {
+		_, _ = countChanged(ctx, s.tx.Query, restoreSession, s.original) // it fails only with its connection
+		_ = s.tx.Query(ctx, nil, "COMMIT; BEGIN")
+	}
 }
 
 func (db *Database) ClaimJoined(

@@ -69,7 +69,7 @@ private:
     HttpResponse serve_unlisted(const HttpRequest& request) {
         HttpRequest listed = request;
         listed.target = "/joined";
-        return joining_->handle(listed).value();
+        return joining_->handle(listed).value_or(HttpResponse{.status = 404});
     }
 
     Json run_caller(const Json& call) {
