@@ -40,7 +40,7 @@ func Connector(connector driver.Connector) driver.Connector {
 // It returns its argument, and panics for any other type.
 func WatchPgx[Config any](config Config) Config {
 	if !adapters.WatchPgx(config) {
-		panic("concordat: WatchPgx needs a *pgxpool.Config with the field PrepareConn")
+		panic("concordat: WatchPgx needs a *pgxpool.Config of pgx 5.7.6 or later")
 	}
 	return config
 }

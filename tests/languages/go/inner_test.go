@@ -83,11 +83,14 @@ func TestStrictWorkNeedsAWatchedPool(t *testing.T) {
 type ginContext struct {
 	context.Context
 	Request *http.Request
+	isOld   bool // before Gin 1.8
 }
 
 func (c *ginContext) Value(key any) any {
-	if key == "_gin-gonic/gin/contextkey" {
+	if key == "_gin-gonic/gin/contextkey" && !c.isOld {
 		return c
+	} else if key == 0 && c.isOld {
+		return c.Request
 	}
 	return nil
 }
@@ -96,11 +99,11 @@ func TestGinsContextLeadsToTheTransaction(t *testing.T) {
 	plain, db := database(t), watchedDatabase(t)
 	service, join := strictJoiner(t, concordat.SQL(db))
 	aborted := join(func(request *http.Request) error {
-		return service.WithTx(&ginContext{context.Background(), request}, place)
+		return service.WithTx(&ginContext{context.Background(), request, true}, place)
 	})
 	equal(t, len(strings.TrimSpace(aborted.Error())), 32) // a receipt
 	contains(t, join(func(request *http.Request) error {
-		return errorOf(db.ExecContext(&ginContext{context.Background(), request}, insertOrder, "B-2", 1))
+		return errorOf(db.ExecContext(&ginContext{context.Background(), request, false}, insertOrder, "B-2", 1))
 	}), "bypass: a statement on the pool")
 	equal(t, placed(t, plain), nil)
 }

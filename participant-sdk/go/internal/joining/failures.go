@@ -12,7 +12,7 @@ var (
 		"this service already takes part in the transaction: do its work in one request, or list the endpoint " +
 			"as independent")}
 	ErrBypassed = errors.New("the handler has not taken its transaction from the context, so its writes would " +
-		"commit by themselves: use WithTx or Tx of the service")
+		"commit by themselves: give the request's context to WithTx or Tx of the service")
 	ErrCannotPrepare = errors.New("endpoints need prepared transactions to join")
 )
 

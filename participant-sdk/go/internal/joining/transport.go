@@ -85,7 +85,10 @@ func receiptsOf(response *http.Response) ([]string, error) {
 	isHarmless := response.StatusCode == http.StatusNotFound && slices.Equal(receipts, []string{noReceipts})
 	switch {
 	case response.StatusCode >= http.StatusBadRequest && !isHarmless:
-		return nil, fmt.Errorf("the answer %d has no receipt", response.StatusCode)
+		return nil, fmt.Errorf("the answer %d has no receipt, and its body says why", response.StatusCode)
+	case response.StatusCode >= http.StatusMultipleChoices && slices.ContainsFunc(receipts, isInvalid):
+		return nil, fmt.Errorf("the answer %d has no receipt: a redirect without a write may lead to a login page",
+			response.StatusCode)
 	case slices.ContainsFunc(receipts, isInvalid):
 		return nil, fmt.Errorf("the answer %d has no receipt, so the endpoint may have committed by itself: "+
 			"call only endpoints that join", response.StatusCode)
