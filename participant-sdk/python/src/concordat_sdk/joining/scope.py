@@ -22,7 +22,7 @@ READS = ("GET", "HEAD")
 RECEIPT = re.compile(r"[a-z0-9-]{1,32}")
 SERVICE_NAME = re.compile(r"[a-z0-9-]{1,63}")
 
-_NO_RECEIPT = "{}: let its endpoint join, or put a call that may fail into concordat_sdk.outside()"
+_NO_RECEIPT = "{}. Put a call that may fail into concordat_sdk.outside()"
 
 _current: contextvars.ContextVar[Scope | _PlainRequest | Literal["outside"] | None]
 _current = contextvars.ContextVar("concordat_scope", default=None)
@@ -123,11 +123,9 @@ class Scope:
             if self.is_open and all(map(RECEIPT.fullmatch, receipts)):
                 self.receipts += [one for one in dict.fromkeys(receipts) if one not in ("-", *self.receipts)]
             elif needs_receipt:
-                hint = ": check that the endpoint joins transactions" if status < 400 else ""
-                self.fail(f"{call} answered {status} without a receipt{hint}" if status else f"{call} got no answer")
+                self.fail(_lack_of(call, status))
             elif self.is_open:
-                lack = f"{call} answered {status} without a receipt" if status else f"{call} got no answer"
-                self._work.note_doubt("no-receipt", _NO_RECEIPT.format(lack))
+                self._work.note_doubt("no-receipt", _NO_RECEIPT.format(_lack_of(call, status)))
 
     def add_headers(self, headers: MutableMapping[str, Any]) -> None:
         """Adds the transaction and the trace context to the headers of an outgoing call."""
@@ -168,6 +166,12 @@ def _opening(xid: str) -> Iterator[None]:
             yield
     finally:
         running.discard(xid)
+
+
+def _lack_of(call: str, status: int) -> str:
+    causes = {2: "check that the endpoint joins transactions", 3: "a redirect without a write may lead to a login page"}
+    cause = causes.get(status // 100, "its body says why")
+    return f"{call} answered {status} without a receipt: {cause}" if status else f"{call} got no answer"
 
 
 def current_scope() -> Scope | None:

@@ -126,8 +126,10 @@ def pass_through(gate: Gate, connection: sa.Connection) -> None:
 def lend_connections(engine: sa.Engine) -> None:
     """Makes the engine lend the connection of the running part, and reject writes on its older connections."""
     _lend_by_all_engines()
-    if not sa.event.contains(engine, "before_cursor_execute", _refuse_bypass):
-        sa.event.listen(engine, "before_cursor_execute", _refuse_bypass)
+    # A listener of the engine would send every request down SQLAlchemy's slower path. One of the dialect does not.
+    for name in ("do_execute", "do_executemany", "do_execute_no_params"):
+        if not sa.event.contains(engine, name, _refuse_bypass):
+            sa.event.listen(engine, name, _refuse_bypass)
 
 
 @functools.cache
@@ -149,7 +151,10 @@ def _shared_by(engine: sa.Engine) -> SharedConnection | None:
     return shared if shared and shared.connection.engine.pool is engine.pool else None
 
 
-def _refuse_bypass(connection: sa.Connection, _cursor: Any, statement: str, *_: Any) -> None:
+def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:
+    if current_scope() is None or rest[-1] is None:
+        return
+    connection = rest[-1].root_connection  # the last argument is the execution context
     shared = _shared_by(connection.engine)
     if shared and connection is not shared.connection and connection not in shared.borrowers and _may_write(statement):
         shared.scope._work.doubt("bypass", BYPASS, is_fatal=True)
