@@ -1,8 +1,10 @@
 // Inner transactions beyond the comparing suite: what only one ORM or framework has.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { after, test, type TestContext } from "node:test";
 import { PrismaPg } from "@prisma/adapter-pg";
 import {
@@ -16,6 +18,7 @@ import {
 } from "concordat-sdk";
 import { DrizzleStore } from "concordat-sdk/drizzle";
 import { PgStore } from "concordat-sdk/pg";
+import { PostgresStore } from "concordat-sdk/postgres";
 import { PrismaStore } from "concordat-sdk/prisma";
 import { SequelizeStore } from "concordat-sdk/sequelize";
 import { Rehearsal, rehearseJoining } from "concordat-sdk/testing";
@@ -24,9 +27,11 @@ import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { withReplicas } from "drizzle-orm/pg-core";
 import express from "express";
+import { Pool } from "pg";
+import postgres from "postgres";
 import { Sequelize } from "sequelize";
 import { DataSource } from "typeorm";
-import { pool, recorder, rows, url, withOrders } from "./database.js";
+import { pool, recorder, rows, url, withEmptyDatabase, withOrders } from "./database.js";
 import { PrismaClient } from "./generated/client.js";
 import { transactionOptions } from "./scene_stores.js";
 
@@ -183,6 +188,88 @@ test("a read-only transaction that writes is a doubt, also through a function", 
         db.transaction((tx) => tx.execute(sql.raw(text)), { accessMode: "read only" }).catch(() => {});
       await assert.rejects(joined(t, new DrizzleStore(db), write), /read-only: /);
     }
+  }));
+
+test("a read on another connection is a doubt only if it misses a committed write", (t) =>
+  withOrders(async () => {
+    const client = postgres(url);
+    const second = new Pool({ connectionString: url });
+    t.after(() => Promise.all([client.end(), second.end(), pool.query("DROP FUNCTION add_order")]));
+    await pool.query(`CREATE FUNCTION add_order() RETURNS int LANGUAGE sql AS $$ ${insert("x")} RETURNING 1 $$`);
+    const [store, count] = [new PostgresStore(client), "SELECT count(*) FROM orders"];
+    const db = ambient(store, client);
+    new PgStore(second);
+    const reserved = async () => {
+      const own = await client.reserve();
+      return own.unsafe(count).finally(() => own.release());
+    };
+    const reads: (() => Promise<unknown>)[] = [
+      () => client.unsafe(count),
+      () => client.begin((tx) => tx.unsafe(count)),
+      reserved,
+      () => second.query(count),
+    ];
+    for (const [at, read] of reads.entries()) {
+      for (const write of [insert("x"), "SELECT add_order()"])
+        await assert.rejects(
+          joined(t, store, () => db.unsafe(write).then(() => read().catch(() => {}))),
+          /unseen-write: /,
+          `${at} after ${write}`,
+        );
+      await joined(t, store, async () => {
+        await db.begin((tx) => tx.unsafe(count));
+        await read();
+        await db.begin((tx) => tx.unsafe(insert(`${at}`)).then(() => read()));
+        await outsideTransaction(read);
+      });
+    }
+    await withEmptyDatabase(async (connectionString) => {
+      const other = new Pool({ connectionString });
+      t.after(() => other.end());
+      new PgStore(other);
+      await joined(t, store, () => db.unsafe(insert("4")).then(() => other.query("SELECT 1")));
+    });
+    assert.equal(await ids(), "01234");
+  }));
+
+test("reserve() and file() of postgres.js cannot write beside the work", (t) =>
+  withOrders(async () => {
+    const [client, folder] = [postgres(url, { max: 2 }), mkdtempSync(`${tmpdir()}/concordat-`)];
+    t.after(() => client.end().then(() => rmSync(folder, { recursive: true })));
+    const store = new PostgresStore(client);
+    const reserved = async (text: string) => {
+      const own = await client.reserve();
+      return own.unsafe(text).finally(() => own.release());
+    };
+    const file = async (text: string) => (writeFileSync(`${folder}/a.sql`, text), client.file(`${folder}/a.sql`));
+    for (const run of [reserved, file]) {
+      for (const text of [insert("a"), `DO $$ BEGIN ${insert("a")}; END $$`])
+        await assert.rejects(
+          joined(t, store, () => run(text).catch(() => {})),
+          /bypass: /,
+        );
+      await joined(t, store, async () => assert.equal((await run("SELECT 7 AS n"))[0]!.n, 7));
+    }
+    await Promise.all([reserved(insert("b")), reserved(insert("c"))]);
+    assert.equal(await ids(), "bc");
+  }));
+
+test("another adapter of Prisma has a guarded handle", (t) =>
+  withOrders(async () => {
+    const adapter = Object.assign(new PrismaPg({ connectionString: url }), { adapterName: "@prisma/adapter-neon" });
+    const client = new PrismaClient({ adapter, transactionOptions });
+    t.after(() => client.$disconnect());
+    const store = new PrismaStore(client, { timeout: 60_000 });
+    const db = ambient(store, client);
+    const service = serviceOn(t, store).on("orders", async (tx: any) => {
+      await tx.$executeRawUnsafe(insert("x"));
+      await tx.$executeRawUnsafe("COMMIT");
+    });
+    await assert.rejects(new Rehearsal(service).prepare("orders", null), /neither commit nor roll back/);
+    const beside = () => client.$transaction((tx) => tx.$executeRawUnsafe(insert("y")));
+    await assert.rejects(joined(t, store, beside), /would bypass/);
+    await joined(t, store, () => db.order.create({ data: { id: "a", quantity: 1 } }));
+    assert.equal(await ids(), "a");
   }));
 
 test("a local transaction has a level and a fence", async (t) => {

@@ -6,8 +6,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
-import { Locks } from "concordat-sdk";
-import { until } from "./database.js";
+import { Locks, Participants, ambient } from "concordat-sdk";
+import { PgStore } from "concordat-sdk/pg";
+import { rehearseJoining } from "concordat-sdk/testing";
+import { Pool, Query, type Connection } from "pg";
+import { recorder, until, url } from "./database.js";
 import { Lease } from "./sdk/locks/lease.cjs";
 
 const vectors = JSON.parse(readFileSync(new URL("../lease-vectors.json", import.meta.url), "utf8"));
@@ -76,6 +79,26 @@ test("a nested hold names the enclosing one, but never enters it", async (contex
     [claims.map(({ under }) => under), new Set(freed).size],
     [[undefined, claims[0].claim, undefined], 3],
   );
+});
+
+test("joined work takes a lock while a cursor holds its connection", { timeout: 60_000 }, async (context) => {
+  const [{ locks }, own, log] = [await node(context), new Pool({ connectionString: url }), recorder()];
+  const store = new PgStore(own);
+  const service = new Participants(store, { log });
+  context.after(() => service.stop().then(() => own.end()));
+  const joining = service.joining("orders");
+  const work = async () => {
+    const cursor = new Query("SELECT 1");
+    const resume = cursor.submit.bind(cursor);
+    const connection = await new Promise<Connection>((submit) => {
+      ambient(store, own).query(Object.assign(cursor, { submit }));
+    });
+    await locks.withLock("row", () => {});
+    resume(connection);
+    await once(cursor, "end");
+  };
+  await rehearseJoining([joining], () => joining.transaction(work));
+  assert.doesNotMatch(log.lines.join(), /early-unlock/);
 });
 
 test("a signal and close() end a wait", async (context) => {

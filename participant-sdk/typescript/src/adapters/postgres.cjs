@@ -131,6 +131,7 @@ class PostgresStore {
     await this[PRIVATE_HOOKS].demand();
     const control = new PostgresControl();
     control.lender.store = this;
+    control.lender.database = this.#sql.options.database;
     const controlled = (/** @type {any} */ tx) => {
       this.#controls.set(tx, control);
       return work(tx);

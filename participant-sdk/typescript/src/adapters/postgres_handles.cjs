@@ -4,7 +4,7 @@ const { readFileSync } = require("../shared/builtins.cjs");
 const { currentContext, outsideBranch, within } = require("../shared/context.cjs");
 const { Loan } = require("../shared/lending/loan.cjs");
 const { readStatement } = require("../shared/lending/statement.cjs");
-const { currentWatch } = require("../shared/lending/watch.cjs");
+const { WatchedLine, currentWatch } = require("../shared/lending/watch.cjs");
 const { awaitQueries, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Line } from "../shared/lending/loan.cjs" */
@@ -20,6 +20,9 @@ const clients = new WeakMap();
 /** @type {WeakSet<object>} */
 const hookedClasses = new WeakSet();
 let savepoints = 0;
+
+/** @param {symbol} name */
+const disposes = (name) => /dispose$/i.test(name.description ?? "");
 
 /**
  * Returns the text of a query, with its fragments and the parts of a batch, and collects its parameters.
@@ -64,6 +67,19 @@ function hidden(query) {
   return query;
 }
 
+/** The driver hands a result to the application itself. @param {any} query @param {() => void} verdict may throw */
+function judgeResult(query, verdict) {
+  const { resolve, reject } = query;
+  query.resolve = (/** @type {unknown} */ rows) => {
+    try {
+      verdict();
+    } catch (error) {
+      return reject.call(query, error);
+    }
+    return resolve.call(query, rows);
+  };
+}
+
 /**
  * A query runs when it is awaited, so it enters the line then.
  * @param {any} query
@@ -82,8 +98,9 @@ function lead(query, line, scope, load) {
     const sql = textOf(query, values);
     if (scope.note) Promise.prototype.then.call(query, undefined, scope.note);
     let isSent = false;
-    const start = () => {
+    const start = (/** @type {(() => void) | undefined} */ verdict) => {
       isSent = true;
+      if (verdict) judgeResult(query, verdict);
       return transmit(query, send, scope.note !== undefined);
     };
     const order = { sql, values, send: start, skip: () => query.resolve([]) };
@@ -178,9 +195,35 @@ function beginWatched(begin, watch, args) {
   const [context, first] = [currentContext() ?? {}, watch.frames?.postgresql.first];
   const work = async (/** @type {any} */ tx) => {
     if (first) await tx.unsafe(first);
-    return within(context, () => args.at(-1)(tx));
+    return within(context, () => awaitQueries(args.at(-1)(tx)));
   };
   return outsideBranch(() => begin(...args.slice(0, -1), work));
+}
+
+/**
+ * Reserves a connection of the original client under a watch.
+ * @param {() => any} reserve
+ * @param {Watch} watch
+ * @param {string} database
+ */
+function reserveWatched(reserve, watch, database) {
+  const taken = outsideBranch(reserve);
+  const watched = taken.then((/** @type {any} */ sql) => {
+    const { release } = sql;
+    const line = new WatchedLine(watch, "postgresql", {
+      database,
+      query: async (text) => sql.unsafe(text),
+      release: () => outsideBranch(release),
+    });
+    for (const name of ["release", ...Object.getOwnPropertySymbols(sql).filter(disposes)])
+      sql[name] = () => line.release();
+    return handleOn(sql, line, { rollback: sql.rollback });
+  });
+  if (!taken.cancel) return watched; // version 3
+  return Object.assign(watched, {
+    cancel: taken.cancel,
+    signal: (/** @type {unknown} */ signal) => (taken.signal(signal), watched),
+  });
 }
 
 /**
@@ -194,7 +237,9 @@ function watchQuery(query, watch) {
   query.reject = (/** @type {unknown} */ error) => reject.call(query, watch.explain(error));
   const run = async () => {
     const statement = readStatement(textOf(query), "postgresql");
-    watch.check(statement);
+    const checked = watch.check(statement, client?.database);
+    const verdict = checked instanceof Promise ? await checked : checked;
+    if (verdict) judgeResult(query, verdict);
     if (!client || !watch.frames || statement.effect === "none") return send(query);
     // The application may go on only after the commit. A cursor has its rows before.
     const { resolve } = query;
@@ -219,16 +264,32 @@ function watchQuery(query, watch) {
  */
 function watchClient(sql, sample) {
   if (clients.has(sample.handler)) return;
-  const [shared, { begin }] = [Object.getPrototypeOf(sample), sql];
-  clients.set(sample.handler, { begin });
+  const [shared, { begin, file, reserve }, { database }] = [Object.getPrototypeOf(sample), sql, sql.options];
+  clients.set(sample.handler, { begin, database });
+  sql.file = (/** @type {string} */ path, /** @type {unknown[]} */ ...args) => {
+    const query = file(path, ...args);
+    try {
+      // The driver's handler for files would read the text after the check.
+      return currentWatch()
+        ? Object.assign(query, { strings: [readFileSync(path, "utf8")], handler: sample.handler })
+        : query;
+    } catch {
+      return query; // it reports the error when it runs
+    }
+  };
+  sql.reserve = () => {
+    const watch = currentWatch();
+    return watch ? reserveWatched(reserve, watch, database) : reserve();
+  };
   sql.begin = (/** @type {any[]} */ ...args) => {
     const watch = currentWatch();
     if (!watch) return begin(...args);
     /** @type {Line} */
     const line = {
       async run({ sql, send }) {
-        if (watch.isActive()) watch.check(readStatement(sql, "postgresql"));
-        return send().then(undefined, (error) => Promise.reject(watch.explain(error)));
+        const checked = watch.isActive() && watch.check(readStatement(sql, "postgresql"), database);
+        const verdict = checked instanceof Promise ? await checked : checked;
+        return send(verdict || undefined).then(undefined, (error) => Promise.reject(watch.explain(error)));
       },
       release: ignore,
     };

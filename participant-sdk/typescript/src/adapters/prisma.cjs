@@ -9,6 +9,7 @@ const { addTraits } = require("../shared/stores/traits.cjs");
 const { settlesWithin } = require("../shared/waiting.cjs");
 const { assignClient, forbidInParts, hookClient } = require("./prisma_client.cjs");
 const { Opening, inspectAdapter } = require("./prisma_driver.cjs");
+const { ExtensionControl, queryValue } = require("./prisma_extension.cjs");
 
 /** @import { Explanation, Store, Value } from "../index.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
@@ -36,18 +37,12 @@ const ADAPTERS = ["@prisma/adapter-pg", "@prisma/adapter-mariadb"];
 const LOST = ["P1001", "P1002", "P1008", "P1017", "P2024", "P2028"];
 // Prisma's own time-out would roll back between two statements of one operation, so the store has one.
 const NO_TIMEOUT = { timeout: 2 ** 31 - 1 };
+const TIMEOUT_MARGIN = 60_000;
 const FACADE = "PrismaStore cannot guard the transactions of this object: give it the client of Prisma itself";
-const OTHER_ADAPTER = "PrismaStore cannot guard the transactions of this adapter: use @prisma/adapter-pg";
+const OTHER_ADAPTER = "on this adapter joined work is one transaction, even with `strict`: use @prisma/adapter-pg";
 
 /** An object of the application with only the declared methods counts as a store of its own. @param {any} client */
 const isFacade = (client) => !client.$extends && !client._engineConfig && !client._request;
-
-/** @param {any} client @param {string} sql @param {Value[]} values */
-async function queryValue(client, sql, values) {
-  if (values.length === 0) return void (await client.$executeRawUnsafe(sql));
-  const [row = {}] = await client.$queryRawUnsafe(sql, ...values);
-  return Object.values(row)[0];
-}
 
 /**
  * Waits for the work, and ends it if its function takes too long.
@@ -63,6 +58,8 @@ async function limit({ guard }, work, milliseconds = 0) {
 class PrismaStore extends DriverStore {
   /** @type {WeakMap<object, { control: DriverControl, extended: any }>} */
   #handles = new WeakMap();
+  /** For other adapters. @type {WeakMap<object, ExtensionControl>} */
+  #extensions = new WeakMap();
   /** @type {ReturnType<typeof inspectAdapter> | undefined} */
   #inspected;
   #client;
@@ -141,7 +138,19 @@ class PrismaStore extends DriverStore {
         limit(/** @type {any} */ (this.#handles.get(tx)).control, work(tx), this.#timeout),
       );
     await this[PRIVATE_HOOKS].demand();
-    return this.#client.$transaction(work, { timeout: this.#timeout });
+    if (isFacade(this.#client)) return this.#client.$transaction(work, { timeout: this.#timeout });
+    const control = new ExtensionControl();
+    const run = (/** @type {any} */ tx) => {
+      this.#extensions.set((control.tx = tx), control);
+      return control.limit(work(tx), this.#timeout);
+    };
+    const extended = this.#client.$extends({ query: { $allOperations: control.intercept } });
+    return extended.$transaction(run, { timeout: this.#timeout + TIMEOUT_MARGIN });
+  }
+
+  /** @param {any} tx */
+  control(tx) {
+    return this.#extensions.get(tx) ?? super.control(tx);
   }
 
   /**

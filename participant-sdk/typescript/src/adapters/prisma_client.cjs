@@ -60,8 +60,8 @@ function hookClient(original) {
 function forbidInParts(store, original) {
   const request = original._request;
   original._request = function (/** @type {any} */ params) {
-    const part = currentPart();
-    if (!part || currentContext()?.store !== store || params.transaction?.kind === "itx")
+    const [part, context] = [currentPart(), currentContext()];
+    if (!part || context?.store !== store || this._extensions === context.tx._extensions)
       return request.call(this, params);
     part.fail(BYPASS);
     return Promise.reject(new Error(BYPASS));

@@ -136,8 +136,8 @@ class Part {
   }
 
   /** Returns a function that tells whether the running part has committed a write or got a receipt since this call. */
-  async watchEffects() {
-    const [receipts, hasWritten] = [this.receipts.size, await this.lender?.watchWrites()];
+  watchEffects() {
+    const [receipts, hasWritten] = [this.receipts.size, this.lender?.watchWrites()];
     return async () => !this.isClosed && (this.receipts.size > receipts || (await hasWritten?.()) === true);
   }
 

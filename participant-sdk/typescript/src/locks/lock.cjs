@@ -63,9 +63,9 @@ class Lock {
   }
 
   /** Watches what the running part does under a new lock. @param {Lock} lock */
-  static async watch(lock) {
+  static watch(lock) {
     const part = currentPart();
-    const hasActed = await part?.watchEffects();
+    const hasActed = part?.watchEffects();
     if (!part || !hasActed) return lock;
     lock.#checkRelease = async () => {
       const isFenced = Object.keys(lock.tokens).some((name) => part.fenced.has(name));

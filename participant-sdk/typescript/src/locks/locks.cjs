@@ -142,7 +142,7 @@ class Locks {
       if (done) return false;
       checkHeld(lock);
       const part = currentPart();
-      const hasActed = await part?.watchEffects();
+      const hasActed = part?.watchEffects();
       await work(lock);
       Lock.unwatch(/** @type {Lock} */ (lock));
       if (await hasActed?.()) part?.doubts.raise("once", ONCE);

@@ -23,7 +23,7 @@ function query(client, line, transmit, args) {
   if (typeof config?.submit === "function") {
     // The driver keeps later statements behind the cursor.
     line
-      .run({ sql, values, send: async () => void transmit(args), skip })
+      .run({ sql, values, isCursor: true, send: async () => void transmit(args), skip })
       .catch((error) => config.handleError(error, client.connection))
       .catch(ignore);
     return config;

@@ -33,6 +33,8 @@ class Lender {
   root = new Loan(this, {});
   /** The store that has opened the real transaction. @type {object | undefined} */
   store;
+  /** The name of its database, if the driver tells it. @type {string | undefined} */
+  database;
   /** None in a local transaction, where inner ones are plain savepoints. @type {Doubts | undefined} */
   doubts;
   isPart = false;
@@ -63,6 +65,7 @@ class Lender {
   /** @type {Promise<unknown>} */
   #queue = Promise.resolve();
   #queued = 0;
+  #orders = 0;
   #standIn;
 
   /** @param {PgReal | MysqlReal} real @param {Guard} guard @param {(loan: Loan) => any} standIn */
@@ -101,6 +104,7 @@ class Lender {
   /** @param {Loan} loan @param {Order} order */
   async run(loan, order) {
     const { guard, real } = this;
+    this.#orders += 1;
     if (loan === this.root) {
       if (!guard.admit(order.sql)) return order.skip("ROLLBACK");
       if (guard.isClosed || (!this.doubts && !this.#hasLent)) {
@@ -478,12 +482,37 @@ class Lender {
     return canTell && this.real.hasWritten().catch(ignore);
   }
 
-  /** Returns a function that tells whether the work has committed a write since this call. Neither rejects. */
-  async watchWrites() {
-    const count = () => this.#exclusive(async () => (this.guard.isClosed ? NaN : this.real.changes())).catch(() => NaN);
-    const { writes, unknown } = this.seen;
-    const before = await count();
-    return async () => this.seen.writes > writes || (this.seen.unknown > unknown && (await count()) > before);
+  /**
+   * Tells whether another connection would miss a write that is committed when the handler runs alone. Only `strict`
+   * asks the database, because the question may wait behind a cursor.
+   * @returns {boolean | Promise<boolean>}
+   */
+  hidesWrite() {
+    if (!this.isPart) return false;
+    const isKnown = this.seen.writes > 0 || (!this.#isUnsure && this.#queued === 0);
+    if (isKnown || !this.doubts?.isStrict) return this.seen.writes > 0;
+    const ask = async () => this.seen.writes > 0 || (!this.guard.isClosed && this.#isUnsure && this.real.hasWritten());
+    const answer = this.guard.track(this.#exclusive(ask).catch(() => true));
+    return settlesWithin(answer, TURN_WAIT).then((isAnswered) => !isAnswered || answer);
+  }
+
+  /**
+   * Returns a function that tells whether the work has committed a write since this call. It never rejects. Neither
+   * waits for the database without need, because a cursor that the application is reading may hold the connection.
+   */
+  watchWrites() {
+    const count = async () => (this.guard.isClosed ? NaN : this.real.changes().catch(() => NaN));
+    const orders = this.#orders;
+    const start = this.guard.track(this.#exclusive(async () => ({ ...this.seen, changes: await count() })));
+    const compare = async () => {
+      const { writes, unknown, changes } = await start;
+      return this.seen.writes > writes || (this.seen.unknown > unknown && (await count()) > changes);
+    };
+    return async () => {
+      if (this.#orders === orders) return false;
+      const answer = this.guard.track(this.#exclusive(compare));
+      return !(await settlesWithin(answer, TURN_WAIT)) || answer;
+    };
   }
 
   /** Ends all loans, and rejects if the transaction must not commit. @param {() => boolean} [isExempt] */

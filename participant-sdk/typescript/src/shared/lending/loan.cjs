@@ -10,7 +10,8 @@ const { deferred, ignore } = require("../waiting.cjs");
  * @typedef {object} Order
  * @property {string} sql
  * @property {unknown} [values]
- * @property {() => PromiseLike<any>} send
+ * @property {boolean} [isCursor] send() does not wait for the rows
+ * @property {(verdict?: () => void) => PromiseLike<any>} send the verdict may throw in place of a result
  * @property {(command: string) => unknown} skip returns the driver's result for a statement that is not sent
  */
 /**

@@ -1,7 +1,7 @@
 // Decides what a pool hands out: a loan of the work's connection, a connection under a watch, or its own.
 const { currentContext, outsideBranch } = require("../context.cjs");
 const { lineOf } = require("./loan.cjs");
-const { WatchedLine, currentWatch } = require("./watch.cjs");
+const { WatchedLine, currentWatch, databaseOf } = require("./watch.cjs");
 
 /** @import { Driver, Lease } from "../stores/driver_store.cjs" */
 
@@ -35,6 +35,7 @@ class PoolHook {
     // A new socket, and the next user of the connection, must not inherit the context.
     return outsideBranch(take).then(({ client, release }) => {
       const line = new WatchedLine(watch, dialect, {
+        database: databaseOf(client),
         query: (sql) => queryValue(client, sql, []),
         release: (isUnusable) => outsideBranch(() => release(isUnusable)),
       });

@@ -10,15 +10,17 @@ const { readStatement } = require("./statement.cjs");
 /** @import { Statement } from "./statement.cjs" */
 
 /** @typedef {{ before?: string, first?: string, after?: string }} Frame the SQL around a transaction, and in it */
+/** @typedef {(() => void) | undefined} Verdict call it after a success, because the statement may prove to write */
 /**
  * @typedef {object} Watch
  * @property {() => boolean} isActive
- * @property {(statement: Statement) => void} check may throw
+ * @property {(statement: Statement, database: string | undefined) => Verdict | Promise<Verdict>} check may throw
  * @property {Record<Dialect, Frame> | undefined} frames
  * @property {(error: any) => unknown} explain returns the error for the application
  */
 
 const BYPASS = "a write commits by itself beside the transaction: use the store's own, or else outsideTransaction()";
+const UNSEEN = "another connection cannot see what this request has written: use the store's own, or read first";
 const OWN_ROW =
   "the request's joined work may hold this row until the response has left: move the statement into the handler";
 const READ_ONLY = {
@@ -33,10 +35,30 @@ const IMPATIENT = {
   },
 };
 
+/** @param {any} client of pg, mysql2 or mariadb @returns {string | undefined} */
+const databaseOf = (client) => client.database ?? client.config?.database ?? client.info?.database;
+
+/** Databases with equal names may be one, or a primary and its replica. @param {Lender} work @param {string} [name] */
+function checkRead(work, name) {
+  if (name && work.database && name !== work.database) return undefined;
+  let isRaised = false;
+  const raise = () => {
+    if (isRaised) return;
+    isRaised = true;
+    work.doubts?.raise("unseen-write", UNSEEN);
+  };
+  const judge = (/** @type {boolean} */ isHidden) => (isHidden ? raise : undefined);
+  const isHidden = work.hidesWrite();
+  return typeof isHidden === "boolean" ? judge(isHidden) : isHidden.then(judge);
+}
+
 /** Rule 6. @param {Lender} work @returns {Watch} */
 const besideWork = (work) => ({
   isActive: () => currentContext()?.work === work && !work.guard.isClosed,
-  check: ({ effect }) => void (effect === "writes" && work.doubts?.raise("bypass", BYPASS)),
+  check({ effect }, database) {
+    if (effect === "writes") return void work.doubts?.raise("bypass", BYPASS);
+    return effect === "none" ? undefined : checkRead(work, database);
+  },
   frames: work.doubts?.isStrict ? READ_ONLY : undefined,
   explain(error) {
     try {
@@ -56,7 +78,7 @@ const besideWork = (work) => ({
  */
 const beforeResponse = (response, log) => ({
   isActive: () => !response.writableEnded,
-  check: ignore,
+  check: () => undefined,
   frames: IMPATIENT,
   explain(error) {
     const known = serverError(error);
@@ -87,7 +109,10 @@ class WatchedLine {
   /**
    * @param {Watch} watch
    * @param {Dialect} dialect
-   * @param {{ query(sql: string): Promise<unknown>, release(isUnusable: boolean): unknown }} connection
+   * @param {object} connection
+   * @param {string | undefined} connection.database
+   * @param {(sql: string) => Promise<unknown>} connection.query
+   * @param {(isUnusable: boolean) => unknown} connection.release
    */
   constructor(watch, dialect, connection) {
     this.#watch = watch;
@@ -103,17 +128,19 @@ class WatchedLine {
   }
 
   /** @param {Order} order */
-  async #run({ sql, send }) {
+  async #run({ sql, send, isCursor }) {
     const [statement, isActive] = [readStatement(sql, this.#dialect), this.#watch.isActive()];
     const { control, effect } = statement;
     const frame = isActive ? this.#watch.frames?.[this.#dialect] : undefined;
-    if (isActive) this.#watch.check(statement);
+    const verdict = isActive ? await this.#watch.check(statement, this.#connection.database) : undefined;
+    if (isCursor) verdict?.();
     const isWrapped =
       frame && !this.#isInTransaction && effect !== "none" && (control !== "begin" || statement.hasWork);
     let ending = "ROLLBACK";
     try {
       if (isWrapped) await this.#begin(frame, () => this.#connection.query("BEGIN"));
-      const result = await (control === "begin" && !this.#isInTransaction ? this.#begin(frame, send) : send());
+      const result = await (control === "begin" && !this.#isInTransaction ? this.#begin(frame, send) : send(verdict));
+      verdict?.();
       ending = "COMMIT";
       return result;
     } catch (error) {
@@ -149,3 +176,4 @@ class WatchedLine {
 exports.WatchedLine = WatchedLine;
 exports.beforeResponse = beforeResponse;
 exports.currentWatch = currentWatch;
+exports.databaseOf = databaseOf;

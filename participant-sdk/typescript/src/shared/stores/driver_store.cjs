@@ -2,6 +2,7 @@
 const { currentContext } = require("../context.cjs");
 const { serverError, showsLoss } = require("../failures.cjs");
 const { loanOf } = require("../lending/loan.cjs");
+const { databaseOf } = require("../lending/watch.cjs");
 const { deferred, ignore } = require("../waiting.cjs");
 const { Guard } = require("./guard.cjs");
 const { Nesting } = require("./nesting.cjs");
@@ -118,6 +119,7 @@ class DriverStore {
   async #run(lease, work) {
     const [control, loan] = [new this.#driver.Control(lease.client), loanOf(lease.client)];
     control.lender.store = this;
+    control.lender.database = databaseOf(lease.client);
     /** @type {{ error: unknown } | undefined} */
     let failure;
     try {
