@@ -38,6 +38,8 @@ import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskExecutor;
 import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
@@ -177,6 +179,36 @@ class Tenants implements WebMvcConfigurer {
             sql.queryForObject("SELECT pay(?)", int.class, id);
         }
 
+        /** Has no transaction, so the entity is detached when the handler runs alone. */
+        public Purse find(String id) {
+            return entities.find(Purse.class, id);
+        }
+
+        @Transactional
+        public void save(Purse purse) {
+            entities.merge(purse);
+        }
+
+        public void query() {
+            entities.createQuery("SELECT count(*) FROM purse").getSingleResult();
+        }
+
+        public void set(String id, int money) {
+            sql.update("UPDATE purse SET money = ? WHERE id = ?", money, id);
+        }
+
+        @Transactional
+        public void debitBeforeCommit(String id) {
+            Purse purse = find(id);
+            TransactionSynchronizationManager.registerSynchronization(
+                    new TransactionSynchronization() {
+                        @Override
+                        public void beforeCommit(boolean isReadOnly) {
+                            purse.money -= 1;
+                        }
+                    });
+        }
+
         @Cacheable("money")
         public int cached(String id) {
             return sql.queryForObject("SELECT money FROM purse WHERE id = ?", int.class, id);
@@ -186,6 +218,12 @@ class Tenants implements WebMvcConfigurer {
         public CompletableFuture<Void> payLater(String id) {
             pay(id);
             return CompletableFuture.completedFuture(null);
+        }
+
+        @Async
+        public CompletableFuture<Integer> countLater() {
+            return CompletableFuture.completedFuture(
+                    sql.queryForObject("SELECT count(*) FROM purse", int.class));
         }
 
         @GlobalTransactional
@@ -215,6 +253,16 @@ class Tenants implements WebMvcConfigurer {
             for (String step : steps) {
                 switch (step) {
                     case "debit" -> bank.debit(id);
+                    case "change" -> bank.find(id).money = 0;
+                    case "async-query" -> bank.countLater().exceptionally(thrown -> null).join();
+                    case "query" -> bank.query();
+                    case "callback" -> bank.debitBeforeCommit(id);
+                    case "halve" -> bank.set(id, bank.find(id).money / 2);
+                    case "merge" -> {
+                        Purse purse = bank.find(id);
+                        purse.money -= 10;
+                        bank.save(purse);
+                    }
                     case "load" -> bank.load(id);
                     case "cached" -> bank.cached(id);
                     case "pay" -> bank.pay(id);

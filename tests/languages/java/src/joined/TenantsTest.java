@@ -102,6 +102,31 @@ class TenantsTest {
     }
 
     @Test
+    void aChangeOutsideATransactionIsNotWritten() throws Exception {
+        assertThat(List.of(commit("change"), commit("change,debit"), commit("merge")))
+                .containsOnly("");
+        assertThat(commit("change,query")).contains("read-only:", "outside a transaction");
+        assertThat(money()).containsExactly(89, 100);
+    }
+
+    @Test
+    void aReadOutsideATransactionSeesAnEarlierWrite() throws Exception {
+        commit("halve,halve");
+        assertThat(money()).containsExactly(25, 100);
+    }
+
+    @Test
+    void aCallbackBeforeTheCommitMayChangeAnEntity() throws Exception {
+        commit("callback");
+        assertThat(money()).containsExactly(99, 100);
+    }
+
+    @Test
+    void anotherThreadCannotMissAWrite() throws Exception {
+        assertThat(commit("debit,async-query")).contains("unseen-write:");
+    }
+
+    @Test
     void aReadOnlyTransactionCannotWrite() throws Exception {
         assertThat(List.of(commit("read-only"), commit("debit,read-only")))
                 .allMatch(answer -> answer.contains("read-only:"));

@@ -152,7 +152,7 @@ public final class Participants implements AutoCloseable {
                         events,
                         codec,
                         doubts,
-                        Routers.below(pool, options.decisions == null),
+                        Routers.below(pool, options.decisions == null, options.isStrict),
                         ownParts,
                         Branch::new);
         protocol = new Protocol(worker, functions, metrics);

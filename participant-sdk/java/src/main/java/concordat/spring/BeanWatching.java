@@ -177,10 +177,11 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         return task -> {
             Runnable decorated = own == null ? task : own.decorate(task);
             Doubts doubts = OtherConnection.currentDoubts();
+            Scopes.Beside scope = new Scopes.Beside(doubts, OtherConnection.currentPart());
             return doubts == null
                     ? decorated
                     : () -> {
-                        Scopes.Scope outer = Scopes.enter(new Scopes.Beside(doubts));
+                        Scopes.Scope outer = Scopes.enter(scope);
                         try {
                             decorated.run();
                         } finally {

@@ -23,6 +23,7 @@ final class HibernateHooks {
         HOOKS.method("void", session, "afterTransactionCompletion", boolean.class, boolean.class);
         HOOKS.method(actions, session, "getActionQueue");
         HOOKS.method("void", actions, "beforeTransactionCompletion");
+        HOOKS.method("boolean", actions, "hasAnyQueuedActions");
 
         // The first name is that of Hibernate 7.2 and later.
         List<String> getters =
@@ -84,6 +85,7 @@ final class HibernateHooks {
         String context = "org.hibernate.engine.spi.PersistenceContext";
         HOOKS.method(context, session, "getPersistenceContextInternal");
         HOOKS.method("int", context, "getNumberOfManagedEntities");
+        HOOKS.method("boolean", context, "isFlushing");
         HOOKS.method("[Ljava.util.Map$Entry;", context, "reentrantSafeEntityEntries");
         HOOKS.method(
                 "org.hibernate.LockMode", "org.hibernate.engine.spi.EntityEntry", "getLockMode");

@@ -118,6 +118,15 @@ final class HibernateSession implements TransactionObserver {
         }
     }
 
+    boolean isFlushing() {
+        return session.getPersistenceContextInternal().isFlushing();
+    }
+
+    /** Returns true if persist() or remove() waits for the flush. */
+    boolean hasQueuedActions() {
+        return actions.hasAnyQueuedActions();
+    }
+
     boolean hasEntities() {
         return session.getPersistenceContextInternal().getNumberOfManagedEntities() > 0;
     }

@@ -3,6 +3,9 @@ package concordat.internal.adapters;
 import concordat.internal.inner.Inner;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Levels;
+import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.Part;
+import concordat.internal.shared.Scopes;
 
 import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.jdbc.datasource.JdbcTransactionObjectSupport;
@@ -16,6 +19,9 @@ import java.sql.Connection;
  * the work. The outermost ones are inner transactions, and {@link WatchedManager} reports them.
  */
 final class LentHolder extends ConnectionHolder {
+    private static final String UNWATCHED =
+            "the library cannot see the level and the end of this manager's transaction: use the bean or SpringTransactions.watch(), with a class that is not final";
+
     private final InnerTransactions inners; // null outside a branch
     private Inner inner; // the outermost, or null
     private TransactionStatus status; // of that one
@@ -34,6 +40,18 @@ final class LentHolder extends ConnectionHolder {
                         && holder.inners.seesBoundaries()
                 ? holder
                 : null;
+    }
+
+    /** A manager for JDBC asks this before each transaction. */
+    @Override
+    protected boolean isTransactionActive() {
+        if (inners != null
+                && Scopes.current() instanceof Part part
+                && !WatchedManager.hasFound(this)
+                && inners.wouldBeOutermost()) {
+            part.doubts().raise(Kind.STRONGER_LEVEL, UNWATCHED);
+        }
+        return super.isTransactionActive();
     }
 
     InnerTransactions inners() {

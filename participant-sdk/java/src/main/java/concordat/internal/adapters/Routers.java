@@ -1,12 +1,20 @@
 package concordat.internal.adapters;
 
+import concordat.TransactionContext;
 import concordat.internal.inner.Routing;
+import concordat.internal.shared.Log;
 import concordat.internal.shared.MissingHook;
 import concordat.internal.shared.Reflection;
 
+import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
+import java.sql.Connection;
+import java.sql.DatabaseMetaData;
+import java.sql.SQLException;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.Set;
+import java.util.regex.Pattern;
 
 import javax.sql.DataSource;
 
@@ -20,16 +28,30 @@ public final class Routers {
                     "com.baomidou.dynamic.datasource.ds.AbstractRoutingDataSource",
                             "determineDataSource");
 
+    /** The makers of pools, drivers and wrappers whose only routers are the known ones. */
+    private static final Pattern PLAIN =
+            Pattern.compile(
+                    "(concordat|oracle|io\\.agroal|com\\.(zaxxer|alibaba\\.druid|baomidou|mchange|mysql)"
+                            + "|org\\.(springframework|postgresql|mariadb|apache\\.(commons|tomcat)))\\..*");
+
+    private static final Set<String> CHOOSING = Set.of("getConnection", "getTargetDataSource");
+
     private static final Set<String> LAZY =
             Set.of("org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy");
 
-    private record Found(DataSource source, Method choice, boolean isLazy, boolean routesDecisions)
+    private record Found(
+            DataSource source,
+            Method choice,
+            boolean isLazy,
+            boolean routesDecisions,
+            boolean probes)
             implements Routing.Router {
         @Override
-        public DataSource choose() {
+        public Object choose() {
             try {
                 DataSource chosen = (DataSource) choice.invoke(source);
-                Routing.Router next = chosen == null ? null : below(chosen, routesDecisions);
+                Routing.Router next =
+                        chosen == null ? null : below(chosen, routesDecisions, probes);
                 return next == null ? chosen : next.choose();
             } catch (ReflectiveOperationException noKey) {
                 return null;
@@ -37,20 +59,60 @@ public final class Routers {
         }
     }
 
+    /** Where a connection leads. The URL is empty if there was no connection. */
+    public record Address(String getUrl, String getUsername, String getSchema) {}
+
+    /** Any other DataSource may be a router. Only one of its connections shows its choice. */
+    private record Probed(DataSource source, boolean isLazy, boolean routesDecisions)
+            implements Routing.Router {
+        @Override
+        public Object choose() {
+            return TransactionContext.callOutside(this::address);
+        }
+
+        private Address address() {
+            try (Connection sample = PoolWait.connect(source)) {
+                DatabaseMetaData server = sample.getMetaData();
+                return new Address(
+                        server.getURL(),
+                        server.getUserName(),
+                        sample.getCatalog() + "." + sample.getSchema());
+            } catch (SQLException | RuntimeException e) {
+                Log.LOG.log(
+                        Level.WARNING,
+                        source.getClass().getName()
+                                + " may be a router, so strict needs a second connection from it",
+                        e);
+                return new Address("", "", "");
+            }
+        }
+    }
+
     private Routers() {}
 
-    /** Returns null without a router. */
-    public static Routing.Router below(DataSource source, boolean routesDecisions) {
+    /** Returns null without a router. With `probes` each unknown class counts as one. */
+    public static Routing.Router below(DataSource source, boolean routesDecisions, boolean probes) {
         boolean isLazy = false;
         for (DataSource one = source; one != null; one = Pools.target(one).orElse(null)) {
             isLazy |= Reflection.isInstance(one, LAZY);
+            if (probes && isUnknown(one)) {
+                return new Probed(one, isLazy, routesDecisions);
+            }
             for (Class<?> type = one.getClass(); type != null; type = type.getSuperclass()) {
                 if (KNOWN.containsKey(type.getName())) {
-                    return new Found(one, choiceOf(type), isLazy, routesDecisions);
+                    return new Found(one, choiceOf(type), isLazy, routesDecisions, probes);
                 }
             }
         }
         return null;
+    }
+
+    private static boolean isUnknown(DataSource source) {
+        return !(source instanceof WatchedPool)
+                && Arrays.stream(source.getClass().getMethods())
+                        .filter(one -> CHOOSING.contains(one.getName()))
+                        .anyMatch(
+                                one -> !PLAIN.matcher(one.getDeclaringClass().getName()).matches());
     }
 
     private static Method choiceOf(Class<?> router) {

@@ -250,6 +250,14 @@ public final class SpringTransaction implements Transactions.Completion {
         }
     }
 
+    private boolean waitsForFlush(TransactionSynchronization one) {
+        return !flushed.contains(one)
+                && !isCleanup(one)
+                && ClassUtils.getMethod(one.getClass(), "beforeCommit", boolean.class)
+                                .getDeclaringClass()
+                        != TransactionSynchronization.class;
+    }
+
     /** Does at the end of an inner transaction what Spring would do at its commit. */
     private final class Sessions implements Orm {
         private final TransactionStatus status;
@@ -287,21 +295,64 @@ public final class SpringTransaction implements Transactions.Completion {
 
         @Override
         public void renewSession(boolean isBeginning) {
-            if (hibernate == null
-                    || hadViewSession
-                    || !isBound()
-                    || (Scopes.current() instanceof Part part && part.hasViewSession())) {
+            if (hibernate == null || hasViewSession() || !isBound()) {
                 return;
             }
             if (inners.doubts().isStrict()) {
-                hibernate.clear();
+                detachEntities();
             }
             if (isBeginning && hibernate.hasEntities()) {
                 inners.doubts()
                         .raise(
                                 Kind.OLD_SNAPSHOT,
-                                "a transaction sees the entities that an earlier one has loaded: set strict, or use one enclosing transaction");
+                                "a transaction sees the entities that an earlier one has loaded: use one enclosing transaction, or strict without optimistic locks and beforeCommit()");
             }
+        }
+
+        /** Returns true if the request has one session also without the library. */
+        private boolean hasViewSession() {
+            return hadViewSession
+                    || (Scopes.current() instanceof Part part && part.hasViewSession());
+        }
+
+        /** A callback that has not run yet may change an entity, and so keeps them all. */
+        private void detachEntities() {
+            if (!hibernate.hasQueuedActions()
+                    && (!TransactionSynchronizationManager.isSynchronizationActive()
+                            || TransactionSynchronizationManager.getSynchronizations().stream()
+                                    .noneMatch(SpringTransaction.this::waitsForFlush))) {
+                hibernate.clear();
+            }
+        }
+
+        /** In the session of a view the next transaction writes the changes, as it does alone. */
+        @Override
+        public void dropBareChanges(boolean isLast) {
+            if (hibernate != null && isBound() && (isLast || !hasViewSession())) {
+                detachEntities();
+                flush();
+            } else if (isBound()) {
+                MyBatisSessions.flush();
+            }
+        }
+
+        @Override
+        public void forgetBareReads() {
+            if (hibernate != null && isBound() && !hasViewSession()) {
+                detachEntities();
+            }
+        }
+
+        @Override
+        public void limitSessionsToCall() {
+            if (isBound() && TransactionSynchronizationManager.isSynchronizationActive()) {
+                MyBatisSessions.release();
+            }
+        }
+
+        @Override
+        public boolean isFlushing() {
+            return hibernate != null && hibernate.isFlushing();
         }
 
         @Override

@@ -22,6 +22,7 @@ import org.springframework.util.ReflectionUtils;
 import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -49,7 +50,7 @@ public final class WatchedManager implements MethodInterceptor {
                     "doRollback",
                     "doSetRollbackOnly",
                     "doCleanupAfterCompletion");
-    private static final CallbackFilter FILTER = method -> HOOKS.contains(method.getName()) ? 1 : 0;
+    private static final CallbackFilter FILTER = method -> isHook(method) ? 1 : 0;
 
     /** The holder that the latest getTransaction() of this thread has found. */
     private static final ThreadLocal<LentHolder> FOUND = new ThreadLocal<>();
@@ -59,6 +60,21 @@ public final class WatchedManager implements MethodInterceptor {
 
     private WatchedManager() {}
 
+    /** A subclass may have other methods with these names. */
+    private static boolean isHook(Method method) {
+        return HOOKS.contains(method.getName())
+                && ReflectionUtils.findMethod(
+                                AbstractPlatformTransactionManager.class,
+                                method.getName(),
+                                method.getParameterTypes())
+                        != null;
+    }
+
+    /** Returns true if a watched manager has found this holder last. */
+    static boolean hasFound(LentHolder holder) {
+        return FOUND.get() == holder;
+    }
+
     /** Returns a manager of the same class, or the same one if it allows no subclass. */
     @SuppressWarnings("unchecked")
     public static <M> M of(M manager) {
@@ -66,7 +82,9 @@ public final class WatchedManager implements MethodInterceptor {
         if (!(manager instanceof AbstractPlatformTransactionManager)
                 || !(manager instanceof ResourceTransactionManager)
                 || manager instanceof Factory
-                || Modifier.isFinal(type.getModifiers())) {
+                || Modifier.isFinal(type.getModifiers())
+                || Arrays.stream(ReflectionUtils.getAllDeclaredMethods(type))
+                        .anyMatch(one -> isHook(one) && Modifier.isFinal(one.getModifiers()))) {
             return manager;
         }
         try {

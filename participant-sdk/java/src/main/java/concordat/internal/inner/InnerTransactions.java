@@ -31,6 +31,9 @@ public final class InnerTransactions {
     private static final String WRITES_READ_ONLY =
             "a read-only transaction writes: remove the write, or readOnly";
 
+    private static final String FLUSHES_BARE =
+            "Hibernate writes an entity that was changed outside a transaction, which it would not do alone: change it in a @Transactional method";
+
     /** The work whose transactions these are. */
     public enum Owner {
         ENDPOINT,
@@ -40,8 +43,11 @@ public final class InnerTransactions {
         WHOLE
     }
 
-    /** What inner transactions have committed. `unclear` counts those that may have written. */
-    public record Commits(int writes, int unclear, boolean hasWritten) {}
+    /**
+     * What inner transactions have committed. `unclear` counts those that may have written.
+     * `changes` is null if no statement can have written.
+     */
+    public record Commits(int writes, int unclear, Long changes) {}
 
     private interface Step<T> {
         T run() throws SQLException;
@@ -72,6 +78,7 @@ public final class InnerTransactions {
     private boolean hasOverlapped;
     private boolean isEnding;
     private boolean isUnlocking; // the statement must run in spite of doubts
+    private boolean mayHaveCommitted; // a write since the last restart
     private int committedWrites;
     private int committedUnclear;
 
@@ -189,7 +196,11 @@ public final class InnerTransactions {
     public Inner begin(Isolation wanted, boolean isReadOnly) {
         Inner inner = new Inner(false, wanted, isReadOnly);
         if (inner.thread == home && seesBoundaries && !isWhole()) {
-            orm.flush();
+            if (doubts.isStrict()) {
+                orm.dropBareChanges(false);
+            } else {
+                orm.flush();
+            }
             orm.renewSession(true);
         }
         inner.isMisrouted = !routing.isLazy() && leadsElsewhere();
@@ -230,6 +241,7 @@ public final class InnerTransactions {
             inner.isCommitted = isCommitted;
             committedWrites += isCommitted && inner.hasWritten ? 1 : 0;
             committedUnclear += isCommitted && inner.isUnclear ? 1 : 0;
+            mayHaveCommitted |= isCommitted && inner.isUnclear;
         }
     }
 
@@ -257,8 +269,26 @@ public final class InnerTransactions {
                 });
     }
 
+    /** Returns true if this thread of an endpoint with `strict` is in no transaction. */
+    private boolean isStrictlyBare() {
+        return doubts.isStrict()
+                && Thread.currentThread() == home
+                && !isWhole()
+                && wouldBeOutermost();
+    }
+
+    /** Call it before the application gets a new statement. `prepared` may be null. */
+    public void beforeNewStatement(Inner ofHandle, SqlText prepared) throws SQLException {
+        if (prepared != null) {
+            checkRoute(ofHandle, prepared);
+        }
+        if (isStrictlyBare()) {
+            orm.limitSessionsToCall();
+        }
+    }
+
     /** A batch may be sent later, when the router has forgotten its database. */
-    public void checkRoute(Inner ofHandle, SqlText prepared) throws SQLException {
+    private void checkRoute(Inner ofHandle, SqlText prepared) throws SQLException {
         if (routing.exists()
                 && prepared.effect() == Effect.WRITES
                 && locked(() -> isMisrouted(resolve(ofHandle)))) {
@@ -313,6 +343,12 @@ public final class InnerTransactions {
             throw new SQLException("the work of the branch has not begun", "25000");
         }
         checkWrite(inner, text);
+        if (text.effect() == Effect.WRITES && isStrictlyBare()) {
+            if (orm.isFlushing()) {
+                doubt(Kind.READ_ONLY, FLUSHES_BARE);
+            }
+            orm.forgetBareReads();
+        }
         if (inner != current && !isEnding) {
             awaitTurn(inner);
             isUnlocking = text.has(Trait.UNLOCKS); // other threads have run meanwhile
@@ -423,6 +459,7 @@ public final class InnerTransactions {
                 noteWrite();
             }
             isClean = !hasWritten && !hasUnseenStatements;
+            mayHaveCommitted &= hasWritten;
         }
         return hasWritten;
     }
@@ -493,6 +530,7 @@ public final class InnerTransactions {
             throw doubts.fail(rival);
         }
         levels.restarted(wanted);
+        mayHaveCommitted = false;
         isClean = true;
         if (hasUnseenStatements) {
             allowUnseenStatements();
@@ -553,7 +591,33 @@ public final class InnerTransactions {
     }
 
     public Commits commits() throws SQLException {
-        return locked(() -> new Commits(committedWrites, committedUnclear, hasWrittenAtAll()));
+        return locked(
+                () -> new Commits(committedWrites, committedUnclear, isClean ? null : changes()));
+    }
+
+    /** The work may go on although a failed statement or an open stream prevents an answer. */
+    private Long changes() {
+        try {
+            return real.changes();
+        } catch (SQLException failed) {
+            return -1L;
+        }
+    }
+
+    /**
+     * Returns true if another connection would miss a write that is committed when the work runs
+     * alone. Only `strict` asks the database, because the question can fail the work.
+     */
+    public boolean hidesWrite() throws SQLException {
+        lock.lock();
+        try {
+            if (isEnding || committedWrites > 0 || !doubts.isStrict()) {
+                return committedWrites > 0;
+            }
+            return locked(() -> (mayHaveCommitted || hasUnseenStatements) && hasWrittenAtAll());
+        } finally {
+            lock.unlock();
+        }
     }
 
     public boolean hasCommittedWriteSince(Commits then) throws SQLException {
@@ -561,8 +625,9 @@ public final class InnerTransactions {
                 () ->
                         committedWrites > then.writes
                                 || (committedUnclear > then.unclear
-                                        && !then.hasWritten
-                                        && hasWrittenAtAll()));
+                                        && (then.changes == null
+                                                ? hasWrittenAtAll()
+                                                : !then.changes.equals(changes()))));
     }
 
     /** Returns true if the work has written. It asks the database unless a text has shown that. */
@@ -572,6 +637,9 @@ public final class InnerTransactions {
 
     /** Does the same after a flush, on the thread of the work. */
     public boolean flushAndAskForWrites() throws SQLException {
+        if (isStrictlyBare()) {
+            orm.dropBareChanges(true);
+        }
         orm.flush();
         return hasWritten();
     }
@@ -586,6 +654,9 @@ public final class InnerTransactions {
 
     /** The last flush follows. It keeps the settings of the last transaction. */
     public void endWork() throws SQLException {
+        if (isStrictlyBare()) {
+            orm.dropBareChanges(true);
+        }
         locked(
                 () -> {
                     if (current != null && (current.isMisrouted || current.isReadOnly)) {

@@ -42,6 +42,9 @@ public interface RealTransaction {
 
     boolean hasWritten() throws SQLException;
 
+    /** Returns a number that grows with each write. */
+    long changes() throws SQLException;
+
     /** Returns the argument for one call of {@link #hasWrittenSince}. */
     long mark() throws SQLException;
 

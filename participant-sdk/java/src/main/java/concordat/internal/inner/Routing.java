@@ -5,17 +5,18 @@ import concordat.internal.shared.Reflection;
 
 import java.util.concurrent.CompletableFuture;
 
-import javax.sql.DataSource;
-
 /**
- * Notices when a routing DataSource leads to another database than at the start of the work. It
- * knows the routers of Spring and of dynamic-datasource. Thread-safe.
+ * Notices when a routing DataSource leads to another database than at the start of the work.
+ * Thread-safe.
  */
 public final class Routing {
     /** A DataSource that chooses another one for each connection. */
     public interface Router {
-        /** Returns the choice for this thread, or null if the router has none. */
-        DataSource choose();
+        /**
+         * Returns the choice for this thread, or null if the router has none. It is a DataSource,
+         * or has the same getters.
+         */
+        Object choose();
 
         /** Returns true if a transaction chooses only at its first statement. */
         boolean isLazy();
@@ -25,7 +26,7 @@ public final class Routing {
     }
 
     private final Router router; // or null
-    private volatile DataSource chosen; // or null
+    private volatile Object chosen; // or null
 
     /** Call it on the thread that takes the work's connection. */
     public Routing(Router router) {
@@ -58,7 +59,7 @@ public final class Routing {
         if (!exists()) {
             return false;
         }
-        DataSource now = router.choose();
+        Object now = router.choose();
         return now != null
                 && now != chosen
                 && (urlOf(now).isEmpty()
@@ -76,7 +77,7 @@ public final class Routing {
         if (!exists() || !router.routesDecisions()) {
             return false;
         }
-        DataSource usual =
+        Object usual =
                 CompletableFuture.supplyAsync(
                                 router::choose,
                                 task ->
@@ -86,11 +87,11 @@ public final class Routing {
         return usual != null && usual != chosen && !addressOf(usual).equals(addressOf(chosen));
     }
 
-    private static String addressOf(DataSource pool) {
+    private static String addressOf(Object pool) {
         return urlOf(pool).split("\\?", 2)[0];
     }
 
-    private static String urlOf(DataSource pool) {
+    private static String urlOf(Object pool) {
         return Reflection.get(pool, "getJdbcUrl")
                 .or(() -> Reflection.get(pool, "getUrl"))
                 .map(Object::toString)

@@ -67,6 +67,11 @@ final class MysqlReal implements RealTransaction {
     }
 
     @Override
+    public long changes() throws SQLException {
+        return mark();
+    }
+
+    @Override
     public long mark() throws SQLException {
         long sum = 0;
         try (Statement statement = connection.createStatement();

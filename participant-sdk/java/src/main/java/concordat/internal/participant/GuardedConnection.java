@@ -246,9 +246,7 @@ public final class GuardedConnection {
                         arguments);
             }
             StatementTexts texts = new StatementTexts(arguments, isMysql);
-            if (texts.prepared() != null) {
-                inners.checkRoute(inner, texts.prepared());
-            }
+            inners.beforeNewStatement(inner, texts.prepared());
             return wrap(Proxies.forward(target, method, arguments), method.getReturnType(), texts);
         }
 

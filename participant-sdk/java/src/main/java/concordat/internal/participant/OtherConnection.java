@@ -33,6 +33,10 @@ public final class OtherConnection {
             "a write on another connection commits even if the transaction aborts: avoid REQUIRES_NEW, "
                     + "other threads and other pools, or call it in TransactionContext.runOutside()";
 
+    private static final String MISSES_WRITE =
+            "another connection cannot see what this request has written: avoid REQUIRES_NEW, other "
+                    + "threads and other pools, or read before the write";
+
     /** Takes a connection from the pool. */
     public interface Source {
         Connection get() throws SQLException;
@@ -55,12 +59,14 @@ public final class OtherConnection {
     private final Connection target;
     private final Connection proxy;
     private final Doubts doubts; // null after the prepare
+    private final Part part; // or null
     private final Restriction restriction; // or null
     private final boolean isMysql;
     private final boolean isPostgres;
     private boolean isSessionRestricted;
 
-    private OtherConnection(Connection target, Doubts doubts) throws SQLException {
+    private OtherConnection(Connection target, Doubts doubts, Part part) throws SQLException {
+        this.part = part;
         this.target = target;
         this.doubts = doubts;
         this.isMysql = Database.isMysql(target);
@@ -83,6 +89,14 @@ public final class OtherConnection {
         return attempt == null ? null : attempt.doubts();
     }
 
+    /** Returns the part for which this thread runs, or null. */
+    public static Part currentPart() {
+        if (Scopes.current() instanceof Scopes.Beside task) {
+            return task.part();
+        }
+        return Scopes.current() instanceof Part part ? part : null;
+    }
+
     /** Returns the connection as it is, unless this thread has a part or a function. */
     public static Connection take(Source source) throws SQLException {
         Doubts doubts = currentDoubts();
@@ -93,13 +107,14 @@ public final class OtherConnection {
         if (doubts == null ? !isLate : generatesIds()) {
             return source.get();
         }
+        Part part = doubts == null ? null : currentPart();
         return TransactionContext.callOutside(
                 () -> { // the pool may have watched pools below it
                     Connection connection = source.get();
                     try {
                         return InnerTransactions.of(connection).isPresent()
                                 ? connection
-                                : new OtherConnection(connection, doubts).proxy;
+                                : new OtherConnection(connection, doubts, part).proxy;
                     } catch (SQLException | RuntimeException e) {
                         connection.close();
                         throw e;
@@ -164,6 +179,12 @@ public final class OtherConnection {
             if (hasOwnTransaction) {
                 Database.execute(target, "COMMIT");
             }
+            // Until now the statement could prove to be a write.
+            if (text.effect() != SqlText.Effect.NONE
+                    && text.effect() != SqlText.Effect.WRITES
+                    && missesWrite()) {
+                doubts.raise(Kind.UNSEEN_WRITE, MISSES_WRITE);
+            }
             return result;
         } catch (SQLException e) {
             try {
@@ -175,6 +196,33 @@ public final class OtherConnection {
             }
             throw explain(e);
         }
+    }
+
+    private boolean missesWrite() {
+        InnerTransactions inners =
+                part == null ? null : InnerTransactions.of(part.connection()).orElse(null);
+        try {
+            return inners != null
+                    && part.isRunning()
+                    && mayBeSame(target, part.connection())
+                    && inners.hidesWrite();
+        } catch (SQLException cannotTell) {
+            return part.isRunning();
+        }
+    }
+
+    /** Databases with equal names may be one, or a primary and its replica. */
+    private static boolean mayBeSame(Connection one, Connection other) throws SQLException {
+        String name = databaseOf(one);
+        String otherName = databaseOf(other);
+        return name.equals(otherName) || name.isEmpty() || otherName.isEmpty();
+    }
+
+    /** Reads the URL, because getCatalog() may send a query. The result may be empty. */
+    private static String databaseOf(Connection connection) throws SQLException {
+        String address = String.valueOf(connection.getMetaData().getURL()).split("\\?", 2)[0];
+        int slash = address.lastIndexOf('/');
+        return address.substring((slash < 0 ? address.lastIndexOf(':') : slash) + 1);
     }
 
     /** Returns true if it has begun a transaction. A pooler would pass a session's setting on. */

@@ -17,6 +17,8 @@ import java.util.function.Supplier;
 final class PostgresReal implements RealTransaction {
     private static final String HAS_NOT_WRITTEN =
             "pg_catalog.pg_current_xact_id_if_assigned() IS NULL";
+    private static final String CHANGED_ROWS =
+            "SELECT coalesce(sum(n_tup_ins + n_tup_upd + n_tup_del), 0)::bigint FROM pg_catalog.pg_stat_xact_user_tables";
     private static final String DIVISION_BY_ZERO = "22012";
     static final String LOCK_NOT_AVAILABLE = "55P03";
 
@@ -78,6 +80,11 @@ final class PostgresReal implements RealTransaction {
     @Override
     public boolean hasWritten() throws SQLException {
         return !(Boolean) Database.query(connection, "SELECT " + HAS_NOT_WRITTEN);
+    }
+
+    @Override
+    public long changes() throws SQLException {
+        return (Long) Database.query(connection, CHANGED_ROWS);
     }
 
     @Override

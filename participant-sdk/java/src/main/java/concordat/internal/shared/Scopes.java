@@ -17,8 +17,11 @@ public final class Scopes {
     /** The filters around a request with the header. For calls they have no context. */
     public record Request(AtomicBoolean hasPrepared) implements Scope {}
 
-    /** A task that the work of a branch has given to an executor. For calls it has no context. */
-    public record Beside(Doubts doubts) implements Scope {}
+    /**
+     * A task that the work of a branch has given to an executor. For calls it has no context. A
+     * function has no `part`.
+     */
+    public record Beside(Doubts doubts, Part part) implements Scope {}
 
     private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
