@@ -15,6 +15,8 @@
     <tests.target>${project.basedir}/target</tests.target>
     <java.version>17</java.version>
     <liquibase.version>4.33.0</liquibase.version> <!-- the last one with an open-source licence -->
+    <resilience4j.version>2.3.0</resilience4j.version>
+    <spring-cloud.version>5.0.1</spring-cloud.version>
   </properties>
 
   <dependencies>
@@ -84,6 +86,26 @@
       <version>13.17</version>
     </dependency>
     <dependency>
+      <groupId>io.github.resilience4j</groupId>
+      <artifactId>resilience4j-bulkhead</artifactId>
+      <version>${resilience4j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>io.github.resilience4j</groupId>
+      <artifactId>resilience4j-circuitbreaker</artifactId>
+      <version>${resilience4j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>io.github.resilience4j</groupId>
+      <artifactId>resilience4j-ratelimiter</artifactId>
+      <version>${resilience4j.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>io.github.resilience4j</groupId>
+      <artifactId>resilience4j-timelimiter</artifactId>
+      <version>${resilience4j.version}</version>
+    </dependency>
+    <dependency>
       <groupId>org.mybatis</groupId>
       <artifactId>mybatis</artifactId>
       <version>3.6.0</version>
@@ -136,6 +158,29 @@
             </goals>
             <configuration>
               <outputFile>${tests.target}/classpath</outputFile>
+            </configuration>
+          </execution>
+          <execution> <!-- Only the breakers: the whole jars would configure every test application, and insist on one Spring Boot. -->
+            <id>spring-cloud</id>
+            <phase>process-resources</phase>
+            <goals>
+              <goal>unpack</goal>
+            </goals>
+            <configuration>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>org.springframework.cloud</groupId>
+                  <artifactId>spring-cloud-commons</artifactId>
+                  <version>${spring-cloud.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>org.springframework.cloud</groupId>
+                  <artifactId>spring-cloud-circuitbreaker-resilience4j</artifactId>
+                  <version>${spring-cloud.version}</version>
+                </artifactItem>
+              </artifactItems>
+              <includes>**/circuitbreaker/**/*.class</includes>
+              <outputDirectory>${project.build.outputDirectory}</outputDirectory>
             </configuration>
           </execution>
         </executions>

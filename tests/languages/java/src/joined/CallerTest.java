@@ -3,8 +3,12 @@ package joined;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import concordat.Aborted;
+import concordat.Client;
 import concordat.Joining;
 import concordat.JoiningRehearsal;
+import concordat.NotBegun;
+import concordat.OutgoingCall;
 import concordat.TransactionContext;
 import concordat.spring.GlobalTransactional;
 import concordat.spring.JoiningAutoConfiguration;
@@ -19,11 +23,17 @@ import org.springframework.boot.restclient.RestTemplateBuilder;
 import org.springframework.boot.restclient.autoconfigure.RestClientAutoConfiguration;
 import org.springframework.boot.restclient.autoconfigure.RestTemplateAutoConfiguration;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.context.runner.WebApplicationContextRunner;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.mock.web.MockHttpServletRequest;
+import org.springframework.mock.web.MockHttpServletResponse;
 import org.springframework.web.client.RestClient;
 import org.springframework.web.client.RestTemplate;
 
 import java.net.URI;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Function;
 
 /** The annotation, the client hooks and the settings, in an application without a DataSource. */
@@ -123,9 +133,76 @@ class CallerTest {
                 named.withPropertyValues("concordat.joining.client=stock"),
                 "[concordat.joining.client]");
         fails(named.withPropertyValues("concordat.joining.clients=stock:8080"), "write a base URL");
-        fails(named.withPropertyValues("concordat.joining.endpoints=/debit"), "database=false");
+        fails(named.withBean(DriverManagerDataSource.class), "database=false");
         fails(application.withBean(Hidden.class), "must not be private");
         fails(application.withBean(WithoutUnit.class), "as in 30s");
+    }
+
+    static class Checkout {
+        @GlobalTransactional
+        public void purchase() {
+            throw new AssertionError("the work has run");
+        }
+    }
+
+    /** An application's test may leave the DataSource out, and keep the settings. */
+    @Test
+    void endpointsWithoutADataSourceStartButDoNotJoin() {
+        new WebApplicationContextRunner()
+                .withConfiguration(AutoConfigurations.of(JoiningAutoConfiguration.class))
+                .withPropertyValues(
+                        "concordat.coordinators=" + Peer.URL, "concordat.joining.endpoints=/debit")
+                .withBean(Checkout.class)
+                .run(
+                        context -> {
+                            var filter =
+                                    context.getBean(
+                                            "concordatJoiningFilter", FilterRegistrationBean.class);
+                            assertThat(debit(filter, Map.of()).getContentAsString())
+                                    .isEqualTo("debited");
+                            var joined = debit(filter, Map.of("Concordat-Transaction", "x"));
+                            assertThat(joined.getStatus()).isEqualTo(503);
+                            assertThat(joined.getContentAsString())
+                                    .contains("unavailable", "database=false");
+                            assertThatThrownBy(context.getBean(Checkout.class)::purchase)
+                                    .isInstanceOf(NotBegun.class)
+                                    .hasMessageContaining("database=false");
+                        });
+    }
+
+    private static MockHttpServletResponse debit(
+            FilterRegistrationBean<?> filter, Map<String, String> headers) throws Exception {
+        var request = new MockHttpServletRequest("POST", "/debit");
+        request.setServletPath("/debit");
+        headers.forEach(request::addHeader);
+        var response = new MockHttpServletResponse();
+        filter.getFilter()
+                .doFilter(request, response, (in, out) -> out.getWriter().write("debited"));
+        return response;
+    }
+
+    @Test
+    void theAbortExplainsWhyAnAnswerHasNoReceipt() {
+        assertThat(abortAfter(200)).contains("does not join");
+        assertThat(abortAfter(302)).contains("302", "a redirect without a write", "login page");
+        assertThat(abortAfter(409)).isEqualTo("POST /stock has answered 409");
+    }
+
+    @SuppressWarnings("try")
+    private static String abortAfter(int status) {
+        Joining joining = new Client(Peer.URL).joining("shop");
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(joining)) {
+            return joining.transaction(
+                    "purchase",
+                    none -> {
+                        OutgoingCall.begin("POST", URI.create(STOCK))
+                                .orElseThrow()
+                                .answered(status, Map.of());
+                        return "committed";
+                    });
+        } catch (Aborted aborted) {
+            return aborted.reason();
+        }
     }
 
     private static void fails(ApplicationContextRunner runner, String text) {

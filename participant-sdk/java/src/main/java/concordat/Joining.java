@@ -14,6 +14,7 @@ import concordat.internal.shared.Scopes;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -39,6 +40,7 @@ public final class Joining {
     private final JoinedStore store; // null without a database
     private final Doubts doubts;
     private final AtomicReference<Coordination> coordinators;
+    private volatile String unavailability; // or null
 
     Joining(
             String service,
@@ -75,6 +77,14 @@ public final class Joining {
         if (store != null) {
             store.setServerThreads(number);
         }
+    }
+
+    /**
+     * Refuses all further joined work with this reason. Listed endpoints answer joined requests
+     * with 503, and {@link #transaction} throws {@link NotBegun}. Other requests work as usual.
+     */
+    public void refuse(String reason) {
+        unavailability = Objects.requireNonNull(reason);
     }
 
     /** Runs {@link #transaction(String, TransactionOptions, Work)} with the default options. */
@@ -250,6 +260,9 @@ public final class Joining {
 
     private void runCaller(Part part, TransactionOptions options, Events.Effect work)
             throws Exception {
+        if (unavailability != null) {
+            throw new NotBegun(part.xid(), unavailability);
+        }
         Coordination group = coordinators.get();
         group.open(part.xid(), options.opening());
         AtomicBoolean isCommitSent = new AtomicBoolean();
@@ -273,6 +286,9 @@ public final class Joining {
 
     /** Throws the work's own exception, or {@link PartFailure}. */
     void runCallee(Part part, Events.Effect work) throws Exception {
+        if (unavailability != null) {
+            throw new PartFailure(PartFailure.Code.UNAVAILABLE, unavailability);
+        }
         run(part, work, null);
     }
 

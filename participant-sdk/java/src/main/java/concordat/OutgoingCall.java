@@ -1,5 +1,6 @@
 package concordat;
 
+import concordat.internal.shared.Guards;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
@@ -49,7 +50,7 @@ public final class OutgoingCall {
     public static Optional<OutgoingCall> begin(String method, URI url, boolean isStrict) {
         String description = method + " " + url.getRawPath();
         boolean isRead = Part.isRead(method);
-        Scopes.Scope scope = Scopes.current();
+        Scopes.Scope scope = Guards.scopeOfCall(isRead);
         if (scope instanceof Part part
                 && (isRead ? part.beginRead(description) : part.begin(description))) {
             return Optional.of(new OutgoingCall(part, description, isRead));
@@ -92,6 +93,12 @@ public final class OutgoingCall {
                         .toList();
         if (status >= 400 && !(isRead && status == 404 && names.equals(List.of("-")))) {
             finish("has answered " + status);
+        } else if (names.isEmpty() && status / 100 == 3) {
+            finish(
+                    "has answered "
+                            + status
+                            + " without a receipt: a redirect without a write has none, "
+                            + "because it may lead to a login page");
         } else if (names.isEmpty() || !names.stream().allMatch(RECEIPT.asMatchPredicate())) {
             finish(
                     "has answered without a receipt: its handler has failed, "

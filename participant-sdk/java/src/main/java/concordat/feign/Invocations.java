@@ -1,6 +1,7 @@
 package concordat.feign;
 
 import concordat.Callees;
+import concordat.internal.shared.Guards;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
 import concordat.internal.shared.Threads;
@@ -72,9 +73,12 @@ final class Invocations {
             InvocationHandler breaker = factory.create(target, carrying);
             boolean isListed = isListed(target);
             return (proxy, method, arguments) -> {
-                Scopes.Scope scope = Scopes.current();
-                if (scope == null || method.isDefault() || !methods.containsKey(method)) {
+                if (method.isDefault() || !methods.containsKey(method)) {
                     return breaker.invoke(proxy, method, arguments);
+                }
+                Scopes.Scope scope = Guards.scopeOfCall(reads.contains(method));
+                if (scope == null) {
+                    return Guards.watching(() -> breaker.invoke(proxy, method, arguments));
                 }
                 Invocation invocation = new Invocation(scope, new AtomicBoolean());
                 Object[] key = arguments == null ? new Object[0] : arguments;
@@ -95,14 +99,11 @@ final class Invocations {
         };
     }
 
-    private interface Invoking {
-        Object run() throws Throwable;
-    }
-
-    private static Object above(Invoking breaker, Runnable check) throws Throwable {
+    private static Object above(Guards.Block<Object, Throwable> breaker, Runnable check)
+            throws Throwable {
         Object result = null;
         try {
-            result = breaker.run();
+            result = Guards.watching(breaker);
             return result instanceof CompletableFuture<?> later
                     ? later.whenComplete((value, thrown) -> check.run())
                     : result;

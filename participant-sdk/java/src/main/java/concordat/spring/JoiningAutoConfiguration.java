@@ -7,6 +7,7 @@ import concordat.Joining;
 import concordat.Participants;
 import concordat.feign.JoiningCapability;
 import concordat.http.JoiningFilter;
+import concordat.internal.shared.Log;
 
 import jakarta.servlet.Filter;
 
@@ -36,6 +37,7 @@ import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 import org.springframework.core.type.AnnotationMetadata;
 
+import java.lang.System.Logger.Level;
 import java.util.Objects;
 import java.util.stream.Stream;
 
@@ -46,6 +48,10 @@ import javax.sql.DataSource;
 @EnableConfigurationProperties(ConcordatProperties.class)
 @Import(JoiningAutoConfiguration.Proxies.class)
 public class JoiningAutoConfiguration {
+    private static final String NO_DATABASE =
+            "joined work needs a DataSource and its transaction manager: "
+                    + "if this service writes to no database, set concordat.joining.database=false";
+
     @Bean
     @Lazy
     @ConditionalOnMissingBean
@@ -62,14 +68,9 @@ public class JoiningAutoConfiguration {
                         ? environment.getProperty("spring.application.name")
                         : settings.name();
         Participants service = settings.excludesDatabase() ? null : participants.getIfAvailable();
-        if (service == null
-                && !settings.excludesDatabase()
-                && (settings.hasEndpoints()
-                        || settings.database() != null
-                        || databases.stream().findAny().isPresent())) {
-            throw new IllegalStateException(
-                    "joined work needs a DataSource and its transaction manager: "
-                            + "if this service writes to no database, set concordat.joining.database=false");
+        boolean lacksDatabase = service == null && !settings.excludesDatabase();
+        if (lacksDatabase && databases.stream().findAny().isPresent()) {
+            throw new IllegalStateException(NO_DATABASE);
         }
         try {
             Joining joining;
@@ -81,6 +82,11 @@ public class JoiningAutoConfiguration {
                 joining = groups.getObject().joining(name);
             }
             joining.setServerThreads(serverThreads(environment));
+            // A test of the application may leave the DataSource out, so the start must succeed.
+            if (lacksDatabase && (settings.hasEndpoints() || settings.database() != null)) {
+                Log.LOG.log(Level.WARNING, NO_DATABASE);
+                joining.refuse(NO_DATABASE);
+            }
             return joining;
         } catch (IllegalArgumentException | IllegalStateException | BeanCreationException e) {
             throw new IllegalStateException(
@@ -113,6 +119,11 @@ public class JoiningAutoConfiguration {
     @Bean
     static JoiningStart concordatJoiningStart(ConfigurableApplicationContext application) {
         return new JoiningStart(application);
+    }
+
+    @Bean
+    static GuardWatching concordatGuardWatching(ConfigurableApplicationContext application) {
+        return new GuardWatching(application.getBeanFactory());
     }
 
     /** An application without transactions or aspects may have nothing that creates proxies. */

@@ -35,6 +35,7 @@ public final class Doubts {
     private static final Pattern FOREIGN =
             Pattern.compile(
                     "(concordat|java|jdk|sun|com\\.sun|jakarta|feign|com\\.zaxxer|com\\.baomidou"
+                            + "|io\\.github\\.resilience4j|org\\.aspectj"
                             + "|org\\.(springframework|hibernate|apache|mybatis|jooq))\\..*|.*\\$(\\$|Proxy).*");
 
     private final boolean isStrict;

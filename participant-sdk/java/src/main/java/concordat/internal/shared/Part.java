@@ -60,6 +60,8 @@ public final class Part implements Scopes.Scope {
     private final Set<String> fences = new HashSet<>();
     private final Doubts doubts;
     private String failure;
+    private String guardedFailure;
+    private boolean hasDoubtedCall;
     private boolean hasEnded;
     private volatile Connection connection;
     private volatile boolean hasViewSession;
@@ -202,15 +204,31 @@ public final class Part implements Scopes.Scope {
         if (hasEnded) {
             return;
         } else if (isRead) {
-            doubts.note(
-                    Kind.NO_RECEIPT,
-                    call
-                            + " "
-                            + problem
-                            + ": make optional reads in TransactionContext.runOutside()");
+            doubtCall(call + " " + problem, "reads");
         } else if (failure == null) {
             failure = call + " " + problem;
         }
+    }
+
+    /** Records the doubt that a guard has hidden a call, whose method is unknown. */
+    public synchronized void lacksGuardedCall(String problem) {
+        if (!hasEnded && !hasFailed()) {
+            doubtCall(problem, "calls");
+        }
+    }
+
+    /** Records a failure that becomes a doubt if the work succeeds, because then it was hidden. */
+    public synchronized void noteGuardedFailure(String problem) {
+        if (!hasEnded && guardedFailure == null) {
+            guardedFailure = problem;
+        }
+    }
+
+    private void doubtCall(String problem, String calls) {
+        hasDoubtedCall = true;
+        doubts.note(
+                Kind.NO_RECEIPT,
+                problem + ": make optional " + calls + " in TransactionContext.runOutside()");
     }
 
     public synchronized void addReceipts(List<String> names) {
@@ -236,7 +254,11 @@ public final class Part implements Scopes.Scope {
         return failure != null || doubts.failure().isPresent();
     }
 
+    /** Throws if work that has succeeded must not commit. */
     public synchronized void checkCalls() {
+        if (guardedFailure != null && !hasDoubtedCall && !hasFailed()) {
+            doubtCall(guardedFailure, "calls");
+        }
         doubts.check();
         if (failure != null) {
             throw new PartFailure(PartFailure.Code.PART_FAILED, failure);

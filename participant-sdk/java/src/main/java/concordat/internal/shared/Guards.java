@@ -1,0 +1,92 @@
+package concordat.internal.shared;
+
+import java.util.Optional;
+import java.util.function.Supplier;
+
+/**
+ * Tells the thread's part what its guards do. A guard is a circuit breaker, a rate limiter or a
+ * bulkhead. It can skip a call or hide its failure, and the hook of the HTTP client sees neither.
+ */
+public final class Guards {
+    private static final ThreadLocal<Boolean> IS_WATCHED = new ThreadLocal<>();
+
+    /** The scope for calls that write, on a guard's thread without `strict`. */
+    private static final ThreadLocal<Scopes.Scope> OF_WRITES = new ThreadLocal<>();
+
+    /** Code that a guard runs, or that runs a guard. */
+    public interface Block<T, E extends Throwable> {
+        T run() throws E;
+    }
+
+    private Guards() {}
+
+    /** Runs a guard whose result the caller checks, so that its events are no further doubts. */
+    public static <T, E extends Throwable> T watching(Block<T, E> guard) throws E {
+        return with(IS_WATCHED, true, guard);
+    }
+
+    /** Runs the application's code inside such a guard. Its own guards count again. */
+    public static <T> T unwatched(Supplier<T> code) {
+        return with(IS_WATCHED, null, code::get);
+    }
+
+    /** Returns the scope of an outgoing call on this thread, or null. */
+    public static Scopes.Scope scopeOfCall(boolean isRead) {
+        Scopes.Scope own = Scopes.current();
+        boolean hasContext = own != null && !(own instanceof Scopes.Beside);
+        return hasContext || isRead || OF_WRITES.get() == null ? own : OF_WRITES.get();
+    }
+
+    /**
+     * Returns code that has this thread's scope on the guard's thread. Without `strict` only calls
+     * that write get it: they would fail otherwise, while reads and SQL work without a context.
+     */
+    public static <T> Supplier<T> carry(Supplier<T> code, boolean isStrict) {
+        Scopes.Scope scope = scopeOfCall(false);
+        if (scope == null || !isStrict) {
+            return () -> with(OF_WRITES, scope, () -> unwatched(code));
+        }
+        return () -> {
+            Scopes.Scope outer = Scopes.enter(scope);
+            try {
+                return unwatched(code);
+            } finally {
+                Scopes.enter(outer);
+            }
+        };
+    }
+
+    /** Records that the work goes on without a call. */
+    public static void hasSkipped(String guard) {
+        part().ifPresent(
+                        part ->
+                                part.lacksGuardedCall(
+                                        guard + " has skipped a call, or hidden its failure"));
+    }
+
+    /** Records a failure that a fallback may still hide. */
+    public static void hasSeenFailure(String guard) {
+        part().ifPresent(
+                        part ->
+                                part.noteGuardedFailure(
+                                        "a call has failed in "
+                                                + guard
+                                                + ", and the work went on"));
+    }
+
+    private static Optional<Part> part() {
+        return IS_WATCHED.get() == null && scopeOfCall(false) instanceof Part part
+                ? Optional.of(part)
+                : Optional.empty();
+    }
+
+    private static <V, T, E extends Throwable> T with(
+            ThreadLocal<V> variable, V value, Block<T, E> block) throws E {
+        V outer = Threads.swap(variable, value);
+        try {
+            return block.run();
+        } finally {
+            Threads.swap(variable, outer);
+        }
+    }
+}
