@@ -364,6 +364,7 @@ class Lender {
     inner.hasSavepoints ||= statement.setsSavepoint === true;
     this.seen.notifies ||= statement.notifies === true;
     this.#isFresh = false;
+    this.#isHeld ||= statement.session.length > 0; // a restart would commit a SET, and a rollback undo its RESET
     if (effect === "writes") for (const other of this.#above(inner)) other.hasForeignWrites = true;
     if (inner.kind === "block" || inner.endsSettings) return;
     this.real.keep(statement);

@@ -564,6 +564,8 @@ public final class InnerTransactions {
         hasNotified |= text.has(Trait.NOTIFIES);
         hasBareControl |=
                 inner.isBare && (text.has(Trait.SAVEPOINT) || text.has(Trait.CONSTRAINTS));
+        // A restart would commit a SET for the session, and a rollback would undo its RESET.
+        isHeld |= text.settings().containsValue(false);
         isHeld |=
                 hasLocked
                         || hasBareControl
