@@ -294,6 +294,12 @@ func (t *Transactions) Writers(ctx context.Context) (int, error) {
 	if t.open > 0 || !t.hasEnd {
 		return t.writers, nil
 	}
+	if t.isLent && !t.isStrict { // the application may have rows open, and a question would then fail the part
+		t.observe(func(seen *observations) { t.hasEnd = seen.isDirty || t.writers > 0 })
+		if !t.hasEnd {
+			return 0, nil
+		}
+	}
 	t.observe(func(seen *observations) { seen.isOn = false })
 	defer t.observe(func(seen *observations) { seen.isOn = t.isLent })
 	err := t.settle(ctx)
