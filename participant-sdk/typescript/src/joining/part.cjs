@@ -9,7 +9,7 @@
 const NAME = /^[a-z0-9-]{1,63}$/;
 const RECEIPT = /^[a-z0-9-]{1,32}$/;
 const MOST_CALLERS = 16;
-const NO_RECEIPT = "let its endpoint join, or call it in outsideTransaction()";
+const NO_RECEIPT = "if the read is optional or its endpoint does not join, call it in outsideTransaction()";
 const STATUSES = {
   "invalid-xid": 400,
   "endpoint-does-not-join": 400,
