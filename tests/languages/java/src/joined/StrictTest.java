@@ -266,6 +266,13 @@ class StrictTest {
         assertThat(joined(() -> inBlock(DEBIT))).contains("stronger-level:", "watch()");
     }
 
+    @Test
+    void anEndpointWhoseManagerCannotBeWatchedDoesNotRun() throws Exception {
+        manager = new FinalManager(pool);
+        assertThat(joined(() -> sql.execute(DEBIT))).contains("stronger-level:", "not final");
+        assertThat(money(MAIN)).isEqualTo(100);
+    }
+
     static class OwnManager extends JdbcTransactionManager {
         private static final long serialVersionUID = 1;
         int commits;

@@ -76,8 +76,11 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
 
     @Override
     public Object postProcessAfterInitialization(Object bean, String name) {
-        if (bean instanceof DataSource pool && allowsProxy(pool) && watchesPools()) {
-            return watch(pool);
+        if (bean instanceof DataSource pool
+                && !(pool instanceof JoiningDataSource)
+                && !(pool instanceof Watched)
+                && watchesPools()) {
+            return allowsProxy(pool) ? watch(pool) : warnOfUnwatched(pool, null);
         }
         return WatchedManager.of(bean);
     }
@@ -95,7 +98,6 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
     /** A final method would run on the empty fields of the proxy. */
     private static boolean allowsProxy(DataSource pool) {
         return !(pool instanceof Advised)
-                && !(pool instanceof JoiningDataSource)
                 && !Modifier.isFinal(pool.getClass().getModifiers())
                 && Arrays.stream(pool.getClass().getMethods())
                         .noneMatch(
@@ -120,14 +122,18 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         try {
             return proxies.getProxy(pool.getClass().getClassLoader());
         } catch (RuntimeException | LinkageError e) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "writes through "
-                            + pool.getClass().getName()
-                            + " cannot be watched: wrap it in a JoiningDataSource",
-                    e);
-            return pool;
+            return warnOfUnwatched(pool, e);
         }
+    }
+
+    private static DataSource warnOfUnwatched(DataSource pool, Throwable cause) {
+        Log.LOG.log(
+                Level.WARNING,
+                "writes through "
+                        + pool.getClass().getName()
+                        + " cannot be watched: wrap it in a JoiningDataSource",
+                cause);
+        return pool;
     }
 
     private static Object connect(MethodInvocation call) throws SQLException {

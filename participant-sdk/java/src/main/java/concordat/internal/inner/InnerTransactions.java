@@ -31,6 +31,9 @@ public final class InnerTransactions {
     private static final String WRITES_READ_ONLY =
             "a read-only transaction writes: remove the write, or readOnly";
 
+    private static final String UNSEEN_BOUNDARIES =
+            "the library cannot see where this store's transactions begin and end: give it Spring's manager for JDBC or JPA, with a class that is not final";
+
     private static final String FLUSHES_BARE =
             "Hibernate writes an entity that was changed outside a transaction, which it would not do alone: change it in a @Transactional method";
 
@@ -149,6 +152,12 @@ public final class InnerTransactions {
 
     /** Begins the work on this thread. Only a part can declare a level. */
     public void start(Owner work, Isolation declared) throws SQLException {
+        if (!seesBoundaries
+                && work == Owner.ENDPOINT
+                && declared == Isolation.DEFAULT
+                && doubts.isStrict()) {
+            doubts.raise(Kind.STRONGER_LEVEL, UNSEEN_BOUNDARIES);
+        }
         home = Thread.currentThread();
         routing.connected();
         owner = seesBoundaries && declared == Isolation.DEFAULT ? work : Owner.WHOLE;
