@@ -69,7 +69,7 @@ def modes_of(name, store, comparison):
 
 
 def judge(run, store, kind, is_allowed):
-    """Runs the handler until its verdict is allowed, or is no abort. `is_allowed` also hears of a doubt of this kind."""
+    """Runs the handler until its verdict is allowed, or is no abort. `is_allowed` also hears of such a doubt."""
     for _ in range(ATTEMPTS):
         before = doubts(store, kind) if kind else 0
         verdict = run(store)

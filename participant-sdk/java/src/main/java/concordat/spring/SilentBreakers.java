@@ -68,9 +68,8 @@ final class SilentBreakers {
                         target,
                         CircuitBreaker.class,
                         (proxy, method, arguments) ->
-                                method
-                                                .isDefault() // executeSupplier() and its like must
-                                                             // ask the proxy for permission
+                                method.isDefault() // executeSupplier() and its like must
+                                        // ask the proxy for permission
                                         ? InvocationHandler.invokeDefault(proxy, method, arguments)
                                         : invoke(target, method, arguments)));
     }
