@@ -110,13 +110,13 @@ OF_OTHER_TESTS = {
     proposer.test_one_ballot_proposes_one_value: [("ballots", "OR (branch.accepted_round,", "OR (-1,")],
     proposer.test_participants_take_turns_and_two_phase_branches_never_propose: [("ballots", "= '3pc'", "<> ''")],
     joining_functions.test_a_part_votes_only_when_it_is_prepared_and_keeps_others_out: [
-        ("joining", "pg_try_advisory_xact_lock(lock_key)", "true"),
+        ("joining", ":= pg_try_advisory_xact_lock(lock_key)", ":= true"),
         ("joining", "pg_try_advisory_xact_lock_shared(lock_key)", "true"),
         ("joining", "pg_try_advisory_xact_lock(hashtextextended(concordat_gid(the_xid, the_branch), 0))", "true"),
         ("joining", ".state = 'unknown'", ".state = ''"),
     ],
     joining_functions.test_a_part_cannot_claim_after_its_abort_or_outside_its_transaction: [
-        ("joining", "IF EXISTS", "IF false AND EXISTS"),
+        ("joining", "IF EXISTS (SELECT FROM concordat_o", "IF false AND EXISTS (SELECT FROM concordat_o"),
         ("joining", "IF current_setting('concordat.claimed'", "IF false AND current_setting('concordat.claimed'"),
     ],
     fence.test_in_plain_sql: [("locks", "ELSIF newest IS DISTINCT FROM holder THEN", "ELSIF false THEN")],
