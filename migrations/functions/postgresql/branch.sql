@@ -77,6 +77,8 @@ CREATE OR REPLACE FUNCTION concordat_answer(
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     no_room boolean := sqlstate_of_why = '53200' OR sqlstate_of_why = '55000' AND current_setting('max_prepared_transactions') = '0';
+    -- The ending of a prepare closes the guard. If that cursor is gone, so is the transaction of the claim.
+    has_left boolean := sqlstate_of_why = '34000' AND strpos(why, 'concordat_guard') > 0;
     reason  text := CASE WHEN sqlstate_of_why IN ('40001', '40P01', '55P03', '57014') THEN 'retryable: ' WHEN no_room THEN 'resource: ' ELSE '' END
                     || CASE WHEN sqlstate_of_why <> '' THEN 'SQLSTATE ' || sqlstate_of_why || ': ' ELSE '' END
                     || split_part(why, chr(10), 1) || CASE WHEN no_room THEN ' (max_prepared_transactions)' ELSE '' END;
@@ -85,6 +87,9 @@ DECLARE
     alarm   text;
 BEGIN
     PERFORM concordat_promise_durably();
+    IF has_left THEN
+        reason := 'SQLSTATE 25000: the work has ended its transaction: it must neither commit nor roll back';
+    END IF;
     -- Only an abort may store one of the marks. Coordinators read control characters as spaces.
     IF regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') ~ '^(settled|undone$|the transaction was aborted$)'
        AND (operation, reason) <> ('abort', 'the transaction was aborted') THEN

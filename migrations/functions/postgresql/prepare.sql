@@ -1,14 +1,14 @@
 -- The work of a prepare or a step, and the refusal of one that comes late or twice.
 --
---   state               concordat_enter()  concordat_claim()    concordat_leave()
---   unknown             stores the call    locks the branch     writes 'committed', visible only with the work
+--   state               concordat_enter()  concordat_claim()
+--   unknown             stores the call    locks the branch, and writes 'committed', visible only with the work
 --   at work             lets the call by   NULL: the lock
 --   prepared            votes yes          NULL: the lock
 --   committed, aborted  repeats the vote   NULL: the outcome
 --
 -- A late prepare follows its abort, which has left the outcome 'aborted'. concordat_enter() then votes no, and
 -- concordat_claim() lets no work begin. If the abort is newer than the work's snapshot, the primary key of
--- concordat_outcome fails concordat_leave().
+-- concordat_outcome fails the claim. A step writes its row only in concordat_leave(), because the row has its result.
 
 -- What is kept of a payload to recognise its value. Text that jsonb cannot hold is compared as it is written.
 CREATE OR REPLACE FUNCTION concordat_digest(payload text) RETURNS text
@@ -26,20 +26,22 @@ CREATE OR REPLACE FUNCTION concordat_enter(
     the_xid text, the_branch integer, call text, payload text, work text DEFAULT NULL) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
-    wanted  bigint := call::jsonb ->> 'epoch';
+    body    jsonb := call;
+    wanted  bigint := body ->> 'epoch';
     here    text := concordat_digest(payload);
-    told    text := call::jsonb || jsonb_build_object('digest', here);
-    its_use text := concordat_use_of(call);
+    told    text := body || jsonb_build_object('digest', here);
+    its_use text := CASE WHEN body ->> 'use' IS NOT NULL THEN concordat_use_of(call) END;
     stored  text;
     branch  concordat_branch;
     is_same boolean;
     known   record;
+    ignored text;
 BEGIN
     INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
     VALUES (the_xid, the_branch, wanted, told, coalesce(work, here)) ON CONFLICT DO NOTHING;
     IF FOUND THEN
-        IF concordat_begin_use(the_xid, the_branch, its_use) THEN
-            PERFORM set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+        IF its_use IS NULL OR concordat_begin_use(the_xid, the_branch, its_use) THEN
+            ignored := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
             RETURN NULL;
         END IF;
     END IF;
@@ -88,6 +90,7 @@ CREATE OR REPLACE FUNCTION concordat_enter_all(calls text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     ignored text := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
+    has_identity boolean := concordat_has_identity();
     entered jsonb := '[]';
     fresh   record;
 BEGIN
@@ -103,8 +106,8 @@ BEGIN
           FROM listed
         ON CONFLICT DO NOTHING RETURNING xid, branch
     )
-    SELECT xid, branch, call, number FROM listed JOIN added USING (xid, branch) LOOP
-        IF concordat_begin_use(fresh.xid, fresh.branch, concordat_use_of(fresh.call::text)) THEN
+    SELECT xid, branch, call ->> 'use' AS use, number FROM listed JOIN added USING (xid, branch) LOOP
+        IF fresh.use IS NULL OR NOT has_identity OR concordat_begin_use(fresh.xid, fresh.branch, fresh.use) THEN
             entered := entered || to_jsonb(fresh.number - 1);
         END IF;
     END LOOP;
@@ -114,26 +117,60 @@ END $$;
 -- The first call in the transaction of the work, at any isolation level. NULL: another delivery is at work, or has
 -- finished it: roll back and call concordat_answer(). Else the SQL that ends the work. It runs deferred triggers, fails
 -- if a statement before it has failed, which PREPARE TRANSACTION would not tell, and goes back to the role of now,
--- which alone can finish what it prepares. BEGIN gives the caller's transaction something to roll back. In one phase it
--- leaves concordat_leave() and the commit to the caller.
+-- which alone can finish what it prepares. Its CLOSE fails if the work has ended the transaction. BEGIN gives the
+-- caller's transaction something to roll back. In one phase it leaves concordat_leave() and the commit to the caller.
 CREATE OR REPLACE FUNCTION concordat_claim(
     the_xid text, the_branch integer, in_one_phase boolean DEFAULT false) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
-    gid text := concordat_gid(the_xid, the_branch);
+    gid        text := concordat_gid(the_xid, the_branch);
+    durability text := current_setting('synchronous_commit');
 BEGIN
-    IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0))
-       OR EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (the_xid, the_branch))
-       OR EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) AND b.reserved) THEN
+    IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0)) THEN
+        RETURN NULL;
+    ELSIF in_one_phase THEN
+        RETURN CASE WHEN concordat_is_new_step(the_xid, the_branch) THEN concordat_guard_work(the_xid, the_branch) END;
+    END IF;
+    INSERT INTO concordat_outcome (xid, branch, outcome) SELECT the_xid, the_branch, 'committed'
+     WHERE NOT EXISTS (SELECT FROM concordat_branch b WHERE (b.xid, b.branch) = (the_xid, the_branch) AND b.reserved)
+    ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN
         RETURN NULL;
     END IF;
-    RETURN concordat_guard_work(the_xid, the_branch) || CASE WHEN in_one_phase THEN ''
-        ELSE format('; SELECT %I.concordat_leave(%L, %s); PREPARE TRANSACTION %L; BEGIN',
-                    current_schema(), the_xid, the_branch, gid) END;
+    RETURN format('%s; SET LOCAL synchronous_commit = %L; CLOSE concordat_guard; PREPARE TRANSACTION %L; BEGIN',
+                  concordat_guard_work(the_xid, the_branch),
+                  CASE WHEN durability IN ('off', 'local') THEN 'on' ELSE durability END, gid);
 END $$;
 
--- The last call in that transaction: writes the proof that becomes visible with the work. `undoes` is the branch of the
--- step that this one undoes, `result` the step's, as JSON.
+-- Tells whether a locked branch is neither reserved nor ended. Serializable steps that read concordat_outcome would
+-- conflict with each other, because all of them insert there. So they ask its primary key.
+CREATE OR REPLACE FUNCTION concordat_is_new_step(the_xid text, the_branch integer) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    IF current_setting('transaction_isolation') <> 'serializable' THEN
+        RETURN NOT EXISTS (SELECT FROM concordat_outcome o WHERE (o.xid, o.branch) = (the_xid, the_branch))
+           AND NOT EXISTS (SELECT FROM concordat_branch b WHERE b.reserved AND (b.xid, b.branch) = (the_xid, the_branch));
+    END IF;
+    BEGIN
+        INSERT INTO concordat_outcome (xid, branch, outcome) VALUES (the_xid, the_branch, 'aborted');
+        RAISE no_data_found; -- removes the row again
+    EXCEPTION
+        WHEN unique_violation THEN RETURN false;
+        WHEN no_data_found THEN NULL;
+    END;
+    RETURN NOT EXISTS (SELECT FROM concordat_branch r WHERE (r.xid, r.branch) = (the_xid, the_branch) AND r.reserved);
+END $$;
+
+-- For a service that sends the work's first statement in one pipeline with the claim. If there is no claim, this
+-- fails, and the server skips that statement. Use it as coalesce(concordat_claim(…), concordat_refuse_claim()).
+CREATE OR REPLACE FUNCTION concordat_refuse_claim() RETURNS text
+LANGUAGE plpgsql AS $$
+BEGIN
+    RAISE object_in_use USING MESSAGE = 'another delivery of this branch is at work, or has finished it';
+END $$;
+
+-- The last call in the transaction of a step or of joined work: writes the proof that becomes visible with the work.
+-- `undoes` is the branch of the step that this one undoes, `result` the step's, as JSON.
 CREATE OR REPLACE FUNCTION concordat_leave(
     the_xid text, the_branch integer, undoes integer DEFAULT NULL, result text DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
@@ -164,12 +201,13 @@ END $$;
 -- Makes the open transaction the work of a branch. Returns the SQL that runs deferred triggers and restores the role.
 CREATE OR REPLACE FUNCTION concordat_guard_work(the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql AS $$
+DECLARE -- an assignment costs far less than PERFORM
+    ignored text := set_config('concordat.claimed', concordat_gid(the_xid, the_branch), true);
 BEGIN
-    PERFORM set_config('concordat.claimed', concordat_gid(the_xid, the_branch), true);
     EXECUTE format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT %I.concordat_refuse_commit()',
                    current_schema());
     IF current_setting('lock_timeout') = '0' THEN -- the coordinator waits for 10 s
-        PERFORM set_config('lock_timeout', '5s', true);
+        ignored := set_config('lock_timeout', '5s', true);
     END IF;
     RETURN 'SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE '
         || CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END;

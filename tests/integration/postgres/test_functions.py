@@ -87,6 +87,7 @@ def test_work_that_ends_its_transaction_is_refused(calls: Calls, database: Datab
         xid = end.replace("; ", "-")
         status, vote, reason = said(calls.prepare(xid, 0, order({"steps": [*WORK["steps"], end], "vote": "yes"})))
         assert (status, vote) == (200, "no") and "the work has ended its transaction" in reason
+        assert "has ended its transaction" in said(calls.work("commit-one-phase", xid, 1, {**WORK, "steps": [end]}))[2]
     assert database.prepared() == []
 
 
@@ -120,10 +121,8 @@ def test_the_work_may_have_any_isolation_level(calls: Calls, database: Database,
     calls.connection.execute(ending)
     calls.connection.execute("ROLLBACK")
     assert said(calls.finish("commit", "x", 0))[1] == "committed"
-    ending = late.call("claim", "x", 0)
-    late.connection.execute(WORK["steps"][0])
-    with pytest.raises(psycopg.Error) as failure:
-        late.connection.execute(ending)
+    with pytest.raises(psycopg.errors.SerializationFailure) as failure:
+        late.call("claim", "x", 0)
     late.connection.execute("ROLLBACK")
     assert said(late.call("answer", "prepare", "x", 0, str(failure.value), failure.value.sqlstate))[:2] == (200, "yes")
     assert database.count() == 1

@@ -4,6 +4,7 @@ import inspect
 
 import psycopg
 import pytest
+import test_claims as claims
 import test_fence as fence
 import test_functions as functions
 import test_guarded_work as guarded_work
@@ -22,11 +23,8 @@ OF_PREPARED_BRANCHES = [
     ("prepare", "epoch = greatest(branch.epoch, wanted)", "epoch = branch.epoch"),
     ("prepare", "is_same := branch.payload IS NULL", "is_same := true"),
     ("prepare", "IF NOT pg_try_advisory_xact_lock(hashtextextended(gid, 0))", "IF false"),
-    (
-        "prepare",
-        "OR EXISTS (SELECT FROM concordat_outcome o WHERE",
-        "OR EXISTS (SELECT FROM concordat_outcome o WHERE false AND",
-    ),
+    ("prepare", "(SELECT FROM concordat_outcome o WHERE", "(SELECT FROM concordat_outcome o WHERE false AND"),
+    ("prepare", "DO NOTHING;\n    IF NOT FOUND THEN", "DO NOTHING;\n    IF false THEN"),
     ("prepare", "IF undoes IS NOT NULL THEN", "IF false THEN"),
     ("branch", "IF why IS NOT NULL AND pg_try", "IF why IS NOT NULL OR false AND pg_try"),
     ("branch", "IF why IS NOT NULL AND", "IF why IS NOT NULL AND operation = 'abort' AND"),
@@ -122,6 +120,13 @@ OF_OTHER_TESTS = {
     fence.test_in_plain_sql: [("locks", "ELSIF newest IS DISTINCT FROM holder THEN", "ELSIF false THEN")],
     functions.test_work_that_ends_its_transaction_is_refused: [
         ("prepare", "IF current_setting('concordat.claimed'", "IF false AND current_setting('concordat.claimed'"),
+        ("branch", "IF has_left THEN", "IF false THEN"),
+    ],
+    claims.test_serializable_branches_do_not_conflict_with_each_other: [("prepare", "<> 'serializable'", "<> ''")],
+    claims.test_a_step_claims_only_a_new_branch_at_each_level: [
+        ("prepare", "WHEN unique_violation THEN RETURN false", "WHEN unique_violation THEN NULL"),
+        ("prepare", "WHERE b.reserved AND", "WHERE false AND"),
+        ("prepare", "AND r.reserved)", "AND false)"),
     ],
     functions.test_other_isolation_levels_are_refused_where_they_could_judge_wrongly: [
         ("branch", "<> 'read committed' THEN", "= '' THEN"),
