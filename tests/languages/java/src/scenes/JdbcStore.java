@@ -83,6 +83,7 @@ final class JdbcStore {
         }
         Participants service =
                 builder.grace(Duration.ofMillis(300))
+                        .maxPrepares(4)
                         .batches(true)
                         .strict(settings.strict())
                         .stopTimeout(Duration.ofMinutes(1))

@@ -12,11 +12,12 @@ import concordat.internal.joining.JoinedStore;
 import concordat.internal.joining.Voter;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Batches;
+import concordat.internal.participant.Blockers;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
-import concordat.internal.participant.Entries;
+import concordat.internal.participant.Dispatcher;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
@@ -31,11 +32,9 @@ import concordat.internal.postgres.Postgres;
 import concordat.internal.recovery.Recovery;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Doubts;
-import concordat.internal.shared.Failure;
 import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
-import concordat.internal.shared.Replies;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Urls;
 
@@ -72,8 +71,6 @@ import javax.sql.DataSource;
  * Thread-safe. Each process that serves the routes calls start() once, after on() and undo().
  */
 public final class Participants implements AutoCloseable {
-    private static final Duration AFTER_OVERLOAD = Duration.ofMillis(50);
-
     /** The work of a participant. It runs in a transaction that it cannot commit or roll back. */
     @FunctionalInterface
     public interface Work<P> {
@@ -108,6 +105,7 @@ public final class Participants implements AutoCloseable {
     private final Dialects database;
     private final Events events;
     private final Protocol protocol;
+    private final Dispatcher dispatcher;
     private final Recovery recovery;
     private final Readiness readiness;
     private final Routes routes;
@@ -125,7 +123,6 @@ public final class Participants implements AutoCloseable {
         codec = options.codec;
         maxPrepares = options.maxPrepares;
         stopTimeout = options.stopTimeout;
-        places = new Places(maxPrepares, options.maxQueued);
         Database plain = new Database(pool);
         Transactions store = Objects.requireNonNullElse(options.transactions, plain);
         Secrets secrets = new Secrets(options.secretFile);
@@ -156,13 +153,16 @@ public final class Participants implements AutoCloseable {
                         ownParts,
                         Branch::new);
         protocol = new Protocol(worker, functions, metrics);
+        Blockers blockers = new Blockers(this::blockers);
+        places = new Places(maxPrepares, options.maxQueued, this::mayTakeSparePlace, blockers);
+        dispatcher = new Dispatcher(protocol, places, hooks, metrics, () -> isStopped);
         joinedStore =
                 new JoinedStore(
                         worker,
                         places,
                         () -> isStopped,
                         metrics,
-                        new Voter(identity, this::answer));
+                        new Voter(identity, dispatcher::answer));
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -187,8 +187,19 @@ public final class Participants implements AutoCloseable {
                 new Routes(
                         secrets,
                         identity,
-                        this::answer,
-                        options.takesBatches ? new Batches(this::putOff) : null);
+                        dispatcher,
+                        options.takesBatches ? new Batches(dispatcher, blockers) : null);
+    }
+
+    /**
+     * While decisions share the pool, no call passes the places: it would take their connection.
+     */
+    private boolean mayTakeSparePlace(String xid) {
+        return hooks.hasBranchOf(xid) && !decisions.sharesThePool();
+    }
+
+    private Blockers.Answer blockers() throws Exception {
+        return decisions.sharesThePool() ? Blockers.Answer.UNKNOWN : database().blockers();
     }
 
     /**
@@ -378,7 +389,7 @@ public final class Participants implements AutoCloseable {
     }
 
     private void awaitBranches(long deadline) throws InterruptedException {
-        rehearsed.forEach(branch -> answer(branch.call().as("abort")));
+        rehearsed.forEach(branch -> dispatcher.answer(branch.call().as("abort")));
         places.awaitIdle(deadline);
         int left = hooks.awaitBranches(deadline);
         if (left > 0) {
@@ -414,58 +425,9 @@ public final class Participants implements AutoCloseable {
         Map<String, String> headers = new HashMap<>(routes.identity().replyHeaders());
         if (routes.batches() != null) {
             headers.put("Concordat-Batch", "requests");
+            headers.put("Concordat-Batch-Prepares", "1");
         }
         return Map.copyOf(headers);
-    }
-
-    private Reply answer(Call call) {
-        // A repeated prepare needs no place: the work in all places may wait for its branch.
-        if (!call.isWork() || (call.isPrepare() && hooks.isPrepared(call))) {
-            return answerAndCount(call, null);
-        }
-        try (Entries.Entry entry = protocol.announce(call)) {
-            if (isStopped || !places.takeSoon()) {
-                return putOff();
-            }
-            try {
-                return isStopped ? putOff() : answerAndCount(call, entry);
-            } finally {
-                places.release();
-            }
-        }
-    }
-
-    private Reply putOff() {
-        if (isStopped) {
-            return Replies.later(new TryLater(Failure.SOON, "the service is stopping"));
-        }
-        metrics.countOverload();
-        return Replies.later(new TryLater(AFTER_OVERLOAD, "the service is busy"));
-    }
-
-    private Reply answerAndCount(Call call, Entries.Entry entry) {
-        Reply reply;
-        try {
-            reply = protocol.answer(call, entry);
-        } catch (TryLater e) {
-            reply = Replies.later(e);
-        } catch (Exception e) {
-            Failure failure = Failure.of(e);
-            Log.LOG.log(
-                    Level.ERROR,
-                    call.operation() + " of " + call.key() + ": " + failure.reason(),
-                    failure.state().isEmpty() ? e : null);
-            // A missing right or table stays missing, so a prepare votes no. In one phase 409 means
-            // aborted, but an earlier call may have committed.
-            reply =
-                    Replies.refusal(
-                            call.isPrepare() && !call.isVote() && failure.state().startsWith("42")
-                                    ? 409
-                                    : 500,
-                            failure.reason());
-        }
-        metrics.countReply(call, reply);
-        return reply;
     }
 
     /** Answers a call of a test, and waits for the hooks. */
@@ -570,7 +532,8 @@ public final class Participants implements AutoCloseable {
 
         /**
          * Limits the branches whose work runs at the same time. The default is 8. The connection
-         * pool and the server need more connections and threads than that.
+         * pool and the server need at least two more connections and threads, because a transaction
+         * may exceed the limit while others wait for its rows.
          */
         public Builder maxPrepares(int number) {
             maxPrepares = number;
@@ -578,8 +541,8 @@ public final class Participants implements AutoCloseable {
         }
 
         /**
-         * Limits the calls that wait up to 500 ms for one of these places. The default is 64. Each
-         * keeps a thread of the server, which needs further threads for commits and aborts.
+         * Limits the calls that wait for one of these places. The default is 64. Each keeps a
+         * thread of the server, which needs further threads for commits and aborts.
          */
         public Builder maxQueued(int number) {
             maxQueued = number;

@@ -3,7 +3,6 @@ package concordat.internal.joining;
 import concordat.Events;
 import concordat.TransactionContext;
 import concordat.Transactions;
-import concordat.internal.adapters.PoolWait;
 import concordat.internal.client.Coordination;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Metrics;
@@ -67,10 +66,10 @@ public final class JoinedStore {
             Optional<Transactions> session =
                     commit == null ? Optional.empty() : worker.store().inOpenSession();
             if (session.isPresent()) {
-                inPlace(() -> work.commitIn(session.get(), commit));
+                inPlace(part, () -> work.commitIn(session.get(), commit));
                 return;
             }
-            inPlace(work::prepare);
+            inPlace(part, work::prepare);
             work.awaitVote();
             if (commit != null) {
                 commit.run();
@@ -111,15 +110,13 @@ public final class JoinedStore {
         return transaction.refusal().map("endpoints need prepared transactions to join: "::concat);
     }
 
-    private void inPlace(TransactionContext.Action<Exception> action) throws Exception {
-        try {
-            if (!places.take(PoolWait.LIMIT)) {
-                metrics.countOverload();
-                throw unavailable("the service is busy: all places of max-prepares are taken");
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+    private void inPlace(Part part, TransactionContext.Action<Exception> action) throws Exception {
+        Places.Place place = places.takeForPart(part.xid());
+        if (place == null && Thread.currentThread().isInterrupted()) {
             throw unavailable("the thread was interrupted");
+        } else if (place == null) {
+            metrics.countOverload();
+            throw unavailable("the service is busy: all places of max-prepares are taken");
         }
         try {
             if (isStopped.getAsBoolean()) {
@@ -127,7 +124,7 @@ public final class JoinedStore {
             }
             action.run();
         } finally {
-            places.release();
+            places.release(place);
         }
     }
 

@@ -7,6 +7,7 @@ import concordat.Events;
 import concordat.TryLater;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.OutboxRow;
+import concordat.internal.participant.Blockers;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
@@ -18,11 +19,15 @@ import concordat.internal.shared.Log;
 import concordat.internal.shared.Replies;
 
 import java.lang.System.Logger.Level;
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
+import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Savepoint;
+import java.sql.Statement;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -275,6 +280,30 @@ public final class Mysql implements Dialect {
                 call.branch(),
                 call.body().toString(),
                 call.capability());
+    }
+
+    /** The server does not tell which prepared transaction holds a lock. */
+    @Override
+    public Blockers.Answer blockers() throws Exception {
+        Set<String> xids = installation.hasXa ? decisions.use(this::preparedXids) : Set.of();
+        return new Blockers.Answer(xids, xids.isEmpty());
+    }
+
+    /** The list is the whole server's. The id of a joined part does not name its database. */
+    private Set<String> preparedXids(Connection connection) throws SQLException {
+        Set<String> xids = new HashSet<>();
+        try (Statement statement = connection.createStatement();
+                ResultSet rows = statement.executeQuery("XA RECOVER")) {
+            while (rows.next()) {
+                String id = new String(rows.getBytes("data"), StandardCharsets.ISO_8859_1);
+                int length = rows.getInt("gtrid_length");
+                String half = id.substring(length);
+                if (half.startsWith(installation.tag + ":") || half.matches("j[0-9a-f]{15}")) {
+                    xids.add(id.substring(0, length));
+                }
+            }
+        }
+        return xids;
     }
 
     @Override

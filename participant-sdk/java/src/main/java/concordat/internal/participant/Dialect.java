@@ -94,6 +94,19 @@ public interface Dialect {
     /** Answers a commit or an abort. `onEnded` runs if this call has ended a prepared branch. */
     String finish(Call call, Runnable onEnded) throws Exception;
 
+    /** Returns true if {@link #commitAll} saves round trips, and its success needs no check. */
+    default boolean pipelinesCommits() {
+        return false;
+    }
+
+    /** Commits prepared branches in one round trip. After false each needs {@link #finish}. */
+    default boolean commitAll(List<Call> calls) {
+        return false;
+    }
+
+    /** Returns the transactions whose prepared branches hold a lock for which a session waits. */
+    Blockers.Answer blockers() throws Exception;
+
     /** Answers a call that is neither work nor a decision. */
     String serve(Call call) throws Exception;
 

@@ -10,6 +10,7 @@ import concordat.internal.shared.Log;
 import concordat.internal.shared.Threads;
 
 import java.lang.System.Logger.Level;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.Executor;
@@ -33,6 +34,7 @@ public final class Hooks {
 
     private final Executor threads = Threads.pool("concordat-hooks", THREADS, MOST_BRANCHES);
     private final Map<String, Kept> kept = new LinkedHashMap<>();
+    private final Map<String, Integer> keptByXid = new HashMap<>();
     private int running;
 
     /**
@@ -52,6 +54,9 @@ public final class Hooks {
         Kept displaced;
         synchronized (this) {
             displaced = kept.put(attempt.call().key(), new Kept(attempt, isCertain));
+            if (displaced == null) {
+                count(attempt, 1);
+            }
             if (kept.size() > MOST_BRANCHES) {
                 String oldest = kept.keySet().iterator().next();
                 Log.LOG.log(
@@ -59,11 +64,21 @@ public final class Hooks {
                         oldest
                                 + ": too many branches wait for their outcome, so the hooks of this one do not run");
                 displaced = kept.remove(oldest);
+                count(displaced.attempt, -1);
             }
         }
         if (displaced != null) {
             completeLater(displaced.attempt, Outcome.UNKNOWN);
         }
+    }
+
+    private void count(Attempt attempt, int change) {
+        keptByXid.merge(attempt.call().xid(), change, (a, b) -> a + b == 0 ? null : a + b);
+    }
+
+    /** Tells whether this process waits for the outcome of any branch of the transaction. */
+    public synchronized boolean hasBranchOf(String xid) {
+        return keptByXid.containsKey(xid);
     }
 
     /** Tells whether this process has prepared the call's branch, and waits for its outcome. */
@@ -108,6 +123,7 @@ public final class Hooks {
             if (branch == null || !kept.remove(branch.attempt.call().key(), branch)) {
                 return;
             }
+            count(branch.attempt, -1);
             running++;
         }
         try {

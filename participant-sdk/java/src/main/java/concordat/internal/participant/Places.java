@@ -1,70 +1,232 @@
 package concordat.internal.participant;
 
-import java.time.Duration;
-import java.util.concurrent.Semaphore;
+import concordat.internal.shared.Threads;
+
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Predicate;
 
 /**
- * Limits the functions that run at the same time. Waiting calls get a place in the order of their
- * arrival. Thread-safe.
+ * Limits the functions that run at the same time, and lets a transaction pass if they wait for its
+ * rows. docs/internals/places.md has the rules. Thread-safe.
  */
 public final class Places {
-    private static final Duration QUEUE_TIMEOUT = Duration.ofMillis(500);
-    private static final Duration QUEUE_PAUSE = Duration.ofSeconds(2);
+    private static final long FIRST_QUESTION = TimeUnit.MILLISECONDS.toNanos(10);
+    private static final long LONGEST_QUESTION_PAUSE = TimeUnit.MILLISECONDS.toNanos(80);
+    private static final long BRIEF_WAIT = TimeUnit.MILLISECONDS.toNanos(30);
+    private static final long LONGEST_STANDSTILL = TimeUnit.MILLISECONDS.toNanos(500);
+    private static final long LONGEST_WAIT = TimeUnit.SECONDS.toNanos(5);
+    private static final long QUEUE_PAUSE = TimeUnit.SECONDS.toNanos(2);
 
-    private final int count;
-    private final Semaphore free;
-    private final Semaphore queue;
-    private volatile long pausedUntil = System.nanoTime();
-
-    public Places(int count, int maxQueued) {
-        this.count = count;
-        this.free = new Semaphore(count, true);
-        this.queue = new Semaphore(maxQueued);
+    /** The right to run. Pass it to {@link #release}. */
+    public enum Place {
+        ORDINARY,
+        SPARE,
+        NOT_NEEDED
     }
 
-    /** Returns false after the time-out. */
-    public boolean take(Duration timeout) throws InterruptedException {
-        return free.tryAcquire(timeout.toNanos(), TimeUnit.NANOSECONDS);
+    private final class Waiter {
+        final String xid;
+        final Condition admitted = lock.newCondition();
+        Place place; // null while it waits
+
+        Waiter(String xid) {
+            this.xid = xid;
+        }
+    }
+
+    private final int maxQueued;
+    private final Predicate<String> isPreparedHere;
+    private final Blockers blockers;
+
+    private final Lock lock = new ReentrantLock(); // for the members below
+    private final Condition idle = lock.newCondition();
+    private final Set<Waiter> waiting = new LinkedHashSet<>();
+    private int free;
+    private int running;
+    private int queued; // the waiters that count against maxQueued
+    private boolean isSpareTaken;
+    private boolean isWatched;
+    private Blockers.Answer latest = Blockers.Answer.UNKNOWN;
+    private long freedAt = System.nanoTime();
+    private long pausedUntil = freedAt;
+    private long questionAt = freedAt;
+    private long questionPause = FIRST_QUESTION;
+
+    /** `isPreparedHere` takes an xid, and must not wait. */
+    public Places(int count, int maxQueued, Predicate<String> isPreparedHere, Blockers blockers) {
+        this.free = count;
+        this.maxQueued = maxQueued;
+        this.isPreparedHere = isPreparedHere;
+        this.blockers = blockers;
     }
 
     /**
-     * Takes a place for a coordinator's call. After a wait in vain no call waits for a while: the
-     * service is overloaded, or the work waits for decisions that the waiting calls keep from
-     * arriving.
+     * Returns null if the coordinator's call is refused. After a wait in vain calls wait only
+     * briefly, because they may keep the decision from arriving.
      */
-    public boolean takeSoon() {
+    public Place takeForCall(String xid) {
+        lock.lock();
         try {
-            return take(Duration.ZERO) || waitInQueue();
+            if (queued >= maxQueued || System.nanoTime() - pausedUntil < 0) {
+                return take(xid, BRIEF_WAIT, BRIEF_WAIT);
+            }
+            queued++;
+            Place place = take(xid, LONGEST_STANDSTILL, LONGEST_WAIT);
+            queued--;
+            if (place == null && System.nanoTime() - freedAt >= LONGEST_STANDSTILL) {
+                pausedUntil = System.nanoTime() + QUEUE_PAUSE;
+            }
+            return place;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Returns null after the longest wait. Nothing repeats a joined request that is refused. */
+    public Place takeForPart(String xid) {
+        lock.lock();
+        try {
+            return take(xid, LONGEST_WAIT, LONGEST_WAIT);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private Place take(String xid, long longestStandstill, long longestWait) {
+        Place place = grant(xid);
+        if (place != null) {
+            return place;
+        }
+        if (!isWatched) {
+            Threads.start("concordat-places", this::watch);
+            isWatched = true;
+        }
+        Waiter waiter = new Waiter(xid);
+        waiting.add(waiter);
+        try {
+            long arrivedAt = System.nanoTime();
+            for (long left = longestStandstill; waiter.place == null && left > 0; ) {
+                waiter.admitted.awaitNanos(left);
+                long waited = System.nanoTime() - arrivedAt;
+                long stood = Math.min(waited, System.nanoTime() - freedAt);
+                left = Math.min(longestWait - waited, longestStandstill - stood);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return false;
         }
+        waiting.remove(waiter);
+        return waiter.place;
     }
 
-    private boolean waitInQueue() throws InterruptedException {
-        if (System.nanoTime() - pausedUntil < 0 || !queue.tryAcquire()) {
-            return false;
+    /** Returns null if the transaction must wait. */
+    private Place grant(String xid) {
+        Place place;
+        if (free > 0) {
+            free--;
+            place = Place.ORDINARY;
+        } else if (latest.isExact() && latest.xids().contains(xid)) {
+            place = Place.NOT_NEEDED;
+        } else if (!isSpareTaken && (latest.xids().contains(xid) || isPreparedHere.test(xid))) {
+            isSpareTaken = true;
+            place = Place.SPARE;
+        } else {
+            return null;
         }
-        try {
-            if (take(QUEUE_TIMEOUT)) {
-                return true;
+        running++;
+        putQuestionOff(FIRST_QUESTION);
+        return place;
+    }
+
+    private void putQuestionOff(long pause) {
+        questionPause = pause;
+        questionAt = System.nanoTime() + pause;
+    }
+
+    private void admitWaiters() {
+        for (Iterator<Waiter> waiters = waiting.iterator(); waiters.hasNext(); ) {
+            Waiter waiter = waiters.next();
+            waiter.place = grant(waiter.xid);
+            if (waiter.place != null) {
+                waiters.remove();
+                waiter.admitted.signal();
             }
-            pausedUntil = System.nanoTime() + QUEUE_PAUSE.toNanos();
-            return false;
-        } finally {
-            queue.release();
         }
     }
 
-    public void release() {
-        free.release();
+    public void release(Place place) {
+        lock.lock();
+        try {
+            if (place == Place.ORDINARY) {
+                free++;
+                freedAt = pausedUntil = System.nanoTime();
+            } else if (place == Place.SPARE) {
+                isSpareTaken = false;
+            }
+            running--;
+            admitWaiters();
+            if (running == 0) {
+                idle.signalAll();
+            }
+        } finally {
+            lock.unlock();
+        }
     }
 
-    /** Waits until all places are free, or until the deadline of System.nanoTime(). */
+    /** Asks for blockers whenever that is due, until no call waits. */
+    private void watch() {
+        lock.lock();
+        try {
+            while (!waiting.isEmpty()) {
+                long left = questionAt - System.nanoTime();
+                if (left > 0) { // a call that passes brings the question forward
+                    unlocked(() -> LockSupport.parkNanos(Math.min(left, FIRST_QUESTION)));
+                } else {
+                    putQuestionOff(Math.min(2 * questionPause, LONGEST_QUESTION_PAUSE));
+                    unlocked(() -> hear(blockers.ask().join()));
+                }
+            }
+        } finally {
+            isWatched = false;
+            lock.unlock();
+        }
+    }
+
+    private void unlocked(Runnable task) {
+        lock.unlock();
+        try {
+            task.run();
+        } finally {
+            lock.lock();
+        }
+    }
+
+    private void hear(Blockers.Answer answer) {
+        lock.lock();
+        try {
+            latest = answer;
+            putQuestionOff(questionPause); // a slow answer does not shorten the pause
+            admitWaiters();
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Waits until nothing runs, or until the deadline of System.nanoTime(). */
     public void awaitIdle(long deadline) throws InterruptedException {
-        if (free.tryAcquire(count, deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
-            free.release(count);
+        lock.lock();
+        try {
+            for (long left = deadline - System.nanoTime(); running > 0 && left > 0; ) {
+                left = idle.awaitNanos(left);
+            }
+        } finally {
+            lock.unlock();
         }
     }
 }

@@ -13,6 +13,7 @@ import concordat.internal.shared.Replies;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -37,7 +38,7 @@ public final class Protocol {
     }
 
     /** Lets a prepare share the statement for its record. Returns null for other calls. */
-    public Entries.Entry announce(Call call) {
+    Entries.Entry announce(Call call) {
         boolean isShared = call.isPrepare() && functions.reservation(call).isEmpty();
         return isShared ? entries.announce(call) : null;
     }
@@ -47,7 +48,7 @@ public final class Protocol {
     }
 
     /** `entry` is the result of {@link #announce}. */
-    public Reply answer(Call call, Entries.Entry entry) throws Exception {
+    Reply answer(Call call, Entries.Entry entry) throws Exception {
         if (call.isVote()) {
             return vote(call);
         } else if (!call.isWork() && !call.isDecision()) {
@@ -142,14 +143,36 @@ public final class Protocol {
 
     /** Commits or aborts a prepared transaction, whatever its state. */
     public Reply finish(Call call) throws Exception {
-        boolean commits = call.operation().equals("commit");
-        Runnable onEnded =
-                () -> {
-                    metrics.countOutcome(commits);
-                    worker.ownParts().remove(call.key());
-                    worker.hooks().decided(call, commits);
-                };
-        return Replies.of(worker.database().finish(call, onEnded));
+        return Replies.of(worker.database().finish(call, () -> noteEnd(call)));
+    }
+
+    private void noteEnd(Call decision) {
+        boolean commits = decision.operation().equals("commit");
+        metrics.countOutcome(commits);
+        worker.ownParts().remove(decision.key());
+        worker.hooks().decided(decision, commits);
+    }
+
+    /**
+     * One failure repeats all commits of a round trip, so only this process's branches share one.
+     */
+    boolean sharesCommit(Call call) {
+        return call.operation().equals("commit")
+                && worker.hooks().isPrepared(call)
+                && worker.dialects().installed().filter(Dialect::pipelinesCommits).isPresent();
+    }
+
+    /** Call {@link #answerSharedCommit} with the result, for each call. */
+    boolean commitAll(List<Call> calls) {
+        return worker.dialects().installed().orElseThrow().commitAll(calls);
+    }
+
+    Reply answerSharedCommit(Call call, boolean areAllCommitted) throws Exception {
+        Reply reply = areAllCommitted ? Replies.committed(null) : finish(call);
+        if (reply.status() == 200 && worker.hooks().isPrepared(call)) {
+            noteEnd(call);
+        }
+        return reply;
     }
 
     /** The work of a branch between its claim and its ending. */

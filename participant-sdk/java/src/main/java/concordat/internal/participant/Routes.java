@@ -5,6 +5,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import concordat.Reply;
+import concordat.internal.participant.Batches.Parsed;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Json;
@@ -13,7 +14,6 @@ import concordat.internal.shared.Replies;
 import java.io.IOException;
 import java.io.InputStream;
 import java.util.Optional;
-import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 
@@ -21,12 +21,16 @@ import java.util.regex.Matcher;
  * Checks the path, the secret and the body of an HTTP request, and passes it on as a call.
  * `batches` is null if the service takes none. Thread-safe.
  */
-public record Routes(
-        Secrets secrets, Identity identity, Function<Call, Reply> service, Batches batches) {
+public record Routes(Secrets secrets, Identity identity, Dispatcher dispatcher, Batches batches) {
     private static final int MOST_BYTES = 1 << 20;
     private static final Reply NO_PATH = Replies.refusal(404, "no such path");
     private static final Reply WRONG_METHOD = Replies.refusal(405, "another method is needed");
     private static final Reply NO_JSON = Replies.refusal(400, "the body is no JSON");
+    private static final Reply NO_CALL =
+            Replies.refusal(
+                    400,
+                    "the body is no JSON object, lacks operation or epoch, or "
+                            + "names another operation than the path");
 
     private record Route(String xid, int branch, String operation) {
         /** Returns null for an unknown path. */
@@ -67,9 +71,11 @@ public record Routes(
             if (rejection.isPresent()) {
                 return rejection.get();
             }
-            return isBatch
-                    ? batches.serve(parse(text), this::serveBatched)
-                    : answer(route, header, parse(text));
+            if (isBatch) {
+                return batches.serve(parse(text), Routes::parseBatched);
+            }
+            Parsed parsed = callOf(route, header, parse(text));
+            return parsed.call() == null ? parsed.rejection() : dispatcher.answer(parsed.call());
         } catch (JsonProcessingException e) {
             return NO_JSON;
         } catch (IOException e) {
@@ -77,15 +83,15 @@ public record Routes(
         }
     }
 
-    private Reply serveBatched(String path, UnaryOperator<String> header, byte[] text) {
+    private static Parsed parseBatched(String path, UnaryOperator<String> header, byte[] text) {
         Route route = Route.of(path);
         if (route == null || !route.method().equals("POST")) {
-            return route == null ? NO_PATH : WRONG_METHOD;
+            return new Parsed(null, route == null ? NO_PATH : WRONG_METHOD);
         }
         try {
-            return answer(route, header, parse(text));
+            return callOf(route, header, parse(text));
         } catch (IOException e) {
-            return NO_JSON;
+            return new Parsed(null, NO_JSON);
         }
     }
 
@@ -93,14 +99,12 @@ public record Routes(
         return text.length == 0 ? Json.object() : Json.MAPPER.readTree(text);
     }
 
-    private Reply answer(Route route, UnaryOperator<String> header, JsonNode members) {
+    private static Parsed callOf(Route route, UnaryOperator<String> header, JsonNode members) {
         if (!(members instanceof ObjectNode body) || !fits(route, body)) {
-            return Replies.refusal(
-                    400,
-                    "the body is no JSON object, lacks operation or epoch, or "
-                            + "names another operation than the path");
+            return new Parsed(null, NO_CALL);
         }
-        return service.apply(Call.of(route.operation(), route.xid(), route.branch(), body, header));
+        return new Parsed(
+                Call.of(route.operation(), route.xid(), route.branch(), body, header), null);
     }
 
     private static boolean fits(Route route, ObjectNode body) {

@@ -8,6 +8,7 @@ import concordat.TryLater;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.OutboxRow;
+import concordat.internal.participant.Blockers;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
@@ -21,6 +22,7 @@ import concordat.internal.shared.Replies;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.HashSet;
@@ -56,6 +58,9 @@ public final class Postgres implements Dialect {
              WHERE s.state <> 'prepared'
             """;
 
+    private static final String MAY_CALL =
+            "SELECT has_function_privilege(to_regproc(?)::oid, 'EXECUTE') IS TRUE";
+
     /** The result of concordat_ready(). */
     private record SchemaInfo(
             int version, String schema, String prefix, boolean confirm, boolean identity) {}
@@ -68,6 +73,7 @@ public final class Postgres implements Dialect {
     private volatile boolean canJoin;
     private volatile Catalog catalog; // or null
     private volatile boolean mayReceive;
+    private volatile Boolean knowsBlockers; // null until it is asked after a refresh
 
     public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
         this.application = application;
@@ -95,6 +101,7 @@ public final class Postgres implements Dialect {
                         ready.path("prefix").asText(),
                         ready.path("confirm").asBoolean(),
                         ready.path("identity").asBoolean());
+        knowsBlockers = null;
         if (!isCurrent() && !hasWarned.getAndSet(true)) {
             Log.LOG.log(
                     Level.WARNING,
@@ -348,8 +355,7 @@ public final class Postgres implements Dialect {
 
     /** Commits or rolls back a prepared transaction. Returns false if there is none. */
     private boolean endPrepared(Call call, boolean commits) throws Exception {
-        String name = info.prefix + ":" + call.xid() + ":" + call.branch();
-        String sql = (commits ? "COMMIT" : "ROLLBACK") + " PREPARED '" + name + "'";
+        String sql = ending(call, commits);
         try {
             decisions.use(connection -> Database.execute(connection, sql));
             return true;
@@ -359,6 +365,58 @@ public final class Postgres implements Dialect {
             }
             refresh(); // the prefix may have changed
             return false;
+        }
+    }
+
+    private String ending(Call call, boolean commits) {
+        String name = info.prefix + ":" + call.xid() + ":" + call.branch();
+        return (commits ? "COMMIT" : "ROLLBACK") + " PREPARED '" + name + "'";
+    }
+
+    @Override
+    public boolean pipelinesCommits() {
+        return !needsConfirmation();
+    }
+
+    @Override
+    public boolean commitAll(List<Call> calls) {
+        try {
+            return decisions.use(connection -> commitAll(connection, calls));
+        } catch (Exception e) {
+            Log.LOG.log(Level.DEBUG, "branches are committed one by one", e);
+            return false;
+        }
+    }
+
+    /** Each statement is a message of its own, because COMMIT PREPARED refuses to share one. */
+    private boolean commitAll(Connection connection, List<Call> calls) throws SQLException {
+        try (Statement statement = connection.createStatement()) {
+            for (Call call : calls) {
+                statement.addBatch(ending(call, true));
+            }
+            statement.executeBatch();
+            return true;
+        }
+    }
+
+    @Override
+    public Blockers.Answer blockers() throws Exception {
+        Boolean isKnown = knowsBlockers;
+        if (isKnown == null) {
+            String name = qualified("blockers");
+            isKnown = (Boolean) decisions.use(own -> Database.query(own, MAY_CALL, name));
+            knowsBlockers = isKnown;
+        }
+        if (!isKnown) {
+            return Blockers.Answer.UNKNOWN;
+        }
+        try {
+            Set<String> xids = new HashSet<>();
+            Json.parse(decide("blockers")).forEach(xid -> xids.add(xid.asText()));
+            return new Blockers.Answer(xids, true);
+        } catch (SQLException e) {
+            knowsBlockers = null; // a restore may have brought an older schema
+            throw e;
         }
     }
 

@@ -5,6 +5,11 @@ import concordat.TryLater;
 
 /** Builds and reads the answers to calls of a coordinator. */
 public final class Replies {
+    /** The prepare goes on, and its repetition gets the vote. */
+    public static final Reply STILL_PREPARING =
+            new Reply(
+                    503, "{\"status\": 503, \"retry_after_ms\": 0, \"reason\": \"still running\"}");
+
     private Replies() {}
 
     /** Takes the status from an answer of the SQL functions. */

@@ -18,6 +18,10 @@ public final class Threads {
         };
     }
 
+    public static void start(String name, Runnable task) {
+        named(name).newThread(task).start();
+    }
+
     /**
      * Returns an executor with a bounded queue. Its threads end when they are idle, so it needs no
      * shutdown.
