@@ -133,6 +133,7 @@ export class Readiness {
         url: process.env.SERVICE_URL,
         secretFile: process.env.CONCORDAT_SECRET_FILE,
         token: process.env.CONCORDAT_TOKEN,
+        batches: true,
         strict: true,
         client: { reserveRetryXids: true, requireOutside: true },
       }),

@@ -14,6 +14,7 @@ const service = new Participants(new DrizzleStore(db), {
   coordinators: (process.env.CONCORDAT_COORDINATORS ?? "").split(",").filter(Boolean),
   url: `http://127.0.0.1:${port}`,
   secretFile: process.env.CONCORDAT_SECRET_FILE,
+  batches: true,
   strict: true,
 });
 

@@ -2,9 +2,11 @@
 const { JoinedWork } = require("./joining/joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining/joining.cjs");
 const { Batches, isBatch } = require("./participant/batches.cjs");
+const { sharedQuestion } = require("./participant/blockers.cjs");
 const { Places } = require("./participant/places.cjs");
 const { nameOf } = require("./participant/prepared_branches.cjs");
 const { Protocol } = require("./participant/protocol.cjs");
+const { Repetitions } = require("./participant/repetitions.cjs");
 const { Reservations } = require("./participant/reservations.cjs");
 const { isVote, isWork, readBody, readRoute, readStream, reply } = require("./participant/routes.cjs");
 const { NO_SECRET, isAuthorized, secretProblem } = require("./participant/secret.cjs");
@@ -23,13 +25,13 @@ const { Pending, settlesWithin } = require("./shared/waiting.cjs");
 
 /** @import { Work } from "./participant/functions.cjs" */
 /** @import { ParticipantOptions, Participants as Declared, Reply, Reservation, Schema, Store } from "./index.cjs" */
+/** @import { Place } from "./participant/places.cjs" */
 /** @import { Call } from "./participant/routes.cjs" */
 /** @import { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http" */
 
 /** @typedef {{ payload?: Schema<any>, result?: Schema<any> }} Schemas */
 
-const SPARE_CONNECTIONS = 2; // of the application's pool, for its own requests
-const PLACE_WAIT = 5000;
+const SPARE_CONNECTIONS = 2; // of the application's pool, for its own requests and for calls that pass the places
 const NOT_DONE = new Map([
   [409, "refused"],
   [500, "unknown"],
@@ -68,6 +70,7 @@ class Participants {
   #batches;
   #replyHeaders;
   #works = new Pending();
+  #repetitions = new Repetitions();
   /** @type {Promise<void> | undefined} */
   #started;
 
@@ -80,19 +83,24 @@ class Participants {
       throw new TypeError("set either `coordinators` or `groups`, not both");
     this.#secretFile = options.secretFile ?? undefined;
     const maxPrepares = Math.max(1, Math.min(options.maxPrepares ?? 8, available));
-    this.#places = new Places(maxPrepares, options.maxQueued ?? 64);
     this.#protocol = new Protocol(store, options, maxPrepares);
+    const { database, prepared } = this.#protocol;
+    // If decisions share the pool, no call passes the places: it would take their connection.
+    const blockers = sharedQuestion(async () => (database.sharesPool ? undefined : database.blockers()));
+    const mayTakeSparePlace = (/** @type {string} */ xid) => !database.sharesPool && prepared.hasBranchOf(xid);
+    this.#places = new Places(maxPrepares, options.maxQueued ?? 64, mayTakeSparePlace, blockers);
     this.#reservations = new Reservations(this.#protocol);
     this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
     this.#batches = options.batches
       ? new Batches(
           ({ path, headers, body }) => this.#serveCall("POST", path, headers, body, true),
           () => this.#busy(),
+          blockers,
         )
       : undefined;
     this.#replyHeaders = {
       "Content-Type": "application/json",
-      ...(this.#batches && { "Concordat-Batch": "requests" }),
+      ...(this.#batches && { "Concordat-Batch": "requests", "Concordat-Batch-Prepares": "1" }),
     };
   }
 
@@ -128,7 +136,7 @@ class Participants {
         : this.#groups?.joinedRequests({ token, tls, deadline });
     const local = new JoinedWork(
       this.#protocol,
-      (task) => this.#inPlace(task),
+      (xid, task) => this.#inPlace(xid, task),
       (path, headers, body) => this.#serveCarried(path, headers, body),
     );
     const joining = new Joining(name, group, this.#protocol, local);
@@ -146,21 +154,21 @@ class Participants {
     return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body, true);
   }
 
-  /** Runs joined work in one of the `maxPrepares` places. @template T @param {() => Promise<T>} task */
-  async #inPlace(task) {
-    if (!this.#keepsPlace(await this.#places.take(PLACE_WAIT))) throw new Unavailable(this.#overload());
-    return this.#work(task);
+  /** Runs joined work in a place. @template T @param {string} xid @param {() => Promise<T>} task */
+  async #inPlace(xid, task) {
+    const place = this.#unlessStopping(await this.#places.takeForPart(xid));
+    if (!place) throw new Unavailable(this.#overload());
+    return this.#work(place, task);
   }
 
-  /** Gives a place back if the service has begun to stop. @param {boolean} isTaken */
-  #keepsPlace(isTaken) {
-    if (isTaken && this.#recovery.isStopping) this.#places.release();
-    return isTaken && !this.#recovery.isStopping;
+  /** Gives a place back if the service has begun to stop. @param {Place | undefined} place */
+  #unlessStopping(place) {
+    return place && this.#recovery.isStopping ? void this.#places.release(place) : place;
   }
 
-  /** Runs a task in a place that is taken, and frees that. @template T @param {() => Promise<T>} task */
-  #work(task) {
-    const result = (async () => task())().finally(() => this.#places.release());
+  /** Runs a task, and frees its place. @template T @param {Place} place @param {() => Promise<T>} task */
+  #work(place, task) {
+    const result = (async () => task())().finally(() => this.#places.release(place));
     this.#works.add(result);
     return result;
   }
@@ -295,16 +303,22 @@ class Participants {
   }
 
   /** @param {Call} call */
-  async #admit(call) {
+  #admit(call) {
     // The branch of a vote may be prepared, so no error refuses it.
     if (isVote(call)) return this.#answer(call).catch((error) => this.#failed(call, error, false));
+    if (!isWork(call)) return this.#answer(call);
+    if (call.operation !== "prepare") return this.#admitWork(call);
     // A repeated prepare needs no place, because the work in all places may wait for the locks of its branch.
-    if (!isWork(call) || (call.operation === "prepare" && this.#protocol.prepared.has(call))) return this.#answer(call);
+    const work = () => (this.#protocol.prepared.has(call) ? this.#answer(call) : this.#admitWork(call));
+    return this.#repetitions.answer(call, this.#protocol.payloadText(call.payload), work);
+  }
+
+  /** @param {Call} call */
+  async #admitWork(call) {
     this.#protocol.announce(call);
     try {
-      const hasPlace = !this.#recovery.isStopping && this.#keepsPlace(await this.#places.takeSoon());
-      if (hasPlace) return await this.#work(() => this.#answer(call));
-      return this.#busy();
+      const place = !this.#recovery.isStopping && this.#unlessStopping(await this.#places.takeForCall(call.xid));
+      return place ? await this.#work(place, () => this.#answer(call)) : this.#busy();
     } finally {
       this.#protocol.entries.withdraw(call);
     }

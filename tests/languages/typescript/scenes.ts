@@ -194,6 +194,7 @@ async function serve(store: string, { port, database, participant, coordinators,
     ...nodes,
     grace: 300,
     stopTimeout: 60_000,
+    maxPrepares: 4,
     batches: true,
     strict,
   };

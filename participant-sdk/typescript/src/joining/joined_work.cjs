@@ -42,7 +42,7 @@ class JoinedWork {
 
   /**
    * @param {Protocol} protocol
-   * @param {(task: () => Promise<Attempt>) => Promise<Attempt>} inPlace
+   * @param {(xid: string, task: () => Promise<Attempt>) => Promise<Attempt>} inPlace
    * @param {Serve} serve
    */
   constructor(protocol, inPlace, serve) {
@@ -67,7 +67,7 @@ class JoinedWork {
       body: JSON.stringify({ name, participant, joined: { callers, endpoint: shorten(part.endpoint) } }),
       branch: -1,
     };
-    const attempt = await this.#inPlace(() => this.#attempt(group, part, step, work)).catch((error) => {
+    const attempt = await this.#inPlace(xid, () => this.#attempt(group, part, step, work)).catch((error) => {
       throw error instanceof Unavailable ? new Rejection("unavailable", error.message) : error;
     });
     if (attempt.stage === "prepared") {

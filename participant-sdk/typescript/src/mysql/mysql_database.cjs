@@ -8,6 +8,7 @@ const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { MysqlWork } = require("./mysql_work.cjs");
 const { revisionsOf } = require("./revisions.cjs");
 
+/** @import { Blockers } from "../participant/blockers.cjs" */
 /** @import { Entry, Settings } from "../participant/database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
 /** @import { Store, TransactionControl, Value } from "../index.cjs" */
@@ -223,6 +224,22 @@ class MysqlDatabase {
   /** @param {"commit" | "abort"} decision @param {Entry} entry */
   finishPrepared(decision, { xid, branch, body }) {
     return this.#decide("answer", [decision, xid, branch, body, null, null, null]);
+  }
+
+  /**
+   * The server does not tell which prepared transaction holds a lock. Its list is that of all databases, and the id of a
+   * joined part names none.
+   * @returns {Promise<Blockers>}
+   */
+  async blockers() {
+    const { xa, tag } = await this.info();
+    /** @type {any[][]} */
+    const rows = xa ? await this.#decisions.use((connection) => connection.rows("XA RECOVER")) : [];
+    const isOwn = (/** @type {string} */ half) => half.startsWith(`${tag}:`) || /^j[0-9a-f]{15}$/.test(half);
+    const xids = rows.flatMap(([, length, , id]) =>
+      isOwn(id.slice(Number(length))) ? id.slice(0, Number(length)) : [],
+    );
+    return { xids, isExact: xids.length === 0 };
   }
 
   /** Also notices corrections, and that a missing right for XA has been granted. @param {number} milliseconds */

@@ -1,16 +1,19 @@
-// Serves POST /v1/branches/batch, which brings several calls in one request.
+// Serves POST /v1/branches/batch, which brings several calls in one request. docs/internals/places.md has the rules.
 const { AsyncResource } = require("../shared/builtins.cjs");
 const { isObject } = require("../shared/json.cjs");
-const { reply } = require("./routes.cjs");
+const { STILL_PREPARING, reply } = require("./routes.cjs");
 
 /** @import { Reply } from "../index.cjs" */
+/** @import { Blockers } from "./blockers.cjs" */
 
 /** @typedef {{ path: string, headers: Record<string, string>, body: string }} BatchedRequest */
 
-const MOST_CALLS = 256; // in one batch, and unfinished in all batches
+const MOST_CALLS = 256; // in one batch, and unfinished of each kind in all batches
 const PATIENCE = 50;
+const LONGEST_PATIENCE = 500;
+const WORK = /\/(prepare|commit-one-phase)$/;
 const ROUTE = /(?:^|\/branches)\/batch$/;
-const STILL_RUNNING = reply(500, "still running"); // 503 would say that the call has no effect
+const STILL_RUNNING = reply(500, "still running"); // 503 would say that a step or a decision has no effect
 
 /** @param {string} method @param {string} path */
 const isBatch = (method, path) => method === "POST" && ROUTE.test(path.split("?")[0] ?? "");
@@ -34,15 +37,19 @@ const isRequest = (one) =>
 class Batches {
   /** The context in which the service was made. Calls run in it, so they share nothing that middleware has made. */
   #outsideRequests = new AsyncResource("concordat");
-  #unfinished = 0;
+  /** Work has a limit of its own, so that it cannot hold decisions up. */
+  #unfinished = { work: 0, other: 0 };
   #serve;
   #busy;
+  #blockers;
 
   /**
-   * @param {(request: BatchedRequest) => Promise<Reply>} serve must not reject
+   * @param {(request: BatchedRequest) => Promise<Reply>} serve must not reject, and announces a prepare at once
    * @param {() => Reply} busy
+   * @param {() => Promise<Blockers>} blockers must not reject
    */
-  constructor(serve, busy) {
+  constructor(serve, busy, blockers) {
+    this.#blockers = blockers;
     this.#serve = serve;
     this.#busy = busy;
   }
@@ -57,36 +64,50 @@ class Batches {
   }
 
   /**
-   * Runs the calls at the same time. A call that waits for a lock must not delay the others. So the
-   * wait ends when some calls have ended and then none for a while. The remaining calls go on.
+   * Runs the calls at the same time. A call that waits for a lock must not delay the others. It goes on after the answer.
    * @param {BatchedRequest[]} requests
    * @returns {Promise<Reply[]>}
    */
   #collect(requests) {
-    /** @type {Map<BatchedRequest, Reply>} */
-    const ended = new Map();
+    const replies = requests.map(({ path }) => (path.endsWith("/prepare") ? STILL_PREPARING : STILL_RUNNING));
+    let [left, progressAt, isAsking] = [requests.length, 0, false];
     /** @type {NodeJS.Timeout | undefined} */
     let patience;
     return new Promise((resolve) => {
-      const finish = () => resolve(requests.map((request) => ended.get(request) ?? STILL_RUNNING));
-      for (const request of requests)
-        void this.#start(request).then((answer) => {
-          ended.set(request, answer);
-          clearTimeout(patience);
-          if (ended.size === requests.length) finish();
-          else patience = setTimeout(finish, PATIENCE);
-        });
+      const finish = () => {
+        left = 0;
+        clearTimeout(patience);
+        resolve(replies);
+      };
+      const check = async () => {
+        if (performance.now() - progressAt >= LONGEST_PATIENCE) return finish();
+        patience?.refresh();
+        if (isAsking) return;
+        isAsking = true;
+        const { xids, isExact } = await this.#blockers();
+        isAsking = false;
+        if (xids.length > 0 || !isExact) finish();
+      };
+      const hear = (/** @type {number} */ position, /** @type {Reply} */ answer) => {
+        if (left === 0) return;
+        replies[position] = answer;
+        [left, progressAt] = [left - 1, performance.now()];
+        if (left === 0) finish();
+        else patience = patience?.refresh() ?? setTimeout(check, PATIENCE);
+      };
+      requests.forEach((request, position) => void this.#start(request).then((answer) => hear(position, answer)));
     });
   }
 
   /** @param {BatchedRequest} request */
   async #start(request) {
-    if (this.#unfinished >= MOST_CALLS) return this.#busy();
-    this.#unfinished += 1;
+    const kind = WORK.test(request.path) ? "work" : "other";
+    if (this.#unfinished[kind] >= MOST_CALLS) return this.#busy();
+    this.#unfinished[kind] += 1;
     try {
       return await this.#outsideRequests.runInAsyncScope(() => this.#serve(request));
     } finally {
-      this.#unfinished -= 1;
+      this.#unfinished[kind] -= 1;
     }
   }
 }

@@ -1,59 +1,150 @@
-// Limits the functions that run at the same time. Waiting calls get a place in the order of their arrival.
+// Limits the functions that run at the same time, and lets a transaction pass if they wait for its rows.
+// docs/internals/places.md has the rules.
+const { UNKNOWN } = require("./blockers.cjs");
 
-const QUEUE_TIMEOUT = 500;
+/** @import { Blockers } from "./blockers.cjs" */
+
+/** @typedef {"ordinary" | "spare" | "not needed"} Place the right to run */
+/** @typedef {{ standstill: number, total: number }} Limits of a wait */
+/** @typedef {{ xid: string, since: number, limits: Limits, resolve(place: Place | undefined): void }} Waiter */
+
+const FIRST_QUESTION = 10;
+const LONGEST_QUESTION_PAUSE = 80;
 const QUEUE_PAUSE = 2000;
+const IN_QUEUE = { standstill: 500, total: 5000 };
+const BRIEF = { standstill: 30, total: 30 };
+const OF_PART = { standstill: 5000, total: 5000 }; // nothing repeats a joined request that is refused
 
 class Places {
-  /** @type {Set<() => void>} */
+  /** @type {Set<Waiter>} */
   #waiting = new Set();
-  #queued = 0; // those of the waiting calls that are a coordinator's
+  #queued = 0; // the waiters that count against maxQueued
+  #isSpareTaken = false;
+  #latest = UNKNOWN;
+  #freedAt = 0;
   #pausedUntil = 0;
+  #questionAt = 0;
+  #questionPause = FIRST_QUESTION;
+  #isAsking = false;
+  /** Runs while calls wait. @type {NodeJS.Timeout | undefined} */
+  #timer;
   #free;
   #maxQueued;
+  #isPreparedHere;
+  #blockers;
 
-  /** @param {number} count @param {number} maxQueued */
-  constructor(count, maxQueued) {
+  /**
+   * @param {number} count
+   * @param {number} maxQueued
+   * @param {(xid: string) => boolean} isPreparedHere
+   * @param {() => Promise<Blockers>} blockers must not reject
+   */
+  constructor(count, maxQueued, isPreparedHere, blockers) {
     this.#free = count;
     this.#maxQueued = maxQueued;
-  }
-
-  /** Returns false after the time-out. @param {number} milliseconds @returns {Promise<boolean>} */
-  take(milliseconds) {
-    return new Promise((resolve) => {
-      const admit = () => {
-        clearTimeout(timer);
-        resolve(true);
-      };
-      const giveUp = () => {
-        this.#waiting.delete(admit);
-        resolve(false);
-      };
-      const timer = this.#free > 0 ? undefined : setTimeout(giveUp, milliseconds);
-      if (timer !== undefined) return void this.#waiting.add(admit);
-      this.#free -= 1;
-      resolve(true);
-    });
+    this.#isPreparedHere = isPreparedHere;
+    this.#blockers = blockers;
   }
 
   /**
-   * Takes a place for a coordinator's call. After a wait in vain no call waits for a while: the service is overloaded,
-   * or the work waits for decisions that the waiting calls keep from arriving.
+   * Returns undefined if the coordinator's call is refused. After a wait in vain calls wait only briefly, because they
+   * may keep the decision from arriving.
+   * @param {string} xid
    */
-  async takeSoon() {
-    if (this.#free > 0) return this.take(0);
-    if (this.#queued >= this.#maxQueued || performance.now() < this.#pausedUntil) return false;
-    this.#queued += 1;
-    const isTaken = await this.take(QUEUE_TIMEOUT);
-    this.#queued -= 1;
-    if (!isTaken) this.#pausedUntil = performance.now() + QUEUE_PAUSE;
-    return isTaken;
+  takeForCall(xid) {
+    const mayQueue = this.#queued < this.#maxQueued && performance.now() >= this.#pausedUntil;
+    return this.#take(xid, mayQueue ? IN_QUEUE : BRIEF);
   }
 
-  release() {
-    const [next] = this.#waiting;
-    if (!next) return void (this.#free += 1);
-    this.#waiting.delete(next);
-    next();
+  /** Returns undefined if the joined request is refused. @param {string} xid */
+  takeForPart(xid) {
+    return this.#take(xid, OF_PART);
+  }
+
+  /** @param {Place} place */
+  release(place) {
+    if (place === "spare") this.#isSpareTaken = false;
+    if (place === "ordinary") {
+      this.#free += 1;
+      this.#freedAt = this.#pausedUntil = performance.now();
+    }
+    this.#admitWaiters();
+  }
+
+  /** @param {string} xid @param {Limits} limits @returns {Promise<Place | undefined>} */
+  #take(xid, limits) {
+    const place = this.#grant(xid);
+    if (place) return Promise.resolve(place);
+    if (limits === IN_QUEUE) this.#queued += 1;
+    this.#timer ??= this.#nextTimer();
+    return new Promise((resolve) => this.#waiting.add({ xid, since: performance.now(), limits, resolve }));
+  }
+
+  /** Returns undefined if the transaction must wait. @param {string} xid @returns {Place | undefined} */
+  #grant(xid) {
+    const place = this.#placeFor(xid);
+    if (place === "ordinary") this.#free -= 1;
+    if (place === "spare") this.#isSpareTaken = true;
+    if (place) this.#putQuestionOff(FIRST_QUESTION);
+    return place;
+  }
+
+  /** @param {string} xid */
+  #placeFor(xid) {
+    if (this.#free > 0) return "ordinary";
+    const isListed = this.#latest.xids.includes(xid);
+    if (isListed && this.#latest.isExact) return "not needed";
+    return !this.#isSpareTaken && (isListed || this.#isPreparedHere(xid)) ? "spare" : undefined;
+  }
+
+  #admitWaiters() {
+    for (const waiter of this.#waiting) {
+      const place = this.#grant(waiter.xid);
+      if (place) this.#endWait(waiter, place);
+    }
+  }
+
+  /** @param {Waiter} waiter @param {Place} [place] */
+  #endWait(waiter, place) {
+    this.#waiting.delete(waiter);
+    if (waiter.limits === IN_QUEUE) this.#queued -= 1;
+    waiter.resolve(place);
+    if (this.#waiting.size > 0) return;
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #nextTimer() {
+    const left = this.#isAsking ? FIRST_QUESTION : Math.ceil(this.#questionAt - performance.now());
+    return setTimeout(() => this.#watch(), Math.max(1, Math.min(left, FIRST_QUESTION)));
+  }
+
+  #watch() {
+    const now = performance.now();
+    for (const waiter of this.#waiting) {
+      const { since, limits } = waiter;
+      const isInVain = now - Math.max(since, this.#freedAt) >= limits.standstill;
+      if (isInVain && limits === IN_QUEUE) this.#pausedUntil = now + QUEUE_PAUSE;
+      if (isInVain || now - since >= limits.total) this.#endWait(waiter);
+    }
+    if (this.#waiting.size === 0) return;
+    if (!this.#isAsking && now >= this.#questionAt) void this.#ask();
+    this.#timer = this.#nextTimer();
+  }
+
+  async #ask() {
+    this.#isAsking = true;
+    this.#putQuestionOff(Math.min(2 * this.#questionPause, LONGEST_QUESTION_PAUSE));
+    this.#latest = await this.#blockers();
+    this.#isAsking = false;
+    this.#putQuestionOff(this.#questionPause); // a slow answer does not shorten the pause
+    this.#admitWaiters();
+  }
+
+  /** @param {number} pause */
+  #putQuestionOff(pause) {
+    this.#questionPause = pause;
+    this.#questionAt = performance.now() + pause;
   }
 }
 

@@ -18,6 +18,8 @@ class PreparedBranches {
   running = new Pending();
   /** @type {Map<string, { id: BranchId, hooks: Hooks, since: number }>} */
   #branches = new Map();
+  /** The number of branches by xid. @type {Map<string, number>} */
+  #counts = new Map();
   #emptied = deferred();
   #log;
 
@@ -35,9 +37,22 @@ class PreparedBranches {
     return this.#branches.has(nameOf(id));
   }
 
+  /** @param {string} xid */
+  hasBranchOf(xid) {
+    return this.#counts.has(xid);
+  }
+
+  /** @param {string} xid @param {number} change */
+  #count(xid, change) {
+    const count = (this.#counts.get(xid) ?? 0) + change;
+    if (count > 0) this.#counts.set(xid, count);
+    else this.#counts.delete(xid);
+  }
+
   /** @param {BranchId} id @param {Hooks} hooks @param {boolean} [isPart] the process fetches its decision */
   add({ xid, branch }, hooks, isPart = false) {
     const since = isPart ? performance.now() : Infinity;
+    if (!this.has({ xid, branch })) this.#count(xid, 1);
     this.#branches.set(nameOf({ xid, branch }), { id: { xid, branch }, hooks, since });
     const [oldest] = this.#branches.values();
     if (oldest && this.size > MOST_BRANCHES) this.#forget(oldest.id);
@@ -101,6 +116,7 @@ class PreparedBranches {
   /** @param {BranchId} id */
   #take(id) {
     const entry = this.#branches.get(nameOf(id));
+    if (entry) this.#count(id.xid, -1);
     if (this.#branches.delete(nameOf(id)) && this.size === 0) {
       this.#emptied.resolve();
       this.#emptied = deferred();

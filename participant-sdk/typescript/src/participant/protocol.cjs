@@ -79,7 +79,7 @@ class Protocol {
 
   /** @param {Request} call @returns {Entry} */
   entry({ operation, xid, branch, body, payload, headers }) {
-    const { json } = this;
+    const payloadText = () => this.payloadText(payload);
     const undoes = body?.step_age === undefined ? undefined : body.payload?.branch;
     return {
       operation,
@@ -90,9 +90,14 @@ class Protocol {
       needsStep: undoes !== undefined,
       work: headers?.["concordat-work"]?.toString() || null,
       get payload() {
-        return (json === DEFAULT_JSON ? stringifyExactly(payload) : json.stringify(payload)) ?? "null";
+        return payloadText();
       },
     };
+  }
+
+  /** @param {unknown} payload @returns {string} */
+  payloadText(payload) {
+    return (this.json === DEFAULT_JSON ? stringifyExactly(payload) : this.json.stringify(payload)) ?? "null";
   }
 
   /** Votes on a joined branch, which any replica may be about to prepare. @param {Call} call */

@@ -27,6 +27,9 @@ const LONGEST_BODY = 1 << 20;
 /** @param {number} status @param {string} reason @param {object} [more] @returns {Reply} */
 const reply = (status, reason, more) => ({ status, body: JSON.stringify({ status, ...more, reason }) });
 
+/** The prepare goes on, and its repetition gets the vote. */
+const STILL_PREPARING = reply(503, "still running", { retry_after_ms: 0 });
+
 /** The work of a joined branch has run in its request, so its prepare only asks for the vote. @param {Call} call */
 const isVote = ({ operation, body }) => operation === "prepare" && body.joined === true;
 
@@ -98,6 +101,7 @@ async function readStream(stream) {
   return size > LONGEST_BODY ? undefined : Buffer.concat(parts);
 }
 
+exports.STILL_PREPARING = STILL_PREPARING;
 exports.checkIntegers = checkIntegers;
 exports.isVote = isVote;
 exports.isWork = isWork;

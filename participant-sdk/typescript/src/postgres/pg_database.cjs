@@ -5,9 +5,12 @@ const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
 const { CatalogCache } = require("./catalog.cjs");
 const { fence } = require("./fence.cjs");
+const { HAS_PIPELINE } = require("./pg_driver.cjs");
 const { PgWork } = require("./pg_work.cjs");
+const { SharedCommits } = require("./shared_commits.cjs");
 const {
   HAS_FUNCTION,
+  MAY_CALL,
   PROBE_NAME,
   READ_PROBE,
   SESSION,
@@ -16,9 +19,10 @@ const {
   functionCall,
 } = require("./statements.cjs");
 
+/** @import { Blockers } from "../participant/blockers.cjs" */
 /** @import { Entry, Query, Settings } from "../participant/database.cjs" */
 /** @import { Refusal } from "../shared/failures.cjs" */
-/** @import { Store, TransactionControl, Value } from "../index.cjs" */
+/** @import { Connection, Store, TransactionControl, Value } from "../index.cjs" */
 
 /**
  * What concordat_ready() says.
@@ -35,7 +39,7 @@ const POOLER_ROUNDS = 8; // a busy pooler does not always reuse the last session
 
 class PgDatabase {
   catalog = new CatalogCache(() =>
-    this.call("catalog", [], (sql) => this.#decide(`${sql} || $1::text`, [""])).catch((error) =>
+    this.call("catalog", [], this.#decideWithoutValues).catch((error) =>
       explain(this.store, error)?.sqlstate === "42883" ? undefined : Promise.reject(error),
     ),
   );
@@ -43,6 +47,10 @@ class PgDatabase {
   #info;
   #hasTransactions;
   #canJoin = false;
+  /** Undefined until it is asked after a refresh. @type {boolean | undefined} */
+  #knowsBlockers;
+  /** Set once a connection for decisions has a pipeline. @type {SharedCommits | undefined} */
+  #commits;
   #decisions;
   #pool;
   #maxPrepares;
@@ -58,8 +66,19 @@ class PgDatabase {
     this.#maxPrepares = preparedTransactions ? maxPrepares : 0;
     this.#log = log;
     this.#hasTransactions = store.control !== undefined;
-    const open = store.openConnection?.bind(store);
-    this.#pool = open && !decisions ? new DecisionPool(open, (error) => explain(store, error)) : undefined;
+    this.#pool = store.openConnection && !decisions ? this.#newPool(store.openConnection.bind(store)) : undefined;
+  }
+
+  /** @param {() => Promise<Connection>} open */
+  #newPool(open) {
+    const explained = (/** @type {unknown} */ error) => explain(this.store, error);
+    /** @type {DecisionPool} */
+    const pool = new DecisionPool(async () => {
+      const connection = await open();
+      if (HAS_PIPELINE in connection) this.#commits ??= new SharedCommits(pool, explained);
+      return connection;
+    }, explained);
+    return pool;
   }
 
   get sharesPool() {
@@ -81,11 +100,11 @@ class PgDatabase {
     }
   }
 
-  /** Runs a statement of a decision. @type {Query} */
-  #decide = async (sql, values) => {
+  /** Runs a statement of a decision. @type {(sql: string, values: Value[], shared?: SharedCommits) => Promise<unknown>} */
+  #decide = async (sql, values, shared) => {
     if (!this.#pool) return (this.#decisions ?? this.store).query(sql, values);
     try {
-      return await this.#pool.query(sql, values);
+      return await (shared?.send(sql) ?? this.#pool.query(sql, values));
     } catch (error) {
       // The application's pool may have all the connections that the server grants.
       if (!(error instanceof Unavailable) || explain(this.store, error)?.sqlstate !== "53300") throw error;
@@ -94,6 +113,9 @@ class PgDatabase {
       return result;
     }
   };
+
+  /** A store need not return the value of a statement without parameters. @type {Query} */
+  #decideWithoutValues = (sql) => this.#decide(`${sql} || $1::text`, [""]);
 
   /** Reads what concordat_ready() says. @returns {Promise<SchemaInfo>} */
   async refresh() {
@@ -104,6 +126,7 @@ class PgDatabase {
     const info = JSON.parse(String(await this.#decide(functionCall("ready", values), values)));
     if (info.version < 2 && !this.#info)
       this.#log.warn(`concordat: the SQL functions are those of 0.4.0, without ballots and reservations: ${INSTALL}`);
+    this.#knowsBlockers = undefined;
     return (this.#info = info);
   }
 
@@ -258,6 +281,21 @@ class PgDatabase {
     return hasUse && (await this.info()).identity ? this.call("check_abort", [xid, branch, body]) : null;
   }
 
+  /**
+   * Returns the transactions whose prepared branches hold a lock for which a session waits.
+   * @returns {Promise<Blockers | undefined>} undefined if the schema is too old
+   */
+  async blockers() {
+    this.#knowsBlockers ??= Boolean(await this.#decide(MAY_CALL, [`${(await this.info()).schema}.concordat_blockers`]));
+    if (!this.#knowsBlockers) return undefined;
+    try {
+      return { xids: JSON.parse(await this.call("blockers", [], this.#decideWithoutValues)), isExact: true };
+    } catch (error) {
+      this.#knowsBlockers = undefined; // a restore may have brought an older schema
+      throw error;
+    }
+  }
+
   /** Lists the prepared branches of at least this age. @param {number} milliseconds @returns {Promise<string>} */
   inDoubt(milliseconds) {
     return this.call("in_doubt", [milliseconds]);
@@ -281,7 +319,8 @@ class PgDatabase {
    */
   async finishPrepared(decision, { xid, branch }) {
     try {
-      await this.#decide(finishPrepared(decision, (await this.info()).prefix, xid, branch), []);
+      const sql = finishPrepared(decision, (await this.info()).prefix, xid, branch);
+      await this.#decide(sql, [], decision === "commit" ? this.#commits : undefined);
       return { isEnded: true };
     } catch (error) {
       if (error instanceof Unavailable || !NOT_HERE.includes(explain(this.store, error)?.sqlstate ?? "")) throw error;

@@ -1,5 +1,6 @@
 // What the stores on the driver pg have in common: connections, and a transaction whose handle is guarded.
 const { promisify } = require("../shared/builtins.cjs");
+const { copyWith } = require("../shared/copies.cjs");
 const { isStalePlan, keepMessage, serverError } = require("../shared/failures.cjs");
 const { Lender } = require("../shared/lending/lender.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
@@ -13,6 +14,8 @@ const { BEGIN, COMMIT, PING, ROLLBACK, transactionEnding } = require("./statemen
 /** @import { Connection, Isolation, Value } from "../index.cjs" */
 
 const LONGEST_RESET = 1000; // for the statements that listeners of "release" send
+/** Marks a connection that sends a statement without waiting for the answers to earlier ones. */
+const HAS_PIPELINE = Symbol("has pipeline");
 
 /** @param {any} result */
 const firstValue = (result) => (result?.rows?.[0] ? Object.values(result.rows[0])[0] : undefined);
@@ -45,17 +48,19 @@ async function leaseFrom(pool) {
 
 /** Wraps a connected client. While it is idle, it does not keep the process alive. @param {any} client */
 function asConnection(client) {
-  let isBroken = false;
+  let [isBroken, unanswered] = [false, 0];
   for (const event of ["error", "end"]) client.on(event, () => (isBroken = true));
   const stream = () => client.connection?.stream; // TLS replaces it
   /** @type {Connection} */
   const connection = {
     query(sql, values) {
+      unanswered += 1;
       stream()?.ref?.();
-      return queryValue(client, sql, values).finally(() => stream()?.unref?.());
+      return queryValue(client, sql, values).finally(() => (unanswered -= 1) === 0 && stream()?.unref?.());
     },
     isBroken: () => isBroken,
     close: async () => client.end(),
+    ...(client.pipeline === true && { [HAS_PIPELINE]: true }),
   };
   return connection;
 }
@@ -88,7 +93,7 @@ function withPoolEvents(pool, client, connection) {
 
 /** Opens a connection as the pool would, but outside it. @param {any} pool of pg */
 async function openBeside(pool) {
-  const client = new pool.Client(pool.options);
+  const client = new pool.Client(copyWith(pool.options, { pipeline: true }));
   const connection = asConnection(client);
   try {
     await client.connect();
@@ -220,6 +225,7 @@ const PG = { dialect: "postgresql", Control: PgControl, asConnection, leaseFrom,
 /** @param {any} pool of pg */
 const hookPgPool = (pool) => hookPool(pool, PG);
 
+exports.HAS_PIPELINE = HAS_PIPELINE;
 exports.PG = PG;
 exports.PgControl = PgControl;
 exports.hookPgPool = hookPgPool;

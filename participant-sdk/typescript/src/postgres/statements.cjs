@@ -8,6 +8,7 @@ const COMMIT = "COMMIT";
 const ROLLBACK = "ROLLBACK";
 const ISOLATION_LEVEL = "SHOW transaction_isolation";
 const HAS_FUNCTION = "SELECT to_regproc($1::text) IS NOT NULL";
+const MAY_CALL = "SELECT has_function_privilege(to_regproc($1::text)::oid, 'EXECUTE') IS TRUE";
 const PING = "SELECT $1::text";
 // A setting that is local to the transaction reaches the next statement only if there is a transaction.
 const SET_PROBE = "SELECT set_config('concordat.probe', $1, true)";
@@ -72,6 +73,7 @@ exports.BEGIN = BEGIN;
 exports.COMMIT = COMMIT;
 exports.HAS_FUNCTION = HAS_FUNCTION;
 exports.ISOLATION_LEVEL = ISOLATION_LEVEL;
+exports.MAY_CALL = MAY_CALL;
 exports.PING = PING;
 exports.PROBE_NAME = PROBE_NAME;
 exports.READ_PROBE = READ_PROBE;
