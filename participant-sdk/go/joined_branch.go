@@ -15,7 +15,6 @@ import (
 )
 
 const (
-	slotTimeout      = 5 * time.Second
 	addStepTimeout   = 10 * time.Second // an election fits in
 	maxEndpointBytes = 200
 )
@@ -39,7 +38,7 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *joining.Part, work
 	joined := &joinedBranch[Tx]{
 		localWork: local, part: part, key: participant.BranchKey{XID: part.XID, Branch: noBranchNumber},
 	}
-	switch err := p.withSlot(ctx, func() error { return joined.transact(ctx, work) }); err {
+	switch err := p.joinInPlace(ctx, part.XID, func() error { return joined.transact(ctx, work) }); err {
 	case errPrepared:
 		return joined.awaitVote(ctx, joined.vote(ctx, p.identity))
 	case errNothingWritten:
@@ -50,24 +49,6 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *joining.Part, work
 		}
 		return err
 	}
-}
-
-// withSlot runs the function as one of Options.MaxPrepares.
-func (p *Participants[Tx]) withSlot(ctx context.Context, run func() error) error {
-	if p.places.Take(ctx, slotTimeout) {
-		defer p.places.Release()
-		if p.takesWork() {
-			return run()
-		}
-	} else if ctx.Err() != nil {
-		return joining.PartUnavailable(context.Cause(ctx))
-	}
-	p.protocol.metrics.Count(participant.NotDoneMetric, "overloaded")
-	if p.isStopping.Load() {
-		return joining.PartUnavailable(errors.New("the service is stopping"))
-	}
-	return joining.PartUnavailable(errors.New(
-		"the service is busy: try again, or raise MaxPrepares and the size of the pool"))
 }
 
 // transact returns errPrepared, errNothingWritten, or a failure. The end of the context interrupts none of the

@@ -29,10 +29,10 @@ type Options struct {
 	// TLS configures connections to coordinators and participants with https:// URLs.
 	TLS *tls.Config
 	// MaxPrepares limits the functions that run at the same time. The default is 8. The limit is at most the size of
-	// the pool less 2.
+	// the pool less 2. A transaction for whose rows these functions wait may exceed it.
 	MaxPrepares int
-	// MaxQueued limits the calls that wait up to 500 ms for one of these places. The default is 64. With a negative
-	// value no call waits.
+	// MaxQueued limits the calls that wait for one of these places. They wait until no place has come free for 500 ms,
+	// and at most 5 s. Further calls wait up to 30 ms. The default is 64. A negative value means 0.
 	MaxQueued int
 	// Batches lets coordinators send several calls in one request, which saves processor time under load. The context
 	// of such a call has no values of the HTTP request.

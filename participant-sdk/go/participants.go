@@ -30,6 +30,8 @@ type Participants[Tx any] struct {
 	registrations  []*participant.Registration
 	identity       *participant.Identity
 	places         *participant.Places
+	questions      participant.Questions
+	repetitions    participant.Repetitions
 
 	background     context.Context // ends with Stop
 	stopBackground context.CancelFunc
@@ -51,7 +53,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	joining.CheckName(options.Name)
 	options.checkGroups()
 	options = options.withDefaults(connectionsOf(store))
-	p := &Participants[Tx]{options: options, places: participant.NewPlaces(options.MaxPrepares, options.MaxQueued)}
+	p := &Participants[Tx]{options: options}
 	p.decisions = adapters.NewDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
 		p.lender = builtin.Lender
@@ -78,6 +80,11 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		p.protocol.db = &postgres.Database{
 			Decide: p.decisions.Query, Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
 		}
+	}
+	p.questions.DB = p.protocol.db
+	p.places = &participant.Places{
+		Count: options.MaxPrepares, MaxQueued: options.MaxQueued, Room: p.roomOfPool(),
+		IsHolder: p.protocol.tracker.HasXID, Ask: p.questions.Ask,
 	}
 	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
@@ -132,6 +139,7 @@ func (p *Participants[Tx]) WithDecisionPool(store Store[Tx]) *Participants[Tx] {
 		p.mysqlDecisions.SetPool(mysqlPoolOf(store))
 	}
 	p.decisions.Fallback, p.lender, p.hasSecondPool = queryOf(store, nil), nil, true
+	p.places.Room = p.roomOfPool()
 	return p
 }
 

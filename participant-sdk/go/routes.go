@@ -96,29 +96,6 @@ func (p *Participants[Tx]) readCall(response http.ResponseWriter, request *http.
 	return c, participant.ParseBody(c, body)
 }
 
-// admit lets new work wait for a place, or puts it off. It lets all other calls through. One of these is the repeated
-// prepare of a prepared branch, because the work in all places may wait for its locks.
-func (p *Participants[Tx]) admit(ctx context.Context, c *participant.Call) (string, error) {
-	if !c.IsWork() || c.IsJoined() || c.Operation == shared.Prepare && p.protocol.tracker.Has(c.BranchKey) {
-		return p.protocol.Answer(ctx, c)
-	}
-	if p.protocol.canShareEntry(c) {
-		p.protocol.entries.Announce(c)
-		defer p.protocol.entries.Withdraw(c)
-	}
-	if p.takesWork() && p.places.TakeSoon(ctx) {
-		defer p.places.Release()
-		if p.takesWork() { // checked in the place, so that Stop sees all work that passes
-			return p.protocol.Answer(ctx, c)
-		}
-	}
-	return "", participant.Busy()
-}
-
-func (p *Participants[Tx]) takesWork() bool {
-	return !p.isStopping.Load() && p.protocol.tracker.Size() < participant.MaxTrackedBranches
-}
-
 // secrets reads the secret file each time, so that a secret can be replaced without a restart.
 func (p *Participants[Tx]) secrets() ([]string, error) {
 	if p.options.SecretFile == "" {

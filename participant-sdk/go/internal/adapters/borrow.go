@@ -27,8 +27,9 @@ type connection struct {
 
 // Lender gives connections of the application's pool to the DecisionPool.
 type Lender struct {
-	borrow func(ctx context.Context) (*connection, error)
-	Spare  func() int // how many connections may be kept between statements
+	borrow    func(ctx context.Context) (*connection, error)
+	Spare     func() int // how many connections may be kept between statements
+	IsPinning bool       // a kept connection counts for the limit of the pool
 }
 
 // lenderOfSQL pins one connection, which counts for the limit of the pool. It pins none of a pool that keeps no idle
@@ -57,7 +58,7 @@ func lenderOfSQL(db *sql.DB) *Lender {
 		}
 		return 1
 	}
-	return &Lender{borrow, spare}
+	return &Lender{borrow: borrow, Spare: spare, IsPinning: true}
 }
 
 func IsTooSmallToPin(connections int) bool {
@@ -79,7 +80,7 @@ func lenderOfPgx(pool reflect.Value) *Lender {
 		conn := shared.CallGetter(results[0].MethodByName("Hijack"))
 		return &connection{queryPgxConn(conn), func(bool) { closePgxConn(pool, conn) }, time.Now()}, nil
 	}
-	return &Lender{borrow, func() int { return DecisionConnections }}
+	return &Lender{borrow: borrow, Spare: func() int { return DecisionConnections }}
 }
 
 // isPgxAcquire is true for func(context.Context) (*pgxpool.Conn, error).

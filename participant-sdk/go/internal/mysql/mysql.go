@@ -3,9 +3,11 @@ package mysql
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,6 +177,31 @@ func (db *Database) Serve(ctx context.Context, c *participant.Call) (string, err
 		}
 	}
 	return db.Decisions.call(ctx, "serve", c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.Capability(), nil)
+}
+
+// Blockers lists all prepared transactions of this database, because MySQL does not tell which one holds a lock.
+func (db *Database) Blockers(ctx context.Context) (found participant.Blockers, err error) {
+	info := db.Known()
+	if info == nil || !info.XA {
+		return found, nil
+	}
+	var lines []string
+	err = db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
+		lines, err = adapters.QueryLines(ctx, conn, "XA RECOVER")
+		return shared.JudgeMySQL(err)
+	})
+	for _, line := range lines {
+		var xidBytes, restBytes int
+		var id string
+		if _, err := fmt.Sscanf(line, "1 %d %d %s", &xidBytes, &restBytes, &id); err != nil || xidBytes > len(id) {
+			continue
+		}
+		tag, _, isTagged := strings.Cut(id[xidBytes:], ":") // a joined part has no tag
+		if !isTagged || tag == info.Tag {
+			found.XIDs = append(found.XIDs, id[:xidBytes])
+		}
+	}
+	return found, err
 }
 
 // InDoubt leaves the limit to the procedure. Recovery calls it in each round, so it also looks for corrections.

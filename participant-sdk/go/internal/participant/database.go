@@ -79,6 +79,8 @@ type answerCalls interface {
 	// Finish commits or aborts a branch in any state.
 	Finish(ctx context.Context, c *Call) (string, error)
 	Serve(ctx context.Context, c *Call) (string, error)
+	// Blockers sends nothing to a database that cannot tell.
+	Blockers(ctx context.Context) (Blockers, error)
 }
 
 // recoveryCalls run in the background.
@@ -134,6 +136,7 @@ type SchemaInfo struct {
 
 	Schema, Prefix string // PostgreSQL
 	Confirm        bool   // PostgreSQL has a synchronous standby
+	HasBlockers    bool   // PostgreSQL has concordat_blockers(), and the other functions of migration 000029
 
 	Tag string // names a MySQL database in XA ids
 	XA  bool

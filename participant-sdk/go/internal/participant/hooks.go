@@ -31,18 +31,28 @@ type Tracker struct {
 	log      *slog.Logger
 	mutex    sync.Mutex
 	prepared map[BranchKey]preparedBranch
-	running  int           // branches whose hooks have not returned
-	quiet    chan struct{} // closed when running falls to 0
+	perXID   map[string]int // counts these branches
+	running  int            // branches whose hooks have not returned
+	quiet    chan struct{}  // closed when running falls to 0
 }
 
 func NewTracker(log *slog.Logger) *Tracker {
-	return &Tracker{log: log, prepared: map[BranchKey]preparedBranch{}}
+	return &Tracker{log: log, prepared: map[BranchKey]preparedBranch{}, perXID: map[string]int{}}
 }
 
 func (t *Tracker) Keep(key BranchKey, hooks Hooks) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
+	if _, isKept := t.prepared[key]; !isKept {
+		t.perXID[key.XID]++
+	}
 	t.prepared[key] = preparedBranch{hooks, time.Now()}
+}
+
+func (t *Tracker) HasXID(xid string) bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return t.perXID[xid] > 0
 }
 
 func (t *Tracker) Has(key BranchKey) bool {
@@ -87,8 +97,15 @@ func (t *Tracker) Parts(minAge time.Duration) (keys []BranchKey) {
 func (t *Tracker) Settle(key BranchKey, outcome string) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	t.startLocked(key, t.prepared[key].Hooks, outcome)
+	branch, isKept := t.prepared[key]
+	if !isKept {
+		return
+	}
+	t.startLocked(key, branch.Hooks, outcome)
 	delete(t.prepared, key)
+	if t.perXID[key.XID]--; t.perXID[key.XID] == 0 {
+		delete(t.perXID, key.XID)
+	}
 }
 
 // Start runs the hooks for the outcome on a new goroutine.

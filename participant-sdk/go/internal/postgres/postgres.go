@@ -25,6 +25,9 @@ import (
 const (
 	currentVersion     = 2 // of the SQL functions
 	switchedOffRefusal = "this service has switched prepared transactions off: use a saga or a reservation"
+
+	readiness = "SELECT (concordat_ready($1)::jsonb || jsonb_build_object('hasBlockers', " +
+		"has_function_privilege(to_regproc('concordat_blockers')::oid, 'EXECUTE')))::text"
 )
 
 // The prepared transaction does not exist, belongs to another database, or another replica is ending it.
@@ -49,7 +52,7 @@ func (db *Database) Install(ctx context.Context, pool adapters.QueryFunc) error 
 func (db *Database) CheckDatabase(ctx context.Context) error {
 	var info participant.SchemaInfo
 	var text string
-	if err := db.Decide(ctx, &text, "SELECT concordat_ready($1)", db.MaxPrepares); err != nil {
+	if err := db.Decide(ctx, &text, readiness, db.MaxPrepares); err != nil {
 		return db.explain(ctx, err)
 	}
 	if err := json.Unmarshal([]byte(text), &info); err != nil {
@@ -271,6 +274,17 @@ func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, er
 		return "", err
 	}
 	return db.Answer(ctx, c.Operation, c)
+}
+
+func (db *Database) Blockers(ctx context.Context) (found participant.Blockers, err error) {
+	if info := db.Known(); info == nil || !info.HasBlockers {
+		return found, nil
+	}
+	found.IsExact = true
+	if err = db.decode(ctx, db.Decide, &found.XIDs, "blockers"); shared.SQLState(err) == "42883" {
+		_ = db.CheckDatabase(ctx) // a restore has brought an older schema
+	}
+	return found, err
 }
 
 func (db *Database) InDoubt(

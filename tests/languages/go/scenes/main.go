@@ -23,6 +23,7 @@ import (
 )
 
 const (
+	places          = 4
 	poolSize        = 6
 	duplicateColumn = 1060
 )

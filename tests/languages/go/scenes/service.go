@@ -36,7 +36,7 @@ type script struct {
 func serve[Tx any](library library[Tx], settings settings, framework framework) error {
 	s := &service[Tx]{library: library, insertNote: settings.bind("INSERT INTO note VALUES ($1)")}
 	options := concordat.Options{Grace: 300 * time.Millisecond, PoolTimeout: 8 * time.Second, StopTimeout: time.Minute}
-	options.Batches, options.Strict = true, settings.Strict
+	options.MaxPrepares, options.Batches, options.Strict = places, true, settings.Strict
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{Strict: settings.Strict})
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
