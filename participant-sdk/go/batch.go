@@ -9,12 +9,17 @@ import (
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
-	maxBatched    = 256 // calls in one batch, and unfinished calls of all batches
-	batchPatience = 50 * time.Millisecond
-	stillRunning  = `{"status": 500, "reason": "still running"}` // 503 would say that the call has no effect
+	maxBatched         = 256 // calls in one batch, and unfinished calls of all batches
+	batchQuestionDelay = 50 * time.Millisecond
+	batchPatience      = 500 * time.Millisecond
+
+	// A 503 says that a call has no effect, or one that an abort ends.
+	stillRunning   = `{"status": 500, "reason": "still running"}`
+	stillPreparing = `{"status": 503, "retry_after_ms": 0, "reason": "still running"}`
 )
 
 // batchedRequest is one call in the body of POST /v1/branches/batch.
@@ -22,6 +27,12 @@ type batchedRequest struct {
 	Path    string
 	Headers map[string]string
 	Body    string
+}
+
+// batchedCall is a batchedRequest that has been read. Call may be nil if that has failed.
+type batchedCall struct {
+	*participant.Call
+	err error
 }
 
 // placedAnswer is the answer to the call at a position of its batch.
@@ -58,43 +69,31 @@ func (p *Participants[Tx]) readBatch(response http.ResponseWriter, request *http
 	return batch.Requests, nil
 }
 
-// answerBatch runs the calls at the same time. A call that waits for a lock must not delay the
-// others. So it answers when some calls have ended and then none for a while. The remaining calls go on.
+// answerBatch runs the calls at the same time. Those that have not ended when it answers go on.
 func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *http.Request) (int, string) {
 	requests, err := p.readBatch(response, request)
 	if err != nil {
 		return p.answerCall(request.Context(), &participant.Call{Operation: "batch"}, err)
 	}
-	answers, ended := make([]string, len(requests)), make(chan placedAnswer, len(requests))
+	calls := make([]batchedCall, len(requests))
 	for position, one := range requests {
-		answers[position] = stillRunning
-		go func() { ended <- placedAnswer{position, p.answerBatched(one)} }()
+		calls[position] = p.readBatched(one)
 	}
-	collect(answers, ended)
+	p.shareStatements(calls)
+	answers, ended := make([]string, len(calls)), make(chan placedAnswer, len(calls))
+	for position, c := range calls {
+		if answers[position] = stillRunning; c.err == nil && c.Operation == shared.Prepare {
+			answers[position] = stillPreparing
+		}
+		go func() { ended <- placedAnswer{position, p.answerBatched(c)} }()
+	}
+	p.collect(answers, ended)
 	return http.StatusOK, `{"answers": [` + strings.Join(answers, ", ") + `]}`
 }
 
-func collect(answers []string, ended <-chan placedAnswer) {
-	var patience <-chan time.Time
-	for range answers {
-		select {
-		case answer := <-ended:
-			answers[answer.position] = answer.text
-			patience = time.After(batchPatience)
-		case <-patience:
-			return
-		}
-	}
-}
-
-// answerBatched gives the call a context of its own, so that calls share nothing that middleware has made.
-func (p *Participants[Tx]) answerBatched(request batchedRequest) (answer string) {
-	ctx, header := context.Background(), http.Header{}
-	defer func() { // net/http recovers only on its own goroutine
-		if value := recover(); value != nil {
-			_, answer = p.answerCall(ctx, &participant.Call{Operation: "batch"}, fmt.Errorf("panic: %v", value))
-		}
-	}()
+// readBatched counts the call as unfinished until answerBatched returns.
+func (p *Participants[Tx]) readBatched(request batchedRequest) batchedCall {
+	header := make(http.Header, len(request.Headers))
 	for name, value := range request.Headers {
 		header.Set(name, value)
 	}
@@ -102,10 +101,67 @@ func (p *Participants[Tx]) answerBatched(request batchedRequest) (answer string)
 	if err == nil {
 		err = participant.ParseBody(c, []byte(request.Body))
 	}
-	defer p.batched.Add(-1)
 	if p.batched.Add(1) > maxBatched {
 		err = participant.Busy()
 	}
-	_, answer = p.answerCall(ctx, c, err)
+	return batchedCall{c, err}
+}
+
+// shareStatements lets one statement record all prepares, and several commits share a round trip.
+func (p *Participants[Tx]) shareStatements(calls []batchedCall) {
+	var prepares, commits []*participant.Call
+	for _, c := range calls {
+		switch {
+		case c.err != nil:
+		case p.needsPlace(c.Call) && p.protocol.canShareEntry(c.Call):
+			prepares = append(prepares, c.Call)
+		case c.Operation == shared.Commit && !p.protocol.isReservation(c.Call):
+			commits = append(commits, c.Call)
+		}
+	}
+	p.protocol.entries.Announce(prepares...)
+	participant.GroupCommits(commits)
+}
+
+// answerBatched gives the call a context of its own, so that calls share nothing that middleware has made.
+func (p *Participants[Tx]) answerBatched(c batchedCall) (answer string) {
+	ctx := context.Background()
+	defer func() { // net/http recovers only on its own goroutine
+		if value := recover(); value != nil {
+			_, answer = p.answerCall(ctx, &participant.Call{Operation: "batch"}, fmt.Errorf("panic: %v", value))
+		}
+	}()
+	defer p.batched.Add(-1)
+	defer p.protocol.entries.Withdraw(c.Call)
+	_, answer = p.answerCall(ctx, c.Call, c.err)
 	return answer
+}
+
+// collect returns early if a remaining call may be waiting for a row that one of the answers would release.
+func (p *Participants[Tx]) collect(answers []string, ended <-chan placedAnswer) {
+	first := <-ended
+	answers[first.position] = first.text
+	timer, progressAt := time.NewTimer(batchQuestionDelay), time.Now()
+	defer timer.Stop()
+	none := &participant.Question{} // is never done
+	for open, question := len(answers)-1, none; open > 0; {
+		select {
+		case answer := <-ended:
+			answers[answer.position] = answer.text
+			open, question, progressAt = open-1, none, time.Now()
+			timer.Reset(batchQuestionDelay)
+		case <-timer.C:
+			if time.Since(progressAt) >= batchPatience {
+				return
+			} else if question == none {
+				question = p.questions.Start()
+			}
+			timer.Reset(batchQuestionDelay)
+		case <-question.Done:
+			if !question.Answer.IsExact || len(question.Answer.XIDs) > 0 {
+				return
+			}
+			question = none
+		}
+	}
 }

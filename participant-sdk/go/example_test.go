@@ -27,7 +27,9 @@ func ExampleNew() {
 		_, err := tx.ExecContext(ctx, "INSERT INTO orders (quantity) VALUES ($1)", quantity)
 		return err
 	}
-	options := concordat.Options{Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://127.0.0.1:8085"}
+	options := concordat.Options{
+		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://127.0.0.1:8085", Batches: true,
+	}
 	service := concordat.New(concordat.SQL(db), options).On("orders", concordat.Work(place)).Start()
 	defer service.Stop()
 

@@ -78,7 +78,8 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		}
 	} else {
 		p.protocol.db = &postgres.Database{
-			Decide: p.decisions.Query, Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
+			Decide: p.decisions.Query, DecideAll: p.decisions.Pipeline,
+			Schema: schema, MaxPrepares: options.prepares(), Log: options.Log,
 		}
 	}
 	p.questions.DB = p.protocol.db

@@ -110,10 +110,14 @@ func (p *protocol[Tx]) beforeWork(c *participant.Call, err error) error {
 	return unavailable(err)
 }
 
+func (p *protocol[Tx]) isReservation(c *participant.Call) bool {
+	_, functions := p.participantOf(c)
+	return functions.reservation != nil
+}
+
 // canShareEntry is true for a prepare that EnterAll can record.
 func (p *protocol[Tx]) canShareEntry(c *participant.Call) bool {
-	_, functions := p.participantOf(c)
-	return c.Operation == shared.Prepare && functions.reservation == nil
+	return c.Operation == shared.Prepare && !p.isReservation(c)
 }
 
 // enter records a prepare. If the pool is full, it may be waiting for the rows of this very branch, whose first vote

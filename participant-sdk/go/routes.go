@@ -31,6 +31,7 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 	}
 	if p.options.Batches {
 		response.Header().Set("Concordat-Batch", "requests")
+		response.Header().Set("Concordat-Batch-Prepares", "1")
 	}
 	response.Header().Set("Content-Type", "application/json")
 	response.Header().Set("Content-Length", strconv.Itoa(len(answer)))

@@ -60,6 +60,7 @@ func serve(ctx context.Context, address string) error {
 	}
 	service := concordat.New(concordat.Pgx(pool), concordat.Options{
 		Strict:       true,
+		Batches:      true,
 		Name:         "stock",
 		URL:          "http://" + address,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),

@@ -53,6 +53,7 @@ func run(ctx context.Context, address string) error {
 
 	service := concordat.New(concordat.GORM(db), concordat.Options{
 		Strict:       true,
+		Batches:      true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),

@@ -40,7 +40,7 @@ func main() {
 	}
 	service := concordat.New(concordat.SQL(db), concordat.Options{SecretFile: os.Getenv("CONCORDAT_SECRET_FILE"),
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://127.0.0.1:" + os.Getenv("PORT"), Strict: true,
-	}).On("orders", concordat.Step(place, cancel)).Start()
+		Batches: true}).On("orders", concordat.Step(place, cancel)).Start()
 	http.Handle("/v1/branches/", service)
 	http.HandleFunc("/readyz", service.Ready)
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))

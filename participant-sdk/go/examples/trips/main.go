@@ -75,7 +75,7 @@ func serve(program Program[Order, Trip], address string) error {
 		return err
 	}
 	steps := concordat.New(concordat.SQL(db), concordat.Options{
-		Strict:       true,
+		Strict: true, Batches: true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"), URL: "http://" + address, SecretFile: program.SecretFile,
 	}).On("rooms", concordat.Step(book, cancel)).On("flights", concordat.Step(book, cancel)).Start()
 	if _, err := db.Exec(tables); err != nil {

@@ -43,6 +43,7 @@ func main() {
 	db, address := open(10), "127.0.0.1:"+os.Getenv("PORT")
 	service := concordat.New(concordat.SQL(db), concordat.Options{
 		Strict:       true,
+		Batches:      true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),

@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-	"reflect"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -102,7 +101,7 @@ func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTrans
 	})
 	t.withDriver(func(driverConn any) {
 		if _, canExecute := driverConn.(driver.ExecerContext); canExecute {
-			t.state = stateOfPgx(shared.CallGetter(reflect.ValueOf(driverConn).MethodByName("Conn")))
+			t.state = stateOfPgx(pgxBeneath(driverConn))
 		}
 		if t.state == nil && mustShowState(driverConn) {
 			err = errStdlibState

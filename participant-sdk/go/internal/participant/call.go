@@ -18,8 +18,11 @@ type Call struct {
 	Body      map[string]json.RawMessage
 	Header    http.Header
 
-	group *entryGroup // guarded by the mutex of entries
-	Claim Claim       // has the use that is stored with the work, or the refusal of an undo
+	Claim Claim // has the use that is stored with the work, or the refusal of an undo
+
+	isAnnounced bool        // guarded by the mutex of Entries
+	group       *entryGroup // likewise
+	commits     *commitGroup
 }
 
 func (c *Call) IsWork() bool {

@@ -19,11 +19,15 @@ type entryGroup struct {
 	err     error
 }
 
-// Announce lets another prepare record this one. Call withdraw when the call is answered.
-func (e *Entries) Announce(c *Call) {
+// Announce lets another prepare record these. It skips calls that it knows. Call Withdraw when a call is answered.
+func (e *Entries) Announce(calls ...*Call) {
 	e.mutex.Lock()
 	defer e.mutex.Unlock()
-	e.waiting = append(e.waiting, c)
+	for _, c := range calls {
+		if !c.isAnnounced {
+			c.isAnnounced, e.waiting = true, append(e.waiting, c)
+		}
+	}
 }
 
 func (e *Entries) Withdraw(c *Call) {

@@ -38,6 +38,7 @@ type Database struct {
 	participant.LastCheck
 	Schema      string
 	Decide      adapters.QueryFunc
+	DecideAll   adapters.PipelineFunc
 	MaxPrepares int // 0 if prepared transactions are switched off
 	Log         *slog.Logger
 	warnOnce    sync.Once
@@ -259,14 +260,30 @@ func (db *Database) Serve(ctx context.Context, c *participant.Call) (string, err
 	return db.text(ctx, db.Decide, "serve", c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.Capability())
 }
 
-func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
-	info, verb := db.Known(), "COMMIT"
-	if c.Operation == shared.Abort {
+// decision returns the statement that commits or aborts a prepared branch.
+func (db *Database) decision(operation string, key participant.BranchKey) string {
+	verb := "COMMIT"
+	if operation == shared.Abort {
 		verb = "ROLLBACK"
 	}
-	err := db.Decide(ctx, nil, fmt.Sprintf("%s PREPARED '%s:%s:%d'", verb, info.Prefix, c.XID, c.Branch))
+	return fmt.Sprintf("%s PREPARED '%s:%s:%d'", verb, db.Known().Prefix, key.XID, key.Branch)
+}
+
+func (db *Database) commitAll(ctx context.Context, keys []participant.BranchKey) error {
+	statements := make([]string, len(keys))
+	for i, key := range keys {
+		statements[i] = db.decision(shared.Commit, key)
+	}
+	return db.DecideAll(ctx, statements)
+}
+
+func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
+	var err error
+	if !c.CommitWithGroup(func(keys []participant.BranchKey) error { return db.commitAll(ctx, keys) }) {
+		err = db.Decide(ctx, nil, db.decision(c.Operation, c.BranchKey))
+	}
 	switch {
-	case err == nil && c.Operation == shared.Commit && !info.Confirm:
+	case err == nil && c.Operation == shared.Commit && !db.Known().Confirm:
 		return participant.CommittedAnswer(nil), nil
 	case slices.Contains(notPreparedStates, shared.SQLState(err)):
 		_ = db.CheckDatabase(ctx) // the prefix may have changed
