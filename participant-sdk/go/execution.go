@@ -19,7 +19,11 @@ var (
 type plan[Tx any] struct {
 	claim func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error)
 	run   func(ctx context.Context, tx Tx) error
-	leave func(ctx context.Context, tx adapters.QueryFunc) error // nil if the ending prepares the transaction
+	leave func(ctx context.Context, tx adapters.TxAccess) error // nil if the ending prepares the transaction
+
+	bare adapters.TransactFunc[Tx] // nil if the driver begins and ends the transaction
+	// confirm is nil unless the claim may travel with the function's first statement. It tells whether the claim holds.
+	confirm func() error
 }
 
 // stage says how far a transaction got. It decides what an error means.
@@ -38,24 +42,37 @@ type workFailure struct{ cause error }
 
 func (f workFailure) Error() string { return f.cause.Error() }
 
+// unconfirmed says that a plan with confirm has no claim, and has had no effect but its record.
+type unconfirmed struct{ cause error }
+
+func (u unconfirmed) Error() string { return u.cause.Error() }
+
 // execution is one run of a plan.
 type execution[Tx any] struct {
 	plan[Tx]
 	*localWork[Tx]
-	stage stage
-	mysql *adapters.MySQLTransaction // nil on PostgreSQL, and before the transaction has begun
+	stage       stage
+	isConfirmed bool
+	mysql       *adapters.MySQLTransaction // nil on PostgreSQL, and before the transaction has begun
 }
 
 // execute runs a plan, and returns the hooks if the transaction is prepared or committed. The error is errClaimed,
-// a workFailure, or an HTTPError that puts the call off. After any other error the effect is unknown.
+// unconfirmed, a workFailure, or an HTTPError that puts the call off. After any other error the effect is unknown.
 func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan plan[Tx]) (participant.Hooks, error) {
 	ctx, local := p.newLocalWork(ctx, branch)
 	e := &execution[Tx]{plan: plan, localWork: local}
-	err := transact(ctx, p.store, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
+	transactor := plan.bare
+	if transactor == nil {
+		transactor = transactorOf(p.store)
+	}
+	err := transactWith(ctx, transactor, p.options.PoolTimeout, func(tx adapters.Transaction[Tx]) error {
 		return e.runIn(ctx, tx)
 	})
 	if err == nil || err == errPrepared {
 		return e.hooks, nil
+	}
+	if plan.confirm != nil && !e.isConfirmed {
+		return participant.Hooks{}, unconfirmed{err}
 	}
 	if err == errClaimed || e.isEffectUnknown(err) {
 		return participant.Hooks{}, err
@@ -87,7 +104,7 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 	if e.leave == nil {
 		return errPrepared
 	}
-	return e.leave(ctx, tx.Query)
+	return e.leave(ctx, tx.TxAccess)
 }
 
 // work calls the participant's function. The type of its error cannot tell whether the connection is lost, so a
@@ -96,6 +113,12 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) error {
 	e.stage = working
 	err := e.call(ctx, tx, e.run)
+	if e.confirm != nil {
+		if err := e.confirm(); err != nil {
+			return err
+		}
+		e.isConfirmed = true
+	}
 	if err != nil && e.mysql == nil && !isDeliberate(err) && !shared.IsContextError(err) &&
 		shared.SQLState(err) == "" && shared.IsConnectionLost(adapters.Ping(ctx, tx.Query)) {
 		e.stage = broken

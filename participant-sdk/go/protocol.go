@@ -115,54 +115,12 @@ func (p *protocol[Tx]) isReservation(c *participant.Call) bool {
 	return functions.reservation != nil
 }
 
-// canShareEntry is true for a prepare that EnterAll can record.
-func (p *protocol[Tx]) canShareEntry(c *participant.Call) bool {
-	return c.Operation == shared.Prepare && !p.isReservation(c)
-}
-
-// enter records a prepare. If the pool is full, it may be waiting for the rows of this very branch, whose first vote
-// was lost. So a connection for decisions then looks for that vote.
-func (p *protocol[Tx]) enter(ctx context.Context, c *participant.Call) (string, error) {
-	isEntered, err := p.entries.Enter(c, func(calls []*participant.Call) ([]int, error) {
-		return p.db.EnterAll(ctx, p.pool, calls)
-	})
-	var answer string
-	if !isEntered && !errors.Is(err, shared.ErrPoolTimeout) { // any other error may be that of another call
-		answer, err = p.db.Enter(ctx, p.pool, c)
+// bare returns nil unless the store and the database allow a bare transaction.
+func (p *protocol[Tx]) bare() adapters.TransactFunc[Tx] {
+	if builtin, isBuiltin := p.store.(*adapters.Store[Tx]); isBuiltin && p.db.TakesBare() {
+		return builtin.Bare()
 	}
-	if errors.Is(err, shared.ErrPoolTimeout) {
-		if answer, _ := p.db.Enter(ctx, adapters.WithTimeout(p.decide, p.options.PoolTimeout), c); answer != "" {
-			return answer, nil
-		}
-	}
-	return answer, err
-}
-
-func (p *protocol[Tx]) prepare(ctx context.Context, c *participant.Call) (string, error) {
-	if answer, err := p.enter(ctx, c); answer != "" || err != nil {
-		return answer, p.beforeWork(c, err)
-	}
-	if refusal := p.db.Known().Refusal; refusal != "" {
-		return p.db.Refuse(ctx, shared.Prepare, c, causeOf(Refuse(refusal)))
-	}
-	name, functions := p.participantOf(c)
-	hooks, err := p.execute(ctx, describe(c, name), plan[Tx]{
-		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
-			return p.db.Claim(ctx, tx, c)
-		},
-		run: func(ctx context.Context, tx Tx) error {
-			_, err := functions.run(ctx, tx, name, c)
-			return err
-		},
-	})
-	if err != nil {
-		return p.answerFailure(ctx, shared.Prepare, c, err)
-	}
-	p.tracker.Keep(c.BranchKey, hooks)
-	if p.db.Known().Confirm { // this call waits for the synchronous standby
-		return p.db.Answer(ctx, shared.Prepare, c)
-	}
-	return c.WithUse(`{"status": 200, "vote": "yes"}`, "prepared"), nil
+	return nil
 }
 
 // vote answers the prepare of a joined branch. The call can arrive just before some replica has prepared the branch.
@@ -199,9 +157,10 @@ func (p *protocol[Tx]) commitOnePhase(ctx context.Context, c *participant.Call) 
 			}
 			return err
 		},
-		leave: func(ctx context.Context, tx adapters.QueryFunc) error {
+		leave: func(ctx context.Context, tx adapters.TxAccess) error {
 			return p.db.Leave(ctx, tx, c, undoes, result)
 		},
+		bare: p.bare(),
 	})
 	if err != nil {
 		return p.answerFailure(ctx, shared.CommitOnePhase, c, err)

@@ -119,8 +119,8 @@ func (r reservationCall[Tx]) run(
 			return end, err
 		},
 		run: func(ctx context.Context, tx Tx) error { return function(ctx, tx, payload) },
-		leave: func(ctx context.Context, tx adapters.QueryFunc) error {
-			return r.db.LeaveReservation(ctx, tx, operation, r.BranchKey, stored)
+		leave: func(ctx context.Context, tx adapters.TxAccess) error {
+			return r.db.LeaveReservation(ctx, tx.Query, operation, r.BranchKey, stored)
 		},
 	})
 	if err == nil {

@@ -39,6 +39,13 @@ func queryOf[Tx any](store Store[Tx], tx *Tx) adapters.QueryFunc {
 func transact[Tx any](
 	ctx context.Context, store Store[Tx], poolTimeout time.Duration, work func(adapters.Transaction[Tx]) error,
 ) error {
+	return transactWith(ctx, transactorOf(store), poolTimeout, work)
+}
+
+func transactWith[Tx any](
+	ctx context.Context, transactor adapters.TransactFunc[Tx], poolTimeout time.Duration,
+	work func(adapters.Transaction[Tx]) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(poolTimeout, func() { cancel(shared.ErrPoolTimeout) })
@@ -50,21 +57,25 @@ func transact[Tx any](
 		}
 		return workErr
 	}
-	var err error
-	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
-		err = builtin.Transact(ctx, run)
-	} else {
-		err = store.Transaction(ctx, func(tx Tx) error {
-			query := queryOf(store, &tx)
-			// Nothing can watch the pool beneath the application's own store, so that is no doubt.
-			access := adapters.TxAccess{Query: query, Between: query, Watch: &adapters.Watch{SeesPool: true}}
-			return run(adapters.Transaction[Tx]{Handle: tx, TxAccess: access, CloseHandle: func() {}})
-		})
-	}
+	err := transactor(ctx, run)
 	if workErr != nil && (hasBegun || err == nil || context.Cause(ctx) == shared.ErrPoolTimeout) {
 		return workErr
 	}
 	return err
+}
+
+func transactorOf[Tx any](store Store[Tx]) adapters.TransactFunc[Tx] {
+	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
+		return builtin.Transact
+	}
+	return func(ctx context.Context, work func(adapters.Transaction[Tx]) error) error {
+		return store.Transaction(ctx, func(tx Tx) error {
+			query := queryOf(store, &tx)
+			// Nothing can watch the pool beneath the application's own store, so that is no doubt.
+			access := adapters.TxAccess{Query: query, Between: query, Watch: &adapters.Watch{SeesPool: true}}
+			return work(adapters.Transaction[Tx]{Handle: tx, TxAccess: access, CloseHandle: func() {}})
+		})
+	}
 }
 
 // GORM returns the store for a *gorm.DB. Functions get a *gorm.DB that is bound to the transaction and to the context

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ func prepare[Tx any](
 ) (*concordattest.Branch, error) {
 	service := newService(store, concordat.Options{}).
 		On("p", concordat.Work(func(ctx context.Context, tx Tx, _ any) error { return work(ctx, tx) }))
+	must(t, service.Problem(t.Context())) // shows the store that its driver allows bare transactions
 	return concordattest.New(t, service).Prepare("p", nil)
 }
 
@@ -163,9 +165,9 @@ func TestAStalePlanIsAConflict(t *testing.T) {
 // PostgreSQL cannot prepare a transaction that has used a temporary table.
 func TestNoStatementEscapesAfterAFailedPrepare(t *testing.T) {
 	db := database(t)
-	for range 10 {
+	for _, pool := range slices.Repeat([]*sql.DB{db, openWatched(t)}, 10) {
 		running, done := make(chan struct{}), make(chan struct{})
-		_, err := prepare(t, concordat.SQL(db), func(ctx context.Context, tx *sql.Tx) error {
+		_, err := prepare(t, concordat.SQL(pool), func(ctx context.Context, tx *sql.Tx) error {
 			must(t, errorOf(tx.Exec("CREATE TEMPORARY TABLE scratch ()")))
 			go func() {
 				defer close(done)

@@ -62,7 +62,8 @@ func (p *MySQLPool) transact(ctx context.Context, refuse refuseFunc, work func(*
 		steady, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		detach := context.AfterFunc(ctx, cancel)
-		begun, err := beginSQL(steady, conn, refuse)
+		begun := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}, isMySQL: true}
+		err := begun.start(steady, false)
 		if err == nil {
 			defer begun.unwatch()
 		}
@@ -72,8 +73,7 @@ func (p *MySQLPool) transact(ctx context.Context, refuse refuseFunc, work func(*
 		if err != nil {
 			return shared.JudgeMySQL(err)
 		}
-		begun.isMySQL = true
-		tx := &MySQLTransaction{sqlTransaction: begun, querier: begun.tx}
+		tx := &MySQLTransaction{sqlTransaction: begun}
 		defer tx.release(steady)
 		if err := work(tx); err != nil {
 			return err

@@ -14,9 +14,8 @@ import (
 // so that the pool never gets one that is still inside XA. Only the library's goroutine uses it.
 type MySQLTransaction struct {
 	*sqlTransaction
-	querier sqlQuerier // the *sql.Tx, and the connection after that has ended
-	xaID    string     // set when XA START has succeeded
-	Part    string     // the random half of a joined branch's id
+	xaID string // set when XA START has succeeded
+	Part string // the random half of a joined branch's id
 
 	isAutocommitOff bool
 	IsEndSent       bool // the server may have prepared or committed the work
@@ -92,8 +91,7 @@ func (t *MySQLTransaction) closeHandle() {
 	}
 	t.Guard.closeHandle()
 	if t.xaID != "" {
-		t.querier = t.conn
-		if errors.Is(t.tx.Rollback(), sql.ErrTxDone) {
+		if !t.closeTx() {
 			t.Guard.end()
 		}
 	} else if !t.isUsable() { // the connection is lost, unless it only has unread rows

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"reflect"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -16,7 +17,9 @@ func QueryInSQL(tx *sql.Tx) QueryFunc { return querySQL(tx) }
 func NewSQLStore[Tx any](
 	db *sql.DB, handleOf func(context.Context, *sqlTransaction) Tx, queryIn func(Tx) QueryFunc, refuse refuseFunc,
 ) *Store[Tx] {
-	transact := func(ctx context.Context, work func(Transaction[Tx]) error) (err error) {
+	store := &Store[Tx]{}
+	var bare TransactFunc[Tx]
+	transact := func(ctx context.Context, isBare bool, work func(Transaction[Tx]) error) (err error) {
 		conn, err := db.Conn(ctx)
 		if err != nil {
 			return err
@@ -27,25 +30,38 @@ func NewSQLStore[Tx any](
 			}
 			_ = conn.Close()
 		}()
-		tx, err := beginSQL(ctx, conn, refuse)
-		if err != nil {
+		tx := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}}
+		if err := tx.start(ctx, isBare); err != nil {
 			return err
 		}
 		defer tx.unwatch()
 		defer tx.Guard.release()
-		access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
-		open := Transaction[Tx]{handleOf(ctx, tx), access, tx.Guard.closeHandle}
-		if err := work(open); err != nil {
-			return err
+		if store.Bare() == nil && tx.canBeBare() {
+			store.bare.Store(&bare)
 		}
-		return tx.Guard.commit(tx.tx.Commit)
+		return runSQL(tx, handleOf(ctx, tx), work)
 	}
+	store.Transact = func(ctx context.Context, work func(Transaction[Tx]) error) error {
+		return transact(ctx, false, work)
+	}
+	bare = func(ctx context.Context, work func(Transaction[Tx]) error) error { return transact(ctx, true, work) }
 	connections := func() int { return db.Stats().MaxOpenConnections }
 	isClosed := func() bool { return isPoolClosed(db) }
-	return &Store[Tx]{
-		Transact: transact, queryPool: querySQL(db), queryIn: queryIn, connections: connections,
-		Lender: lenderOfSQL(db), IsClosed: isClosed, isFull: func() bool { return IsFull(db) },
+	store.queryPool, store.queryIn, store.connections = querySQL(db), queryIn, connections
+	store.Lender, store.IsClosed, store.isFull = lenderOfSQL(db), isClosed, func() bool { return IsFull(db) }
+	return store
+}
+
+func runSQL[Tx any](tx *sqlTransaction, handle Tx, work func(Transaction[Tx]) error) error {
+	access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
+	open, commit := Transaction[Tx]{handle, access, tx.Guard.closeHandle}, tx.tx.Commit
+	if tx.bare != nil {
+		open.Begin, open.CloseHandle, commit = tx.beginBare, tx.closeBareHandle, tx.checkEnded
 	}
+	if err := work(open); err != nil {
+		return err
+	}
+	return tx.Guard.commit(commit)
 }
 
 // IsFull is true if a further statement would wait for a connection.
@@ -85,6 +101,9 @@ func querySQL(querier sqlQuerier) QueryFunc {
 type sqlTransaction struct {
 	conn    *sql.Conn
 	tx      *sql.Tx
+	querier sqlQuerier      // the *sql.Tx, and the connection after the library has closed that
+	bare    *bareDriverTx   // nil unless the transaction is bare
+	pgx     reflect.Value   // the *pgx.Conn, if there is a state
 	state   connectionState // nil unless the driver is pgx
 	Guard   guard
 	isMySQL bool
@@ -92,33 +111,37 @@ type sqlTransaction struct {
 	watched *watchedConn // nil unless the pool has a WatchedDriver
 }
 
-func beginSQL(ctx context.Context, conn *sql.Conn, refuse refuseFunc) (*sqlTransaction, error) {
-	t := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}}
-	var err error
-	_ = conn.Raw(func(driverConn any) error {
+// start gets the *sql.Tx. It is bare only if that is wanted and possible.
+func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
+	_ = t.conn.Raw(func(driverConn any) error {
 		t.watched, _ = driverConn.(*watchedConn)
 		return nil
 	})
 	t.withDriver(func(driverConn any) {
 		if _, canExecute := driverConn.(driver.ExecerContext); canExecute {
-			t.state = stateOfPgx(pgxBeneath(driverConn))
+			t.pgx = pgxBeneath(driverConn)
+			t.state = stateOfPgx(t.pgx)
 		}
 		if t.state == nil && mustShowState(driverConn) {
 			err = errStdlibState
 		}
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if t.watched != nil {
 		t.watch.SeesStatements, t.watch.SeesPool = true, true
 		t.watched.owner.Store(&t.watch)
 	}
-	if t.tx, err = conn.BeginTx(ctx, nil); err != nil {
+	if isBare && t.watched != nil && (t.isMySQL || t.canBeBare()) {
+		t.bare = &bareDriverTx{conn: t.watched}
+		ctx = context.WithValue(ctx, bareKey{}, t.bare)
+	}
+	if t.tx, err = t.conn.BeginTx(ctx, nil); err != nil {
 		t.unwatch()
 	}
-	t.Guard.inspect, t.Guard.rollback = t.inspect, func() { _ = t.tx.Rollback() }
-	return t, err
+	t.querier, t.Guard.inspect, t.Guard.rollback = t.tx, t.inspect, t.rollback
+	return err
 }
 
 // unwatch precedes the return of the connection to its pool.
@@ -151,7 +174,7 @@ func (t *sqlTransaction) query(ctx context.Context, to any, statement string, va
 	if to == nil && t.state != nil {
 		return t.execute(ctx, statement)
 	}
-	err := querySQL(t.tx)(ctx, to, statement, values...)
+	err := querySQL(t.querier)(ctx, to, statement, values...)
 	if errors.Is(err, sql.ErrTxDone) {
 		return t.Guard.Refuse(EndedReason)
 	}

@@ -25,6 +25,7 @@ type TxAccess struct {
 	Watch *Watch
 	// Between is Query for the time in which the handle is open. It waits for the handle's statements.
 	Between QueryFunc
+	Begin   BeginFunc // nil unless the transaction is a bare one on PostgreSQL
 }
 
 // Transaction is an open transaction of a store.
@@ -34,9 +35,13 @@ type Transaction[Tx any] struct {
 	CloseHandle func() // waits for statements under way, and lets no further one through the handle
 }
 
+// TransactFunc runs the work in a transaction. It commits if the work returns nil.
+type TransactFunc[Tx any] func(ctx context.Context, work func(Transaction[Tx]) error) error
+
 // Store is what SQL, Pgx and GORM have in common.
 type Store[Tx any] struct {
-	Transact    func(ctx context.Context, work func(Transaction[Tx]) error) error
+	Transact    TransactFunc[Tx]
+	bare        atomic.Pointer[TransactFunc[Tx]]
 	queryPool   QueryFunc
 	queryIn     func(tx Tx) QueryFunc
 	connections func() int
@@ -51,6 +56,14 @@ type Store[Tx any] struct {
 
 func (s *Store[Tx]) Transaction(ctx context.Context, work func(Tx) error) error {
 	return s.Transact(ctx, func(tx Transaction[Tx]) error { return work(tx.Handle) })
+}
+
+// Bare is Transact for a bare transaction. It is nil until a connection has shown that the driver allows those.
+func (s *Store[Tx]) Bare() TransactFunc[Tx] {
+	if bare := s.bare.Load(); bare != nil {
+		return *bare
+	}
+	return nil
 }
 
 func (s *Store[Tx]) Query(ctx context.Context, tx *Tx, to any, statement string, values ...any) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 	"sync/atomic"
 )
@@ -64,6 +65,14 @@ type contextConn interface {
 type watchedConn struct {
 	contextConn
 	owner atomic.Pointer[Watch] // nil unless a store's transaction has the connection
+
+	hasBatches bool // only the owner uses this field
+}
+
+// sendsBatches is canSendBatch for the *pgx.Conn beneath.
+func (c *watchedConn) sendsBatches(pgx reflect.Value) bool {
+	c.hasBatches = c.hasBatches || canSendBatch(pgx)
+	return c.hasBatches
 }
 
 func watched(conn driver.Conn, err error) (driver.Conn, error) {
@@ -139,6 +148,9 @@ func (c *watchedConn) QueryContext(ctx context.Context, text string, values []dr
 }
 
 func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
+	if bare, isBare := ctx.Value(bareKey{}).(*bareDriverTx); isBare && bare.conn == c {
+		return bare, nil
+	}
 	if c.owner.Load() == nil {
 		if err := tellPoolUser(ctx); err != nil {
 			return nil, err

@@ -56,6 +56,8 @@ func (db *Database) EnterAll(context.Context, adapters.QueryFunc, []*participant
 	return nil, nil
 }
 
+func (db *Database) TakesBare() bool { return false }
+
 // begin readies the store's transaction for a branch. It returns false if another delivery of the call has the branch.
 func (db *Database) begin(
 	ctx context.Context, tx *adapters.MySQLTransaction, key participant.BranchKey, mustPrepare bool,
@@ -94,9 +96,9 @@ func (db *Database) Claim(
 }
 
 func (db *Database) Leave(
-	ctx context.Context, tx adapters.QueryFunc, c *participant.Call, undoes *int, result *string,
+	ctx context.Context, tx adapters.TxAccess, c *participant.Call, undoes *int, result *string,
 ) error {
-	_, err := db.call(ctx, tx, "leave", c.XID, c.Branch, undoes, result)
+	_, err := db.call(ctx, tx.Query, "leave", c.XID, c.Branch, undoes, result)
 	return err
 }
 

@@ -56,8 +56,10 @@ type branchCalls interface {
 	EnterReservation(ctx context.Context, pool adapters.QueryFunc, c *Call, markBegun bool) (string, error)
 	// EnterAll returns the positions of the calls whose work must run. The other calls still need enter.
 	EnterAll(ctx context.Context, pool adapters.QueryFunc, calls []*Call) ([]int, error)
+	// TakesBare is true if Claim and Leave can begin and end a bare transaction.
+	TakesBare() bool
 	Claim(ctx context.Context, tx adapters.TxAccess, c *Call) (WorkEnding, error)
-	Leave(ctx context.Context, tx adapters.QueryFunc, c *Call, undoes *int, result *string) error
+	Leave(ctx context.Context, tx adapters.TxAccess, c *Call, undoes *int, result *string) error
 	// ClaimReservation also returns the stored payload, unless the operation is a prepare.
 	ClaimReservation(ctx context.Context, tx adapters.TxAccess, operation string, c *Call) (WorkEnding, string, error)
 	LeaveReservation(ctx context.Context, tx adapters.QueryFunc, operation string, key BranchKey, payload *string) error

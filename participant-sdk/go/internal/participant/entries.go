@@ -48,6 +48,12 @@ func (e *Entries) Enter(c *Call, enterAll func([]*Call) ([]int, error)) (bool, e
 	return slices.Contains(group.entered, slices.Index(group.calls, c)), group.err
 }
 
+// IsFirstAttempt is false if the coordinator has sent the call before, or if EnterAll has found a record of it.
+// Call it after Enter.
+func (c *Call) IsFirstAttempt() bool {
+	return string(c.Body["attempt"]) == "1" && (c.group == nil || len(c.group.calls) == 1)
+}
+
 // groupOf returns nil for a call that was not announced.
 func (e *Entries) groupOf(c *Call) *entryGroup {
 	e.mutex.Lock()

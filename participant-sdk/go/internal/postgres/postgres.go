@@ -117,21 +117,30 @@ func (db *Database) qualified(name string) string {
 	return "concordat_" + name
 }
 
+// selecting returns the statement that calls a function with so many values.
+func (db *Database) selecting(function string, values int) string {
+	marks := make([]string, values)
+	for i := range marks {
+		marks[i] = "$" + strconv.Itoa(i+1)
+	}
+	return "SELECT " + db.qualified(function) + "(" + strings.Join(marks, ", ") + ")"
+}
+
 // call runs one of the functions.
 func (db *Database) call(ctx context.Context, query adapters.QueryFunc, to any, function string, values ...any) error {
-	marks := make([]string, len(values))
-	for i := range values {
-		marks[i] = fmt.Sprintf("$%d", i+1)
-	}
-	return query(ctx, to, fmt.Sprintf("SELECT %s(%s)", db.qualified(function), strings.Join(marks, ", ")), values...)
+	return query(ctx, to, db.selecting(function, len(values)), values...)
 }
 
 // text calls a function that returns text. NULL becomes "".
 func (db *Database) text(
 	ctx context.Context, query adapters.QueryFunc, function string, values ...any,
 ) (string, error) {
+	return selectText(ctx, query, db.selecting(function, len(values)), values)
+}
+
+func selectText(ctx context.Context, query adapters.QueryFunc, statement string, values []any) (string, error) {
 	var text *string
-	if err := db.call(ctx, query, &text, function, values...); err != nil || text == nil {
+	if err := query(ctx, &text, statement, values...); err != nil || text == nil {
 		return "", err
 	}
 	return *text, nil
@@ -165,7 +174,7 @@ func ProbeTransaction(ctx context.Context, query adapters.QueryFunc) (problem st
 }
 
 func (db *Database) Enter(ctx context.Context, pool adapters.QueryFunc, c *participant.Call) (string, error) {
-	return db.text(ctx, pool, "enter", c.XID, c.Branch, c.WithoutPayload(), string(c.Payload()), c.WorkDigest())
+	return db.text(ctx, pool, "enter", entryOf(c)...)
 }
 
 func (db *Database) EnterAll(
@@ -176,7 +185,7 @@ func (db *Database) EnterAll(
 	}
 	arguments := make([][]any, len(calls))
 	for i, c := range calls {
-		arguments[i] = []any{c.XID, c.Branch, c.WithoutPayload(), string(c.Payload()), c.WorkDigest()}
+		arguments[i] = entryOf(c)
 	}
 	err = db.decode(ctx, pool, &entered, "enter_all", shared.MustJSON(arguments))
 	return entered, err
@@ -188,39 +197,6 @@ func endingOf(tx adapters.TxAccess, statement string) participant.WorkEnding {
 		return nil
 	}
 	return func(ctx context.Context) error { return tx.Query(ctx, nil, statement) }
-}
-
-func (db *Database) Claim(
-	ctx context.Context, tx adapters.TxAccess, c *participant.Call,
-) (participant.WorkEnding, error) {
-	var err error
-	c.Claim = participant.Claim{}
-	if db.heeds(c, "use") || db.heeds(c, "step_age") {
-		err = db.decode(ctx, tx.Query, &c.Claim, "claim_call", c.XID, c.Branch, c.WithoutPayload())
-	} else {
-		c.Claim.Ending, err = db.text(ctx, tx.Query, "claim", c.XID, c.Branch, c.Operation == shared.CommitOnePhase)
-	}
-	if c.Claim.Ending == "" || c.Operation != shared.CommitOnePhase {
-		return endingOf(tx, c.Claim.Ending), err
-	}
-	return func(context.Context) error { return nil }, err
-}
-
-// Leave shares its message with the ending, so it can have no parameters.
-func (db *Database) Leave(
-	ctx context.Context, tx adapters.QueryFunc, c *participant.Call, undoes *int, result *string,
-) error {
-	step, text := "NULL", "NULL"
-	if undoes != nil {
-		step = strconv.Itoa(*undoes)
-	}
-	if result != nil {
-		// The server converts the bytes as it would a parameter. pgx does not set client_encoding to UTF8.
-		const converted = "pg_catalog.convert_from(pg_catalog.decode('%x', 'hex'), pg_catalog.pg_client_encoding())"
-		text = fmt.Sprintf(converted, *result)
-	}
-	leave := fmt.Sprintf("SELECT %s('%s', %d, %s, %s)", db.qualified("leave"), c.XID, c.Branch, step, text)
-	return tx(ctx, nil, c.Claim.Ending+"; "+leave)
 }
 
 func (db *Database) Vote(ctx context.Context, c *participant.Call) (string, error) {
