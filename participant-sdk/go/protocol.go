@@ -56,6 +56,7 @@ func (p *protocol[Tx]) Answer(ctx context.Context, c *participant.Call) (answer 
 	case c.Operation == shared.CommitOnePhase:
 		answer, err = p.commitOnePhase(ctx, c)
 	default:
+		c.IsOfPart = p.tracker.HasPart(c.BranchKey)
 		answer, err = p.db.Finish(ctx, c)
 	}
 	if err == nil {

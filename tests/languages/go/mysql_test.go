@@ -34,8 +34,10 @@ var (
 )
 
 // openMySQL has one connection, so each statement meets what the one before has left in the session.
-func openMySQL(t *testing.T, dsn string) *sql.DB {
-	db, err := sql.Open("mysql", dsn)
+func openMySQL(t *testing.T, dsn string) *sql.DB { return openMySQLWith(t, "mysql", dsn) }
+
+func openMySQLWith(t *testing.T, driver, dsn string) *sql.DB {
+	db, err := sql.Open(driver, dsn)
 	must(t, err)
 	db.SetMaxOpenConns(1)
 	t.Cleanup(func() { must(t, db.Close()) })
@@ -94,17 +96,20 @@ func TestServersFailedWorkLeavesNoWriteAndACleanConnection(t *testing.T) {
 			return nil
 		},
 	}
-	for _, style := range []string{"prepare", "step", "step without XA"} {
+	for _, style := range []string{"prepare", "step", "step without XA", "bare prepare", "bare step"} {
 		for name, fail := range failures {
 			t.Log(name, "in a", style)
 			observer, db := emptySeats(t), openMySQL(t, mysqlDSN)
+			if strings.HasPrefix(style, "bare") {
+				db = openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN)
+			}
 			ctx, cancel := context.WithCancel(t.Context())
 			service := onMySQL(t, db, concordat.Options{NoPreparedTransactions: style == "step without XA"})
 			service.On("seats", concordat.Work(func(ctx context.Context, tx *sql.Tx, seat int) error {
 				must(t, takeSeat(ctx, tx, seat))
 				return fail(ctx, tx, cancel)
 			}))
-			if style == "prepare" {
+			if strings.HasSuffix(style, "prepare") {
 				equal(t, errorOf(concordattest.Prepare(ctx, service, "seats", 1)) != nil, true)
 			} else {
 				equal(t, errorOf(concordattest.Do(ctx, service, "seats", 1)) != nil, true)
@@ -113,6 +118,36 @@ func TestServersFailedWorkLeavesNoWriteAndACleanConnection(t *testing.T) {
 			equal(t, column(t, observer, takenSeats), []string{"3"})
 		}
 	}
+}
+
+func TestServersABareTransactionCopesWithTheSettingsOfItsSession(t *testing.T) {
+	for _, setting := range []string{"autocommit=0", "xa_detach_on_prepare=OFF", "sql_mode=NO_BACKSLASH_ESCAPES"} {
+		observer, db := emptySeats(t), openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN+"?"+setting)
+		service := onMySQL(t, db, concordat.Options{}).On(`a'\?%ü`, concordat.Work(takeSeat))
+		for seat := range 2 {
+			column(t, db, takenSeats)
+			branch, err := concordattest.New(t, service).Prepare(`a'\?%ü`, seat)
+			must(t, err)
+			eventually(t, "the branch is committed", func() bool { return branch.Commit(t.Context()) == nil })
+		}
+		equal(t, column(t, observer, takenSeats), []string{"0", "1"})
+	}
+}
+
+func TestServersAReadOnlyServerCommitsNoBranch(t *testing.T) {
+	observer := emptySeats(t)
+	service := newService(concordat.SQL(openMySQL(t, mysqlDSN)), concordat.Options{}).
+		On("seats", concordat.Work(takeSeat)).
+		WithDecisionPool(concordat.SQL(openMySQL(t, mysqlDSN+"?multiStatements=true")))
+	branch, err := concordattest.New(t, service).Prepare("seats", 1)
+	must(t, err)
+	must(t, errorOf(observer.Exec("SET GLOBAL read_only = ON")))
+	err, seats := branch.Commit(t.Context()), column(t, observer, takenSeats)
+	must(t, errorOf(observer.Exec("SET GLOBAL read_only = OFF")))
+	contains(t, err, "read-only")
+	equal(t, seats, nil)
+	must(t, branch.Commit(t.Context()))
+	equal(t, column(t, observer, takenSeats), []string{"1"})
 }
 
 func TestServersGORMOpensItsSecondPoolAndRepeatsADeadlock(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
-	_ "github.com/go-sql-driver/mysql"
+	"github.com/go-sql-driver/mysql"
 )
 
 type Goods struct {
@@ -29,8 +29,13 @@ func take(ctx context.Context, tx *sql.Tx, goods Goods) error {
 	return concordat.Refuse("out of stock")
 }
 
-func open(connections int) *sql.DB {
-	db, err := sql.Open("mysql", os.Getenv("DSN"))
+func open(connections int, hasMultiStatements bool) *sql.DB {
+	config, err := mysql.ParseDSN(os.Getenv("DSN"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	config.MultiStatements = hasMultiStatements
+	db, err := sql.Open(concordat.Driver("mysql"), config.FormatDSN())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -40,14 +45,15 @@ func open(connections int) *sql.DB {
 }
 
 func main() {
-	db, address := open(10), "127.0.0.1:"+os.Getenv("PORT")
+	db, address := open(10, false), "127.0.0.1:"+os.Getenv("PORT")
+	decisions := open(4, true) // with multi-statements a commit needs one round trip
 	service := concordat.New(concordat.SQL(db), concordat.Options{
 		Strict:       true,
 		Batches:      true,
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		URL:          "http://" + address,
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),
-	}).WithDecisionPool(concordat.SQL(open(4))).On("warehouse", concordat.Work(take)).Start()
+	}).WithDecisionPool(concordat.SQL(decisions)).On("warehouse", concordat.Work(take)).Start()
 	if err := service.Install(context.Background()); err != nil {
 		log.Fatal(err)
 	}

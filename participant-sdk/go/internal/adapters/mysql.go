@@ -29,12 +29,17 @@ func NewMySQLStore[Tx any](
 ) *Store[Tx] {
 	store := NewSQLStore(pool.DB, handleOf, queryIn, refuse)
 	store.MySQL, store.Lender, store.queryPool = pool, nil, pool.query
-	store.Transact = func(ctx context.Context, work func(Transaction[Tx]) error) error {
-		return pool.transact(ctx, refuse, func(tx *MySQLTransaction) error {
-			access := TxAccess{Query: tx.query, MySQL: tx, Watch: &tx.watch}
-			return work(Transaction[Tx]{handleOf(ctx, tx.sqlTransaction), access, tx.closeHandle})
-		})
+	transactor := func(isBare bool) TransactFunc[Tx] {
+		return func(ctx context.Context, work func(Transaction[Tx]) error) error {
+			return pool.transact(ctx, refuse, isBare, func(tx *MySQLTransaction) error {
+				access := TxAccess{Query: tx.query, MySQL: tx, Watch: &tx.watch}
+				return work(Transaction[Tx]{handleOf(ctx, tx.sqlTransaction), access, tx.closeHandle})
+			})
+		}
 	}
+	bare := transactor(true) // MySQLTransaction also copes with a driver that begins the transaction
+	store.Transact = transactor(false)
+	store.bare.Store(&bare)
 	return store
 }
 
@@ -57,13 +62,15 @@ func (p *MySQLPool) query(ctx context.Context, to any, statement string, values 
 
 // transact commits if the work returns nil. Once the transaction has begun, the context no longer ends it:
 // database/sql would roll back on a goroutine of its own, and without XA ROLLBACK.
-func (p *MySQLPool) transact(ctx context.Context, refuse refuseFunc, work func(*MySQLTransaction) error) error {
+func (p *MySQLPool) transact(
+	ctx context.Context, refuse refuseFunc, isBare bool, work func(*MySQLTransaction) error,
+) error {
 	return p.WithConn(ctx, func(conn *sql.Conn) error {
 		steady, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer cancel()
 		detach := context.AfterFunc(ctx, cancel)
 		begun := &sqlTransaction{conn: conn, Guard: guard{Refuse: refuse}, isMySQL: true}
-		err := begun.start(steady, false)
+		err := begun.start(steady, isBare)
 		if err == nil {
 			defer begun.unwatch()
 		}

@@ -18,6 +18,7 @@ type MySQLTransaction struct {
 	Part string // the random half of a joined branch's id
 
 	isAutocommitOff bool
+	isPreparing     bool
 	IsEndSent       bool // the server may have prepared or committed the work
 	isEndDone       bool
 	IsLost          bool // set by release
@@ -55,6 +56,19 @@ func (t *MySQLTransaction) Begin(ctx context.Context, statements ...string) erro
 	return nil
 }
 
+// StartXA puts an XA transaction in the place of the driver's.
+func (t *MySQLTransaction) StartXA(ctx context.Context, id string) error {
+	start := "XA START " + id
+	if t.bare == nil {
+		return t.Begin(ctx, "ROLLBACK", start)
+	}
+	err := t.Begin(ctx, start)
+	if shared.MySQLErrorOf(err).Number == shared.MySQLOutsideXA { // a session without autocommit has a transaction
+		return t.Begin(ctx, "START TRANSACTION", "ROLLBACK", start)
+	}
+	return err
+}
+
 // SendTogether lets no statement of the handle between these. After an error the handle takes none.
 func (t *MySQLTransaction) SendTogether(ctx context.Context, statements []string) error {
 	t.Guard.lock()
@@ -79,12 +93,17 @@ func (t *MySQLTransaction) Peek(ctx context.Context, statement string) (string, 
 
 // SuspendAutocommit guards work without XA. Statements after an ignored deadlock would commit by themselves.
 func (t *MySQLTransaction) SuspendAutocommit(ctx context.Context) error {
+	if t.bare != nil {
+		if err := t.query(ctx, nil, "START TRANSACTION"); err != nil {
+			return err
+		}
+	}
 	t.isAutocommitOff = true
 	return t.query(ctx, nil, "SET @concordat_autocommit = @@autocommit, autocommit = 0")
 }
 
 // closeHandle follows the application's function. With XA it ends the *sql.Tx, which waits for the statements of other
-// goroutines and closes open rows. The server rejects that ROLLBACK, so the work stays.
+// goroutines and closes open rows. The server rejects the driver's ROLLBACK, so the work stays.
 func (t *MySQLTransaction) closeHandle() {
 	if t.Guard.isClosed {
 		return
@@ -112,6 +131,7 @@ func (t *MySQLTransaction) isUsable() (isUsable bool) {
 }
 
 func (t *MySQLTransaction) Prepare(ctx context.Context) error {
+	t.isPreparing = true
 	return t.endXA(ctx, "XA PREPARE "+t.xaID)
 }
 
@@ -154,8 +174,13 @@ func (t *MySQLTransaction) reset(ctx context.Context) (err error) {
 	case t.xaID != "" && !t.IsEndSent:
 		_ = send(ctx, nil, "XA END "+t.xaID) // fails after a deadlock
 		err = send(ctx, nil, "XA ROLLBACK "+t.xaID)
-	case t.xaID != "" || !t.IsEndSent: // fails if the session has kept its prepared branch
+	case !t.IsEndSent:
 		err = send(ctx, nil, "ROLLBACK")
+	case t.isPreparing && (t.watched == nil || !t.watched.detaches):
+		// This fails if the session has kept its prepared branch. A setting decides that, so one check is enough.
+		if err = send(ctx, nil, "ROLLBACK"); t.watched != nil {
+			t.watched.detaches = err == nil
+		}
 	}
 	if err == nil && t.isAutocommitOff {
 		err = send(ctx, nil, "SET autocommit = @concordat_autocommit")

@@ -66,7 +66,9 @@ type watchedConn struct {
 	contextConn
 	owner atomic.Pointer[Watch] // nil unless a store's transaction has the connection
 
-	hasBatches bool // only the owner uses this field
+	// Only the owner uses these fields.
+	hasBatches bool
+	detaches   bool // XA PREPARE has left the session free
 }
 
 // sendsBatches is canSendBatch for the *pgx.Conn beneath.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"runtime"
 	"strings"
+	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -15,6 +16,7 @@ import (
 
 const (
 	maxProcedureCalls = 8
+	failIfReadOnly    = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))"
 	secondPoolAdvice  = "XA needs a second pool for decisions: open another pool with the same DSN and pass it to " +
 		"WithDecisionPool, or set NoPreparedTransactions if the service has only sagas and reservations"
 )
@@ -26,6 +28,7 @@ type Decisions struct {
 	application *adapters.MySQLPool
 	second      *adapters.MySQLPool // may be nil
 	isOwn       bool                // the package has opened the second pool
+	takesOne    atomic.Bool         // the second pool has rejected several statements in one message
 }
 
 // NewDecisions opens a second pool if the settings of the first are known.
@@ -34,7 +37,8 @@ func NewDecisions(application *adapters.MySQLPool) *Decisions {
 	if application.DSN == "" {
 		return d
 	}
-	if db, err := sql.Open(application.DriverName, application.DSN); err == nil { // else readiness asks for a pool
+	dsn := withMultiStatements(application.DSN)
+	if db, err := sql.Open(application.DriverName, dsn); err == nil { // else readiness asks for a pool
 		db.SetMaxOpenConns(adapters.DecisionConnections)
 		db.SetConnMaxLifetime(adapters.ConnectionLifetime)
 		d.second, d.isOwn = &adapters.MySQLPool{DB: db}, true
@@ -42,6 +46,14 @@ func NewDecisions(application *adapters.MySQLPool) *Decisions {
 		runtime.AddCleanup(d.second, func(db *sql.DB) { _ = db.Close() }, db) // decisions may arrive after Stop
 	}
 	return d
+}
+
+// withMultiStatements reads a DSN as go-sql-driver does: the parameters follow the last slash.
+func withMultiStatements(dsn string) string {
+	if strings.Contains(dsn[strings.LastIndex(dsn, "/")+1:], "?") {
+		return dsn + "&multiStatements=true"
+	}
+	return dsn + "?multiStatements=true"
 }
 
 // SetPool serves WithDecisionPool.
@@ -85,6 +97,26 @@ func (d *Decisions) query(ctx context.Context, to any, statement string, values 
 	return d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) error {
 		return adapters.QueryMySQL(conn)(ctx, to, statement, values...)
 	})
+}
+
+// commit tries to commit a branch with one message. After false the procedure must find out what has happened.
+// MySQL ends XA transactions even on a read-only server, so a check precedes and follows.
+func (d *Decisions) commit(ctx context.Context, xaID string) (isCommitted bool) {
+	if d.takesOne.Load() {
+		return false
+	}
+	_ = d.withConn(ctx, func(ctx context.Context, conn *sql.Conn) error {
+		err := adapters.QueryMySQL(conn)(ctx, nil, failIfReadOnly+"; XA COMMIT "+xaID+"; "+failIfReadOnly)
+		switch isCommitted = err == nil; shared.MySQLErrorOf(err).Number {
+		case shared.MySQLSyntaxError:
+			d.takesOne.Store(true)
+		case shared.MySQLUnknownXID:
+		default:
+			return err
+		}
+		return nil // keeps the connection
+	})
+	return isCommitted
 }
 
 // call runs a procedure. If that has the parameter `heard`, the last value is nil.

@@ -56,7 +56,11 @@ func (db *Database) EnterAll(context.Context, adapters.QueryFunc, []*participant
 	return nil, nil
 }
 
-func (db *Database) TakesBare() bool { return false }
+func (db *Database) TakesBare() bool { return db.Known().XA }
+
+func (db *Database) xaID(key participant.BranchKey) string {
+	return fmt.Sprintf("'%s','%s:%d',1", key.XID, db.Known().Tag, key.Branch)
+}
 
 // begin readies the store's transaction for a branch. It returns false if another delivery of the call has the branch.
 func (db *Database) begin(
@@ -65,7 +69,7 @@ func (db *Database) begin(
 	var err error
 	switch info := db.Known(); {
 	case info.XA:
-		err = tx.Begin(ctx, "ROLLBACK", fmt.Sprintf("XA START '%s','%s:%d',1", key.XID, info.Tag, key.Branch))
+		err = tx.StartXA(ctx, db.xaID(key))
 	case mustPrepare:
 		err = tx.Guard.Refuse(info.Refusal)
 	default:
@@ -83,7 +87,7 @@ func (db *Database) Claim(
 	if hasBegun, err := db.begin(ctx, tx.MySQL, c.BranchKey, c.Operation == shared.Prepare); !hasBegun {
 		return nil, err
 	}
-	claim, err := db.call(ctx, tx.Query, "claim",
+	claim, err := db.call(ctx, withLiterals(tx.Query), "claim",
 		c.Operation, c.XID, c.Branch, c.WithoutPayload(), c.WorkDigest())
 	c.Claim, err = decoded[participant.Claim](claim, err)
 	switch {
@@ -168,7 +172,11 @@ func (db *Database) Identify(ctx context.Context, earlier string) (string, error
 	return db.Decisions.call(ctx, "identify", earlier)
 }
 
+// Finish leaves a joined part to the procedure, which knows its id.
 func (db *Database) Finish(ctx context.Context, c *participant.Call) (string, error) {
+	if c.Operation == shared.Commit && db.Known().XA && !c.IsOfPart && db.Decisions.commit(ctx, db.xaID(c.BranchKey)) {
+		return participant.CommittedAnswer(nil), nil
+	}
 	return db.Answer(ctx, c.Operation, c)
 }
 

@@ -76,3 +76,27 @@ func (p *Procedures) read(ctx context.Context, query adapters.QueryFunc) error {
 	}
 	return nil
 }
+
+// withLiterals writes the values into the statement, because by default the driver prepares one with parameters in a
+// round trip of its own. Texts become hexadecimal, which no sql_mode or character set can misread.
+func withLiterals(query adapters.QueryFunc) adapters.QueryFunc {
+	return func(ctx context.Context, to any, statement string, values ...any) error {
+		literals := make([]any, len(values))
+		for i, value := range values {
+			if text, isOptional := value.(*string); isOptional && text != nil {
+				value = *text
+			}
+			switch value := value.(type) {
+			case int:
+				literals[i] = value
+			case string:
+				literals[i] = fmt.Sprintf("_utf8mb4 X'%x'", value)
+			case *string:
+				literals[i] = "NULL"
+			default:
+				return query(ctx, to, statement, values...)
+			}
+		}
+		return query(ctx, to, fmt.Sprintf(strings.ReplaceAll(statement, "?", "%v"), literals...))
+	}
+}

@@ -18,7 +18,8 @@ type Call struct {
 	Body      map[string]json.RawMessage
 	Header    http.Header
 
-	Claim Claim // has the use that is stored with the work, or the refusal of an undo
+	Claim    Claim // has the use that is stored with the work, or the refusal of an undo
+	IsOfPart bool  // this process has prepared the branch for a joined request
 
 	isAnnounced bool        // guarded by the mutex of Entries
 	group       *entryGroup // likewise

@@ -49,6 +49,12 @@ func (t *Tracker) Keep(key BranchKey, hooks Hooks) {
 	t.prepared[key] = preparedBranch{hooks, time.Now()}
 }
 
+func (t *Tracker) HasPart(key BranchKey) bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return t.prepared[key].IsJoined
+}
+
 func (t *Tracker) HasXID(xid string) bool {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()

@@ -6,6 +6,7 @@ import "reflect"
 const (
 	MySQLNoDatabase       = 1046
 	MySQLDuplicateKey     = 1062
+	MySQLSyntaxError      = 1064
 	MySQLNoRightOnTable   = 1142
 	MySQLNoRightOnColumn  = 1143
 	MySQLDeadlock         = 1213
@@ -13,6 +14,8 @@ const (
 	MySQLNoProcedure      = 1305
 	MySQLNoSavepoint      = 1305
 	MySQLNoRightToExecute = 1370
+	MySQLUnknownXID       = 1397
+	MySQLOutsideXA        = 1400
 	MySQLDuplicateXID     = 1440
 	mysqlReadOnlyMode     = 1836
 )

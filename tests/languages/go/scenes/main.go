@@ -84,7 +84,7 @@ func openMySQL(store settings) library[*sql.Tx] {
 	db := must(sql.Open(concordat.Driver("mysql"), store.dsn()))
 	opened := openSQL(db, store)
 	if strings.HasPrefix(store.Database, "mysql") {
-		opened.decisions = concordat.SQL(must(sql.Open("mysql", store.dsn())))
+		opened.decisions = concordat.SQL(must(sql.Open("mysql", store.dsn()+"?multiStatements=true")))
 	}
 	opened.migrate = func() error {
 		_, err := db.Exec("ALTER TABLE item ADD COLUMN label text")
