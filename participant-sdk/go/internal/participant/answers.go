@@ -3,7 +3,10 @@ package participant
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 const (
@@ -13,11 +16,18 @@ const (
 
 // AnswerSummary has the members of an answer on which the library acts.
 type AnswerSummary struct {
-	Status                     int
-	Vote, Outcome, Reason, Use string
+	Status        int
+	Vote, Outcome string
+	Reason, Use   string // may be missing after a success
 }
 
 func Summarize(answer string) AnswerSummary {
+	switch { // the usual answers need no decoder
+	case strings.HasPrefix(answer, `{"status": 200, "vote": "yes"`):
+		return AnswerSummary{Status: http.StatusOK, Vote: "yes"}
+	case strings.HasPrefix(answer, `{"status": 200, "outcome": "committed"`):
+		return AnswerSummary{Status: http.StatusOK, Outcome: shared.Committed}
+	}
 	summary := AnswerSummary{Status: http.StatusOK} // the answer with a state has no status
 	_ = json.Unmarshal([]byte(answer), &summary)
 	return summary

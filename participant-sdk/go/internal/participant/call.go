@@ -2,9 +2,12 @@
 package participant
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
 	"net/http"
+	"sync"
+	"unicode/utf8"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -24,6 +27,9 @@ type Call struct {
 	isAnnounced bool        // guarded by the mutex of Entries
 	group       *entryGroup // likewise
 	commits     *commitGroup
+
+	encodeOnce     sync.Once
+	withoutPayload string
 }
 
 func (c *Call) IsWork() bool {
@@ -37,7 +43,11 @@ func (c *Call) IsJoined() bool {
 
 // Member returns a string of the body, or "".
 func (c *Call) Member(name string) (text string) {
-	_ = json.Unmarshal(c.Body[name], &text)
+	raw := c.Body[name]
+	if len(raw) >= 2 && raw[0] == '"' && bytes.IndexByte(raw, '\\') < 0 && utf8.Valid(raw) { // needs no decoder
+		return string(raw[1 : len(raw)-1])
+	}
+	_ = json.Unmarshal(raw, &text)
 	return text
 }
 
@@ -50,6 +60,11 @@ func (c *Call) Payload() json.RawMessage {
 
 // WithoutPayload returns the body for the database. An undo that must find its step also names that.
 func (c *Call) WithoutPayload() string {
+	c.encodeOnce.Do(func() { c.withoutPayload = c.encode() }) // another prepare may be recording this one
+	return c.withoutPayload
+}
+
+func (c *Call) encode() string {
 	body := maps.Clone(c.Body)
 	delete(body, "payload")
 	if order := c.Undo(); order != nil && body["step_age"] != nil {
