@@ -34,6 +34,7 @@ from scene_web import WSGI, http_client, with_fastapi
 
 MIGRATION = "ALTER TABLE item ADD COLUMN label text"
 DUPLICATE_COLUMN = ("42701", 1060)
+PLACES = 4
 JSON = {"Content-Type": "application/json"}
 
 
@@ -81,6 +82,8 @@ class Scenes:
             grace=0.3,
             stop_timeout=60,
             batches=True,
+            max_prepares=PLACES,
+            **({} if is_async else {"max_queued": 16, "max_parts": 24}),
             name=name,
             strict=strict,
             **several or {"coordinators": coordinators},

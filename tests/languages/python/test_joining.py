@@ -127,7 +127,7 @@ def test_parts_wait_for_a_place_up_to_their_limit(url):
     with JoinedRehearsal(service), ThreadPoolExecutor(1) as thread:
         with service.transaction():
             second = thread.submit(work)
-            wait_until(lambda: service._runtime.branches._waiting, "a call waits")
+            wait_until(lambda: service._runtime.branches._places._waiting, "a call waits")
             with outside(), pytest.raises(Aborted, match="max_parts"):
                 work()
         assert second.result()

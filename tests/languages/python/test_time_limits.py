@@ -23,7 +23,7 @@ def patient_library():
 @pytest.fixture
 def clock(monkeypatch):
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
-    for module in ("exchange", "open_branches"):
+    for module in ("exchange", "_internal.places"):
         monkeypatch.setattr(f"concordat_sdk.{module}.time", clock)
 
     def time_out(_request, timeout):
@@ -85,11 +85,13 @@ def test_a_decision_waits_5_seconds_for_a_connection(service, clock):
     assert clock.now == 5
 
 
-def test_joined_work_waits_5_seconds_for_a_place(service, clock):
+def test_joined_work_waits_5_seconds_for_a_place(service, clock, monkeypatch):
+    monkeypatch.setattr(service._runtime.scheduler, "spawn", lambda job: run(job()))
+    service._runtime.branches._blockers.read = None
     assert run(service._runtime.branches.wait_for_place(0))
     with pytest.raises(PartFailed, match="max_prepares"):
         run(part_of(service).running().__aenter__())
-    assert clock.now == 5
+    assert clock.now == pytest.approx(5)
 
 
 def test_a_caller_waits_3_seconds_for_its_hooks(service, clock):

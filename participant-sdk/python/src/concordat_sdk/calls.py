@@ -39,6 +39,7 @@ class Call:
     work: str | None = None  # the header Concordat-Work
     capability: str | None = None
     headers: Mapping[str, str] = field(default_factory=dict)  # with names in lower case
+    _dumped: str | None = field(default=None, init=False, repr=False, compare=False)
 
     @property
     def is_work(self) -> bool:
@@ -59,6 +60,12 @@ class Call:
     def payload(self) -> Any:
         """The payload as a JSON value."""
         return self.body.get("payload")
+
+    @property
+    def _payload_text(self) -> str:
+        """The payload as JSON. It stays as it was at the first use, even if the function changes its argument."""
+        self._dumped = self._dumped or numbers.dumps(self.payload)
+        return self._dumped
 
     @property
     def context(self) -> str:

@@ -121,6 +121,15 @@ class Threads:
         """Waits for jobs of `submit`."""
         concurrent.futures.wait(futures, seconds)
 
+    def _future(self) -> Any:
+        """Returns a future that cannot be cancelled."""
+        future: concurrent.futures.Future[Any] = concurrent.futures.Future()
+        future.set_running_or_notify_cancel()
+        return future
+
+    async def _result(self, future: Any) -> Any:
+        return future.result()
+
 
 class Tasks:
     """Waits in the running event loop, and runs jobs as its tasks."""
@@ -158,6 +167,13 @@ class Tasks:
         """Waits for jobs of `submit`."""
         if futures:
             await asyncio.wait(futures, timeout=seconds)
+
+    def _future(self) -> Any:
+        """Returns a future. It is cancelled with a task that awaits it."""
+        return asyncio.get_running_loop().create_future()
+
+    async def _result(self, future: Any) -> Any:
+        return await future
 
 
 Scheduler: TypeAlias = Threads | Tasks

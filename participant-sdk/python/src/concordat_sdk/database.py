@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
@@ -9,6 +10,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
 
+from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.identity import Identity
 from concordat_sdk._internal.inner.server import Server
@@ -120,6 +122,7 @@ class Database(ABC):
         self._settings = settings
         self._identity = Identity(self._identify)
         self._doubts = Doubts(settings.strict)
+        self._lacks_blockers = False  # the schema is older than concordat_blockers()
 
     def _inner(self, server: Server, work: WorkState, *, is_function: bool = False) -> InnerTransactions:
         return InnerTransactions(server, work, self._connections._scheduler, is_function=is_function)
@@ -138,9 +141,19 @@ class Database(ABC):
         """Returns the reply if an abort must not go on. MySQL's procedures check that as they abort."""
         return None
 
+    async def _look_for_blockers(self) -> None:
+        """Sets `_lacks_blockers`."""
+
+    async def _blockers(self) -> Answer:
+        """Asks which prepared transactions keep others waiting."""
+        return Answer()
+
     async def check(self) -> str | None:
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""
         problem = await self._read_info()
+        if not problem:
+            with contextlib.suppress(Exception):  # the last result stays
+                await self._look_for_blockers()
         if problem:
             await self._connections.close_idle()  # a corrected setting or a fail-over needs new sessions
         return self.store.configuration_problem() or problem

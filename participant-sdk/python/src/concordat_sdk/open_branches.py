@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from concordat_sdk._internal import places
+from concordat_sdk._internal.blockers import Blockers
 from concordat_sdk.branch import BranchState
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.store import Adapter, resolved
@@ -17,78 +19,52 @@ log = logging.getLogger("concordat")
 
 MAX_KEPT = 10_000  # prepared branches, and also branches whose hooks wait for their turn
 MAX_ASKED = 1000  # branches in one query for outcomes
-QUEUE_SECONDS = 0.5
-QUEUE_PAUSE_SECONDS = 2
+QUEUE_SECONDS = places.STALL_SECONDS
+QUEUE_PAUSE_SECONDS = places.PAUSE_SECONDS
 
 
 class OpenBranches:
-    """Limits the work, runs hooks after the outcome, and tells a stop when nothing is open. Any thread may call it."""
+    """Has the places, runs hooks after the outcome, and tells a stop when nothing is open. Any thread may call it."""
 
     def __init__(self, store: Adapter, scheduler: Scheduler, max_working: int, max_queued: int) -> None:
         self.is_stopping = False
         self._store = store
         self._scheduler = scheduler
-        self._max_working = max_working
-        self._max_queued = max_queued
-        self._queued = 0  # those of the waiting calls that are a coordinator's
-        self._paused_until = 0.0
         self._lock = threading.RLock()  # a signal handler may call stop()
-        self._working = 0
-        self._waiting: list[Any] = []  # the event of each call or part that waits for a place, the oldest first
         self._prepared: dict[tuple[str, int], BranchState] = {}
-        self._parts: dict[tuple[str, int], float] = {}  # the joined ones among them, with the time of their prepare
+        self._holders: dict[str, int] = {}  # the number of prepared branches of each xid
+        self._parts: dict[tuple[str, int], float] = {}  # the joined branches, with the time of their prepare
         self._has_parts = scheduler.event()
         self._hook_jobs: set[Any] = set()
         self._drained = scheduler.event()
-
-    def _begin_work(self) -> bool:
-        with self._lock:
-            accepted = not self.is_stopping and self._working < self._max_working
-            self._working += accepted
-            return accepted
+        self._blockers = Blockers(scheduler)
+        self._places = places.Places(
+            scheduler,
+            max_working,
+            max_queued,
+            ask=self._blockers.ask,
+            holds=self._holders.__contains__,
+            is_closed=lambda: self.is_stopping,
+            on_idle=self._notify,
+        )
+        self._tickets: list[places.Ticket] = []  # of work that has named no transaction
 
     async def take_place_soon(self) -> bool:
-        """Does `wait_for_place` for a coordinator's call.
-
-        After a wait in vain no call waits for a while: the service is overloaded, or the work waits for decisions that
-        the waiting calls keep from arriving.
-        """
-        with self._lock:
-            if not self._waiting and self._begin_work():
-                return True
-            if self.is_stopping or self._queued >= self._max_queued or time.monotonic() < self._paused_until:
-                return False
-            self._queued += 1
-        try:
-            if await self.wait_for_place(QUEUE_SECONDS):
-                return True
-            self._paused_until = time.monotonic() + QUEUE_PAUSE_SECONDS
-            return False
-        finally:
-            with self._lock:
-                self._queued -= 1
+        """Does `wait_for_place` with the time limits of a coordinator's call."""
+        return self._hold(await self._places.take(""))
 
     async def wait_for_place(self, seconds: float) -> bool:
         """Waits while the service is busy, and returns whether it takes the work. If so, call `end_work` afterwards."""
-        end, freed = time.monotonic() + seconds, self._scheduler.event()
-        with self._lock:
-            self._waiting.append(freed)
-        try:
-            while not (self._waiting[0] is freed and self._begin_work()):
-                if self.is_stopping or not await self._scheduler.wait(freed, end - time.monotonic()):
-                    return False
-                freed.clear()
-            return True
-        finally:
-            with self._lock:
-                self._waiting.remove(freed)
-                self._notify()
+        return self._hold(await self._places.take("", seconds))
+
+    def _hold(self, ticket: places.Ticket | None) -> bool:
+        if ticket is not None:
+            self._tickets.append(ticket)
+        return ticket is not None
 
     def end_work(self) -> None:
         """Frees the place that `wait_for_place` took."""
-        with self._lock:
-            self._working -= 1
-            self._notify()
+        self._places.leave(self._tickets.pop())
 
     def keep(self, state: BranchState) -> None:
         """Keeps a prepared branch until `settle` names its outcome."""
@@ -96,10 +72,17 @@ class OpenBranches:
         self.settle(*key, "aborted")  # the work ran again, so an earlier prepare was rolled back
         with self._lock:
             self._prepared[key] = state
+            self._holders[key[0]] = self._holders.get(key[0], 0) + 1
             if len(self._prepared) > MAX_KEPT:
                 oldest = next(iter(self._prepared))
-                if any(self._prepared.pop(oldest).hooks.values()):
+                if any(self._drop(oldest).hooks.values()):
                     log.error("%s/%s: its hooks are dropped, because too many branches wait for an outcome", *oldest)
+
+    def _drop(self, key: tuple[str, int]) -> BranchState:
+        self._holders[key[0]] -= 1
+        if not self._holders[key[0]]:
+            del self._holders[key[0]]
+        return self._prepared.pop(key)
 
     def _await_decision(self, xid: str, branch: int) -> None:
         """Makes recovery fetch the decision of a part, because the coordinator's call may find no free thread."""
@@ -130,8 +113,8 @@ class OpenBranches:
         """Starts the hooks of a kept branch. Does nothing for other branches."""
         with self._lock:
             self._parts.pop((xid, branch), None)
-            if state := self._prepared.pop((xid, branch), None):
-                self.start_hooks(state, outcome)
+            if (xid, branch) in self._prepared:
+                self.start_hooks(self._drop((xid, branch)), outcome)
             self._notify()
 
     def start_hooks(self, state: BranchState, outcome: str) -> None:
@@ -150,17 +133,17 @@ class OpenBranches:
 
     async def drain(self, seconds: float) -> None:
         """Waits until no branch is open. Set `is_stopping` first."""
+        self._places.refuse_waiting()
         with self._lock:
             self._drained = self._scheduler.event()
             self._notify()
         if not await self._scheduler.wait(self._drained, seconds):
-            log.warning("the service stops with %s open branches", self._working + len(self._prepared))
+            log.warning("the service stops with %s open branches", self._places.working + len(self._prepared))
 
     def _notify(self) -> None:
-        if self._waiting and (self._working < self._max_working or self.is_stopping):
-            self._waiting[0].set()
-        if self.is_stopping and not self._working and not self._prepared:
-            self._drained.set()
+        with self._lock:
+            if self.is_stopping and not self._places.working and not self._prepared:
+                self._drained.set()
 
     async def _run_hooks(self, name: str, hooks: list[Callable[[], object]]) -> None:
         for hook in hooks:

@@ -6,16 +6,16 @@ import asyncio
 import contextlib
 import contextvars
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from typing import Any, Unpack
 
 from concordat_sdk import web
 from concordat_sdk._internal import forks
+from concordat_sdk._internal.call_threads import CallThreads
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk.batches import Batches
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
-from concordat_sdk.connections import MAX_CONNECTIONS
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
 from concordat_sdk.options import Options, Settings
 from concordat_sdk.recovery import Recovery
@@ -40,12 +40,10 @@ class Participants(Service[Tx]):
 
     def _reset(self) -> None:
         super()._reset()
-        threads = 2 * max(self._settings.max_prepares, 1) + self._runtime.max_queued
-        self._work_threads = ThreadPoolExecutor(threads, "concordat-work")
-        self._decision_threads = ThreadPoolExecutor(2 * MAX_CONNECTIONS, "concordat-decisions")
+        self._threads = CallThreads(self._runtime, self._serve_admitted)
 
         def start(call: Call) -> Future[Reply]:
-            return self._start_on_thread(call, self._outside_requests.copy())
+            return self._threads.start(self._runtime._admissions.admit(call), self._outside_requests.copy())
 
         self._batches = Batches(self._runtime.scheduler, start, self._put_off)
         self._batches_in_loop = Batches(Tasks(), lambda call: asyncio.wrap_future(start(call)), self._put_off)
@@ -125,22 +123,15 @@ class Participants(Service[Tx]):
         await web.serve_asgi(self._serve_on_thread, self.reply_headers, scope, receive, send)
 
     async def _serve_on_thread(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
+        self._resume_after_fork()
         incoming = self._read(method, path, headers, body)
         if self._doubts_database(incoming, headers):
-            self._resume_after_fork()
-            checked = self._decision_threads.submit(run, self._check_database(incoming, headers))
+            checked = self._threads.decisions.submit(run, self._check_database(incoming, headers))
             incoming = await asyncio.wrap_future(checked)
         if isinstance(incoming, Call):
-            return await asyncio.wrap_future(self._start_on_thread(incoming, contextvars.copy_context()))
+            admission = self._runtime._admissions.admit(incoming)
+            return await asyncio.wrap_future(self._threads.start(admission, contextvars.copy_context()))
         return await self._serve_incoming(incoming, self._batches_in_loop)
-
-    def _start_on_thread(self, call: Call, context: contextvars.Context) -> Future[Reply]:
-        def serve() -> Reply:
-            self._resume_after_fork()
-            return run(self._serve(call))
-
-        threads = self._work_threads if self._runtime.protocol.uses_pool(call) else self._decision_threads
-        return threads.submit(context.run, serve)
 
     def _active_runtime(self) -> Runtime:
         self._resume_after_fork()

@@ -5,6 +5,8 @@ from __future__ import annotations
 import functools
 import threading
 
+from concordat_sdk._internal.admissions import Admissions
+from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, pause
 from concordat_sdk.connections import DecisionConnections
@@ -39,6 +41,7 @@ class Runtime:
         default_queued = MAX_ASYNC_QUEUED if store.is_async else 2 * settings.max_prepares
         self.max_queued = default_queued if settings.max_queued is None else settings.max_queued
         self.branches = OpenBranches(store, self.scheduler, settings.max_prepares, self.max_queued)
+        self.branches._blockers.read = self._read_blockers
         default_parts = MAX_ASYNC_PARTS if store.is_async else 3 * settings.max_prepares
         self.parts = threading.Semaphore(settings.max_parts or default_parts)  # it is only tried, so it never blocks
 
@@ -54,7 +57,21 @@ class Runtime:
     @functools.cached_property
     def protocol(self) -> Protocol:
         """Answers the calls."""
-        return Protocol(self.database, self.functions, self.branches, self.metrics, self.scheduler)
+        created = Protocol(self.database, self.functions, self.branches, self.metrics, self.scheduler)
+        protocol: Protocol = vars(self).setdefault("protocol", created)
+        return protocol  # the same object for threads that race
+
+    @functools.cached_property
+    def _admissions(self) -> Admissions:
+        created = Admissions(self.protocol, self.branches, self.scheduler)
+        admissions: Admissions = vars(self).setdefault("_admissions", created)
+        return admissions  # the same object for threads that race
+
+    async def _read_blockers(self) -> Answer:
+        try:
+            return await self.database._blockers()
+        finally:
+            self._store.release_thread()
 
     def exchange(self, xid: str) -> Exchange | None:
         """Returns the client for a joined transaction, or None without coordinators."""

@@ -14,10 +14,11 @@ from dataclasses import replace
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from concordat_sdk import metrics, secret, tracing
+from concordat_sdk._internal.admissions import Admission
 from concordat_sdk._internal.identity import HEADER
 from concordat_sdk._internal.inner.blocks import inner_block, set_level
 from concordat_sdk._internal.work_state import current_work
-from concordat_sdk.batches import Batches, is_batch, read_batch
+from concordat_sdk.batches import INTERRUPTED, Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
 from concordat_sdk.errors import Unavailable, describe, error_code, sqlstate
 from concordat_sdk.functions import Function, Functions, Reservation
@@ -235,19 +236,16 @@ class Service(Generic[Tx]):
         return await (batches.answer(incoming) if isinstance(incoming, list) else self._serve(incoming))
 
     async def _serve(self, call: Call) -> Reply:
-        branches, has_place = self._runtime.branches, False
-        # A repeated prepare needs no place, because the work in all places may wait for the locks of its branch.
-        if not call.is_work or (call.operation == "prepare" and branches.is_kept(call.xid, call.branch)):
-            return await self._answer_and_count(call)
+        return await self._serve_admitted(self._runtime._admissions.admit(call))
+
+    async def _serve_admitted(self, admission: Admission) -> Reply:
+        runtime, reply = self._runtime, INTERRUPTED
         try:
-            self._runtime.protocol.announce(call)
-            if has_place := await branches.take_place_soon():
-                return await self._answer_and_count(call)
+            known = None if admission.waiting is None else await runtime.scheduler._result(admission.waiting)
+            reply = await self._answer_and_count(admission.call) if admission.may_run else known or self._put_off()
         finally:
-            if has_place:
-                branches.end_work()
-            self._runtime.protocol.entries.withdraw(call)
-        return self._put_off()
+            runtime._admissions.end(admission, reply)
+        return reply
 
     def _put_off(self) -> Reply:
         is_stopping = self._runtime.branches.is_stopping

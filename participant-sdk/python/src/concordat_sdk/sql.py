@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Sequence
 from importlib import resources
 from typing import Any
 
-from concordat_sdk._internal import numbers
+from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.inner.postgres import PLAIN, Catalog, PostgresServer, literal
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
@@ -29,6 +29,7 @@ SWITCHED_OFF = "this service has switched prepared transactions off: use a saga 
 CANNOT_JOIN = f"joined transactions need newer functions of Concordat: {INSTALL}"
 
 CAN_JOIN = "SELECT to_regprocedure('concordat_join(text, text, text)') IS NOT NULL"
+_HAS_BLOCKERS = "SELECT has_function_privilege(to_regprocedure('concordat_blockers()'), 'EXECUTE')"
 IS_INSTALLED = "SELECT to_regprocedure('concordat_ready(integer)') IS NOT NULL"
 READY = "SELECT concordat_ready(%s)"
 SESSION_SETTINGS = "SELECT json_build_array(current_setting('role'), current_setting('search_path'))::text"
@@ -46,7 +47,7 @@ OUTCOMES_BY_STATE = """
 
 
 def _entry(call: Call) -> tuple[Value, ...]:
-    return call.xid, call.branch, call.context, numbers.dumps(call.payload)
+    return call.xid, call.branch, call.context, call._payload_text
 
 
 def _select(info: SchemaInfo, name: str, values: Sequence[Value]) -> str:
@@ -179,6 +180,16 @@ class Postgres(Database):
         if name == "outcomes" and not self.is_current:
             return await self._connections.query(OUTCOMES_BY_STATE, values)
         return await self._connections.query(_select(await self.schema_info(), name, values), values)
+
+    async def _look_for_blockers(self) -> None:
+        self._lacks_blockers = not await self._connections.query(_HAS_BLOCKERS, ())
+
+    async def _blockers(self) -> Answer:
+        if self._lacks_blockers:  # a migration may have run since the last check
+            await self._look_for_blockers()
+        if self._lacks_blockers:
+            return Answer()
+        return Answer(blocking=frozenset(json.loads(await self._decide("blockers"))), is_known=True)
 
     async def attempt(self) -> Attempt:
         attempt = PostgresAttempt(self.store, await self.schema_info())

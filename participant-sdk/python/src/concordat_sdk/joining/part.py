@@ -131,7 +131,8 @@ class DatabasePart(Part):
     @contextlib.asynccontextmanager
     async def _place(self) -> AsyncIterator[None]:
         branches = self._runtime.branches
-        if not await branches.wait_for_place(PLACE_SECONDS):
+        ticket = await branches._places.take(self._entry.xid, PLACE_SECONDS)
+        if ticket is None:
             raise self._busy("max_prepares")
         try:
             yield
@@ -140,7 +141,7 @@ class DatabasePart(Part):
                 branches.start_hooks(self._state, "aborted")
             raise
         finally:
-            branches.end_work()
+            branches._places.leave(ticket)
             self._database.store.release_thread()
 
     def _busy(self, option: str) -> PartFailed:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 from collections.abc import Sequence
 from typing import Any
 
 from concordat_sdk._internal import numbers
+from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.calls import Call, Reply, reply_of
 from concordat_sdk.database import Attempt, Database, SchemaInfo
@@ -22,6 +24,7 @@ log = logging.getLogger("concordat")
 MAX_CALLS = 8
 KEEP_DAYS = 30
 WITHOUT_HEARD = ("reservations_in_doubt", "outcomes", "forget", "identify")
+_OF_PART = re.compile(r"j[^:]*")
 PROBLEMS = {
     1046: "the connection has no database: name one in the URL or the settings",
     1305: "the database lacks Concordat's procedures (mysqldump needs --routines): "
@@ -74,6 +77,16 @@ class Mysql(Database):
         if self._revisions.is_stale:
             await self._revisions.read(self._connections.query)
         return [] if info.refusal else await super().in_doubt(older_than_ms)
+
+    async def _blockers(self) -> Answer:
+        """The server has one list for all databases. The id of a joined branch does not name its database."""
+        info = await self.schema_info()
+        if info.refusal:
+            return Answer()
+        rows = await self._connections.use(lambda link: link.rows("XA RECOVER"))
+        ids = [(data[: int(length)], data[int(length) :]) for form, length, _, data in rows if int(form) == 1]
+        own = frozenset(xid for xid, rest in ids if rest.startswith(f"{info.prefix}:") or _OF_PART.fullmatch(rest))
+        return Answer(prepared=own, is_known=True)
 
     async def publish(self, tx: Any, values: Sequence[Value]) -> str:
         return await events.publish(self.store, tx, values)

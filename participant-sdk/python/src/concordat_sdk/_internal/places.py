@@ -1,0 +1,236 @@
+"""Decides which work may run. docs/internals/places.md has the rules.
+
+Waiting work has no thread and no timer of its own. One job watches all of it, and ends when nothing waits.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import enum
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from concordat_sdk._internal.blockers import Answer
+from concordat_sdk.concurrency import Scheduler, pause
+
+FIRST_QUESTION_SECONDS = 0.01
+LONGEST_QUESTION_SECONDS = 0.08
+BRIEF_SECONDS = 0.03  # for a call that finds no room in the queue
+STALL_SECONDS = 0.5
+LONGEST_SECONDS = 5
+# After a wait in vain the service is overloaded, or the waiting calls keep decisions from arriving.
+# So no call enters the queue for this time, or until all work has ended.
+PAUSE_SECONDS = 2
+
+
+class Right(enum.Enum):
+    """Why work may run."""
+
+    PLACE = enum.auto()
+    SPARE = enum.auto()
+    PASS = enum.auto()
+
+
+@dataclass(eq=False, slots=True)
+class Ticket:
+    """A request for a place. `decided` is a future if the work has to wait. Afterwards it may run if it has a `right`."""
+
+    xid: str
+    right: Right | None = None
+    decided: Any = None
+    arrived_at: float = 0
+    seconds: float = 0
+    is_queued: bool = False  # it counts against max_queued
+
+
+class Places:
+    """Any thread may call it.
+
+    `ask` returns the future of an Answer. `holds` tells whether this process has a prepared branch of an xid.
+    While `is_closed`, no work begins. `on_idle` hears that the last work has ended.
+    """
+
+    def __init__(
+        self,
+        scheduler: Scheduler,
+        count: int,
+        max_queued: int,
+        *,
+        ask: Callable[[], Any],
+        holds: Callable[[str], bool],
+        is_closed: Callable[[], bool],
+        on_idle: Callable[[], None],
+    ) -> None:
+        self.working = 0
+        self._scheduler = scheduler
+        self._max_queued = max_queued
+        self._ask = ask
+        self._holds = holds
+        self._is_closed = is_closed
+        self._on_idle = on_idle
+        self._lock = threading.RLock()  # a signal handler may call stop()
+        self._free = count
+        self._has_spare = True
+        self._waiting: dict[Ticket, None] = {}  # the oldest first
+        self._queued = 0
+        self._answer = Answer()
+        self._freed_at = 0.0
+        self._paused_until = 0.0
+        self._ask_at = 0.0
+        self._interval = FIRST_QUESTION_SECONDS
+        self._is_asking = False
+        self._is_watched = False
+        self._watcher: Any = None  # a loop keeps only weak references
+
+    def request(self, xid: str, seconds: float | None = None) -> Ticket:
+        """Never waits. Call `leave` afterwards in any case. With `seconds` the work waits that long, beside the queue."""
+        ticket = Ticket(xid)
+        with self._lock:
+            if self._is_closed() or self._grant(ticket):
+                return ticket
+            self._enqueue(ticket, seconds)
+            needs_watcher, self._is_watched = not self._is_watched, True
+        if needs_watcher:
+            self._start_watcher()
+        return ticket
+
+    async def take(self, xid: str, seconds: float | None = None) -> Ticket | None:
+        """Requests and waits. Returns None after a refusal. Otherwise call `leave` afterwards."""
+        ticket = self.request(xid, seconds)
+        try:
+            if ticket.decided is not None:
+                await self._scheduler._result(ticket.decided)
+        except BaseException:
+            self.leave(ticket)
+            raise
+        return ticket if ticket.right else None
+
+    def leave(self, ticket: Ticket) -> None:
+        """Ends the work or the wait. A second call does nothing."""
+        with self._lock:
+            right, ticket.right = ticket.right, None
+            if right is None:
+                self._remove(ticket)
+                return
+            self.working -= 1
+            self._paused_until = self._paused_until if self.working else 0
+            self._has_spare |= right is Right.SPARE
+            if right is Right.PLACE:
+                self._free += 1
+                self._freed_at = time.monotonic()
+                self._ask_soon(self._freed_at)
+            decided = self._decide()
+        _wake(decided)
+        if not self.working:
+            self._on_idle()
+
+    def refuse_waiting(self) -> None:
+        """Ends all waits."""
+        with self._deciding() as decided:
+            decided += self._refuse_all()
+
+    def _grant(self, ticket: Ticket) -> bool:
+        """A place is free only while nothing waits, so a new ticket overtakes none."""
+        if self._free > 0:
+            self._free -= 1
+            ticket.right = Right.PLACE
+        elif ticket.xid in self._answer.blocking:
+            ticket.right = Right.PASS
+        elif self._has_spare and (self._holds(ticket.xid) or ticket.xid in self._answer.prepared):
+            self._has_spare = False
+            ticket.right = Right.SPARE
+        else:
+            return False
+        self.working += 1
+        return True
+
+    def _enqueue(self, ticket: Ticket, seconds: float | None) -> None:
+        now = ticket.arrived_at = time.monotonic()
+        ticket.decided = self._scheduler._future()
+        if seconds is None:
+            ticket.is_queued = self._queued < self._max_queued and now >= self._paused_until
+            seconds = LONGEST_SECONDS if ticket.is_queued else BRIEF_SECONDS
+        ticket.seconds = seconds
+        if not self._waiting:
+            self._ask_soon(now)
+        self._queued += ticket.is_queued
+        self._waiting[ticket] = None
+
+    def _remove(self, ticket: Ticket) -> None:
+        if ticket in self._waiting:
+            del self._waiting[ticket]
+            self._queued -= ticket.is_queued
+
+    def _refuse_all(self) -> list[Ticket]:
+        refused, self._waiting, self._queued = list(self._waiting), {}, 0
+        return refused
+
+    def _decide(self) -> list[Ticket]:
+        """Returns the tickets that no longer wait."""
+        if self._is_closed():
+            return self._refuse_all()
+        granted = [ticket for ticket in list(self._waiting) if self._grant(ticket)]
+        for ticket in granted:
+            self._remove(ticket)
+        return granted
+
+    @contextlib.contextmanager
+    def _deciding(self) -> Iterator[list[Ticket]]:
+        """Wakes the tickets of the list after the lock is released, because their callbacks may take other locks."""
+        decided: list[Ticket] = []
+        with self._lock:
+            yield decided
+        _wake(decided)
+
+    def _ask_soon(self, now: float) -> None:
+        self._interval, self._ask_at = FIRST_QUESTION_SECONDS, now + FIRST_QUESTION_SECONDS
+
+    def _start_watcher(self) -> None:
+        try:
+            self._watcher = contextvars.Context().run(self._scheduler.spawn, self._watch)
+        except RuntimeError:  # the interpreter is shutting down, and starts no threads
+            self._is_watched = False
+            self.refuse_waiting()
+
+    async def _watch(self) -> None:
+        while (seconds := self._tick()) is not None:
+            await pause(self._scheduler, seconds)
+
+    def _tick(self) -> float | None:
+        """Refuses and asks as the time demands. Returns the seconds until the next tick, or None if nothing waits."""
+        with self._deciding() as decided:
+            now = time.monotonic()
+            decided += self._decide()
+            for ticket in [ticket for ticket in list(self._waiting) if self._deadline(ticket) <= now]:
+                self._remove(ticket)
+                decided.append(ticket)
+                self._paused_until = now + PAUSE_SECONDS if ticket.is_queued else self._paused_until
+            is_watched = self._is_watched = bool(self._waiting)
+            if asks := is_watched and not self._is_asking and now >= self._ask_at:
+                self._is_asking, self._interval = True, min(2 * self._interval, LONGEST_QUESTION_SECONDS)
+            times = [now + FIRST_QUESTION_SECONDS, *map(self._deadline, list(self._waiting))]
+            next_at = min(times if self._is_asking else [self._ask_at, *times])
+        if asks:
+            self._ask().add_done_callback(self._hear)
+        return next_at - now if is_watched else None
+
+    def _deadline(self, ticket: Ticket) -> float:
+        end = ticket.arrived_at + ticket.seconds
+        return min(end, max(ticket.arrived_at, self._freed_at) + STALL_SECONDS) if ticket.is_queued else end
+
+    def _hear(self, asked: Any) -> None:
+        with self._deciding() as decided:
+            self._answer, self._is_asking = asked.result(), False
+            decided += self._decide()
+            self._interval = FIRST_QUESTION_SECONDS if decided else self._interval
+            self._ask_at = time.monotonic() + self._interval
+
+
+def _wake(tickets: list[Ticket]) -> None:
+    for ticket in tickets:
+        if not ticket.decided.cancelled():
+            ticket.decided.set_result(None)
