@@ -19,6 +19,7 @@ service = AsyncParticipants(
     url=os.environ.get("SERVICE_URL"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
     strict=True,
+    batches=True,
 )
 
 

@@ -29,6 +29,7 @@ service = Participants(
     url=f"http://127.0.0.1:{port}",
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
     strict=True,
+    batches=True,
 )
 
 

@@ -13,7 +13,11 @@ from pydantic import BaseModel, PositiveInt
 
 coordinators = os.environ["CONCORDAT_COORDINATORS"].split(",")
 service = AsyncParticipants(
-    AsyncpgStore(lambda: app.state.pool), coordinators=coordinators, url=os.environ.get("SERVICE_URL"), strict=True
+    AsyncpgStore(lambda: app.state.pool),
+    coordinators=coordinators,
+    url=os.environ.get("SERVICE_URL"),
+    strict=True,
+    batches=True,
 )
 transactions = AsyncClient(coordinators, reserve_retry_xids=True, strict=True)
 

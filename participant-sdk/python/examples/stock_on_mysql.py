@@ -36,6 +36,7 @@ service = Participants(
     url=f"http://127.0.0.1:{port}",
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
     strict=True,
+    batches=True,
 )
 
 

@@ -1,4 +1,4 @@
-"""What the scenes do not cover of batches: the option, and the context in which a call runs."""
+"""What the scenes do not cover of batches: the option, the context of a call, and the statements that calls share."""
 
 import asyncio
 import contextvars
@@ -8,10 +8,12 @@ import uuid
 import asyncpg
 import psycopg
 import pytest
-from concordat_sdk import AsyncParticipants, Participants
+from concordat_sdk import AsyncParticipants, Participants, schema_sql
+from concordat_sdk._internal import pipelines
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
-from support import orders_on
+from support import ORDER, orders_on, rows, send
+from test_stores import stored  # noqa: F401 - it is a fixture
 
 tenant = contextvars.ContextVar("tenant", default="none")
 
@@ -50,3 +52,64 @@ def test_an_asynchronous_call_runs_outside_its_request(url):
             return await post_batch(service)
 
     assert [answer["result"] for answer in json.loads(asyncio.run(main()).body)["answers"]] == ["none"]
+
+
+def batch_of(operation, xids):
+    def request(xid):
+        body = {"operation": operation, "epoch": 1, "participant": "orders", "payload": ORDER | {"order": xid}}
+        return {"path": f"/v1/branches/{xid}/0/{operation}", "headers": {}, "body": json.dumps(body)}
+
+    return "POST", "/v1/branches/batch", {}, json.dumps({"requests": [request(xid) for xid in xids]}).encode()
+
+
+def members(reply, name):
+    return [answer.get(name) for answer in json.loads(reply.body)["answers"]]
+
+
+@pytest.fixture
+def patient_batches(monkeypatch):
+    monkeypatch.setattr("concordat_sdk.batches.PATIENCE_SECONDS", 60)
+
+
+@pytest.mark.usefixtures("patient_batches")
+@pytest.mark.parametrize("is_async", [False, True])
+def test_one_commit_records_the_prepares_of_a_batch(url, database, is_async):
+    xids = [uuid.uuid4().hex for _ in range(6)]
+
+    async def main():
+        async with asyncpg.create_pool(url, min_size=1) as pool:
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True)
+
+            @service.on("orders")
+            async def idle(_connection, _payload): ...
+
+            return [await service.serve(*batch_of(operation, xids)) for operation in ("prepare", "commit")]
+
+    service = orders_on(url, batches=True)
+    votes, _ = (
+        asyncio.run(main()) if is_async else [service.serve(*batch_of(one, xids)) for one in ("prepare", "commit")]
+    )
+    records = database.execute("SELECT xmin::text FROM concordat_branch WHERE xid = ANY(%s)", [xids]).fetchall()
+    assert (members(votes, "vote"), len(records), len(set(records))) == (["yes"] * 6, 6, 1)
+
+
+@pytest.mark.usefixtures("patient_batches")
+def test_commits_share_round_trips_and_one_error_changes_no_other_answer(stored, database, monkeypatch):  # noqa: F811
+    service, execute = Participants(stored[0]._store._store, batches=True), stored[1]
+    service.on("orders")(lambda tx, order: execute(tx, f"INSERT INTO orders VALUES ('{order['order']}', 1)") and None)
+    xids, sent, commit_all = sorted(uuid.uuid4().hex for _ in range(7)), [], pipelines.commit_all
+    monkeypatch.setattr(pipelines, "commit_all", lambda *values: sent.append(ended := commit_all(*values)) or ended)
+    service.serve(*batch_of("prepare", xids))
+    send(service, "abort", xids[1])
+    assert members(service.serve(*batch_of("commit", xids)), "status") == [200, 409, 200, 200, 200, 200, 200]
+    assert sorted(sent) == [[True, False, False, False], [True, True, True]]
+    assert [order for order, _ in rows(database)] == [xids[0], *xids[2:]]
+    assert 'outcomes_total{outcome="committed"} 6' in service.metrics()
+
+
+def test_a_database_without_blockers_gets_no_prepares_in_batches(empty_url):
+    service = orders_on(empty_url, batches=True)
+    with psycopg.connect(empty_url, autocommit=True) as database:
+        database.execute(schema_sql())
+        database.execute("DROP FUNCTION concordat_blockers")
+    assert (service.problem(), service.reply_headers) == (None, {"Concordat-Batch": "requests"})

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import threading
 import time
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, Self
 
+from concordat_sdk._internal.blockers import Answer
 from concordat_sdk.calls import MAX_BODY, Call, Reply, read_call, rejection
 from concordat_sdk.concurrency import Scheduler
 
 MAX_CALLS = 256  # in one batch, and unfinished in all batches
 PATIENCE_SECONDS = 0.05
+_LONGEST_PATIENCE_SECONDS = 0.5
 STILL_RUNNING = rejection(500, "still running")  # 503 would say that the call has no effect
+_PREPARE_RUNS = Reply(503, '{"status": 503, "retry_after_ms": 0, "reason": "still running"}')
 INTERRUPTED = rejection(500, "the call was interrupted")
 
 
@@ -45,62 +49,86 @@ class Batches:
 
     def __init__(self, scheduler: Scheduler, start: Callable[[Call], Any], busy: Callable[[], Reply]) -> None:
         self._scheduler = scheduler
-        self._start = start
+        self._start_all: Callable[[list[Call]], Sequence[Any]] = lambda calls: [start(call) for call in calls]
         self._busy = busy
+        self._ask: Callable[[], Any] | None = None
         self._room = threading.Semaphore(MAX_CALLS)  # it is only tried, so it never blocks
+
+    @classmethod
+    def _of_service(
+        cls,
+        scheduler: Scheduler,
+        start_all: Callable[[list[Call]], Sequence[Any]],
+        busy: Callable[[], Reply],
+        ask: Callable[[], Any],
+    ) -> Self:
+        """`start_all` gets the calls together, so that they can share statements. `ask` is that of Blockers."""
+        created = cls(scheduler, lambda call: start_all([call])[0], busy)
+        created._start_all, created._ask = start_all, ask
+        return created
 
     async def answer(self, calls: list[Call | Reply]) -> Reply:
         """Runs the calls at the same time.
 
-        A call that waits for a lock must not delay the others. So the answer leaves when some calls
-        have ended and then none for a while. The remaining calls go on.
+        A call that waits for a lock must not delay the others, because their answers may release that lock. So the
+        answer can leave when some calls have ended and then none for a while. The remaining calls go on.
         """
-        progress = _Progress(self._scheduler, len(calls))
+        progress, accepted = _Progress(self._scheduler, len(calls), self._ask), {}
         for position, call in enumerate(calls):
             if isinstance(call, Reply):
                 progress.end(position, call)
             elif self._room.acquire(blocking=False):
-                self._run(call, position, progress)
+                accepted[position] = call
             else:
                 progress.end(position, self._busy())
+        for position, future in zip(accepted, self._start_all(list(accepted.values())), strict=True):
+            future.add_done_callback(functools.partial(self._end, progress, position))
         ended = await progress.wait()
-        bodies = [ended.get(position, STILL_RUNNING).body for position in range(len(calls))]
+        bodies = [(ended.get(position) or _unfinished(call)).body for position, call in enumerate(calls)]
         return Reply(200, f'{{"answers": [{", ".join(bodies)}]}}')
 
-    def _run(self, call: Call, position: int, progress: _Progress) -> None:
-        def end(future: Any) -> None:
-            self._room.release()
-            has_failed = future.cancelled() or future.exception() is not None
-            progress.end(position, INTERRUPTED if has_failed else future.result())
+    def _end(self, progress: _Progress, position: int, future: Any) -> None:
+        self._room.release()
+        has_failed = future.cancelled() or future.exception() is not None
+        progress.end(position, INTERRUPTED if has_failed else future.result())
 
-        try:
-            future = self._start(call)
-        except RuntimeError:  # the interpreter is shutting down, and starts no threads
-            self._room.release()
-            progress.end(position, INTERRUPTED)
-        else:
-            future.add_done_callback(end)
+
+def _unfinished(call: Call | Reply) -> Reply:
+    return _PREPARE_RUNS if isinstance(call, Call) and call.operation == "prepare" else STILL_RUNNING
 
 
 class _Progress:
     """The replies of one batch so far. The waiter wakes once a period, not for each call."""
 
-    def __init__(self, scheduler: Scheduler, count: int) -> None:
+    def __init__(self, scheduler: Scheduler, count: int, ask: Callable[[], Any] | None) -> None:
         self._scheduler = scheduler
         self._count = count
+        self._ask = ask
         self._replies: dict[int, Reply] = {}
         self._last_end: float | None = None
-        self._is_complete: Any = scheduler.event()
+        self._is_due: Any = scheduler.event()
 
     def end(self, position: int, reply: Reply) -> None:
         self._last_end = time.monotonic()
         self._replies[position] = reply
         if len(self._replies) == self._count:
-            self._is_complete.set()
+            self._is_due.set()
 
     async def wait(self) -> dict[int, Reply]:
         seconds = PATIENCE_SECONDS
-        while seconds > 0 and not await self._scheduler.wait(self._is_complete, seconds):
+        while seconds > 0 and not await self._scheduler.wait(self._is_due, seconds):
             if self._last_end is not None:
-                seconds = self._last_end + PATIENCE_SECONDS - time.monotonic()
+                seconds = self._next_wait(time.monotonic() - self._last_end)
         return self._replies
+
+    def _next_wait(self, idle: float) -> float:
+        if idle < PATIENCE_SECONDS or self._ask is None:
+            return PATIENCE_SECONDS - idle
+        if idle < _LONGEST_PATIENCE_SECONDS:
+            self._ask().add_done_callback(self._hear)
+        return min(PATIENCE_SECONDS, _LONGEST_PATIENCE_SECONDS - idle)
+
+    def _hear(self, asked: Any) -> None:
+        answer: Answer = asked.result()
+        if answer.may_block:
+            self._is_due.set()

@@ -148,6 +148,14 @@ class Database(ABC):
         """Asks which prepared transactions keep others waiting."""
         return Answer()
 
+    @property
+    def _has_pipelines(self) -> bool:
+        return False
+
+    async def _commit_together(self, calls: Sequence[Call]) -> list[bool]:
+        """Commits in one round trip. Returns which branches that has ended. The others need `end_prepared`."""
+        return [False] * len(calls)
+
     async def check(self) -> str | None:
         """Reads the schema's state again. Returns what keeps the service from taking part, and the remedy."""
         problem = await self._read_info()

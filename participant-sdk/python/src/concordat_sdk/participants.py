@@ -40,13 +40,19 @@ class Participants(Service[Tx]):
 
     def _reset(self) -> None:
         super()._reset()
-        self._threads = CallThreads(self._runtime, self._serve_admitted)
+        runtime = self._runtime
+        self._threads = CallThreads(runtime, self._serve_admitted, self._commit_together)
 
-        def start(call: Call) -> Future[Reply]:
-            return self._threads.start(self._runtime._admissions.admit(call), self._outside_requests.copy())
+        def start_all(calls: list[Call]) -> list[Future[Reply]]:
+            return self._threads.start_all(calls, self._outside_requests)
 
-        self._batches = Batches(self._runtime.scheduler, start, self._put_off)
-        self._batches_in_loop = Batches(Tasks(), lambda call: asyncio.wrap_future(start(call)), self._put_off)
+        self._batches = Batches._of_service(runtime.scheduler, start_all, self._put_off, runtime.branches._blockers.ask)
+        self._batches_in_loop = Batches._of_service(
+            Tasks(),
+            lambda calls: [asyncio.wrap_future(future) for future in start_all(calls)],
+            self._put_off,
+            lambda: asyncio.wrap_future(runtime.branches._blockers.ask()),
+        )
 
     def start(self) -> None:
         """Registers the participants and starts recovery in the background. Logs what is wrong with the setup.
@@ -163,11 +169,13 @@ class AsyncParticipants(Service[Tx]):
 
     def _reset(self) -> None:
         super()._reset()
+        runtime = self._runtime
 
-        def start(call: Call) -> asyncio.Task[Reply]:
-            return detached(self._serve(call), self._outside_requests.copy())
+        def start_all(calls: list[Call]) -> list[asyncio.Task[Reply]]:
+            admissions = runtime._admissions.admit_all(calls)
+            return [detached(self._serve_admitted(one), self._outside_requests.copy()) for one in admissions]
 
-        self._batches = Batches(self._runtime.scheduler, start, self._put_off)
+        self._batches = Batches._of_service(runtime.scheduler, start_all, self._put_off, runtime.branches._blockers.ask)
 
     def start(self) -> None:
         """Registers the participants and starts recovery in the running loop. See `Participants.start`."""

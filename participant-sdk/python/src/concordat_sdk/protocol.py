@@ -85,7 +85,17 @@ class Protocol:
 
     async def end_prepared(self, call: Call) -> Reply:
         """Commits or aborts a branch in any state, without the application's pool."""
-        has_ended, reply = await self._database.end_prepared(call)
+        return await self._follow_decision(call, *await self._database.end_prepared(call))
+
+    def _may_share_round_trip(self, call: Call) -> bool:
+        return call.operation == "commit" and self._database._has_pipelines and not self.uses_pool(call)
+
+    async def _commit_together(self, calls: list[Call]) -> list[Reply | None]:
+        """Returns None for each call that still needs `answer`."""
+        ended = zip(calls, await self._database._commit_together(calls), strict=True)
+        return [await self._follow_decision(call, True, COMMITTED) if has_ended else None for call, has_ended in ended]
+
+    async def _follow_decision(self, call: Call, has_ended: bool, reply: Reply | None) -> Reply:
         if has_ended:
             self._count_outcome(call)
         reply = await self._answer_decision(call, reply)

@@ -149,7 +149,7 @@ class PsycopgStore:
 class _DecisionConnection:
     def __init__(self, connect: Connect) -> None:
         with ExitStack() as stack:
-            self._connection = stack.enter_context(connect())
+            self._connection = self._concordat_driver = stack.enter_context(connect())
             self._connection.commit()  # settings that `connect` has made
             self._connection.autocommit = True
             self.close = stack.pop_all().close

@@ -37,6 +37,7 @@ Decorated = TypeVar("Decorated", bound=Callable[..., Any])
 Incoming: TypeAlias = Call | list[Call | Reply] | Reply  # a call, a batch, or the rejection of either
 NOT_DONE = {409: "refused", 500: "unknown", 503: "later"}
 OUTER_TRANSACTION = "the work of a branch needs a transaction of its own, but this thread is inside another one"
+_PREPARES = "Concordat-Batch-Prepares"
 HOOK_SECONDS = 60  # that a test waits for hooks
 
 _services: weakref.WeakSet[Service[Any]] = weakref.WeakSet()
@@ -54,7 +55,7 @@ class Service(Generic[Tx]):
         if not isinstance(settings.coordinators, str):  # start() rejects a string
             settings = replace(settings, coordinators=list(settings.coordinators))
         self.metrics = metrics.Metrics(metrics.SERVICE_SERIES)
-        self.reply_headers = {"Concordat-Batch": "requests"} if settings.batches else {}
+        self.reply_headers = {"Concordat-Batch": "requests", _PREPARES: "1"} if settings.batches else {}
         self._outside_requests = contextvars.copy_context()  # each call of a batch gets a copy
         self._store = store
         self._settings = settings
@@ -197,6 +198,7 @@ class Service(Generic[Tx]):
     async def _own_problem(self) -> str | None:
         database = self._runtime.database
         problem = secret.secret_problem(self._settings.secret_file) or await database.check()
+        self._offer_prepares()
         if self._settings.name and not problem:
             problem = await database.joining_problem() if self._member.exchange("") else NO_COORDINATORS
         return problem or (OLD_FUNCTIONS if self._functions.reservations and not database.is_current else None)
@@ -233,7 +235,25 @@ class Service(Generic[Tx]):
     async def _serve_incoming(self, incoming: Incoming, batches: Batches) -> Reply:
         if isinstance(incoming, Reply):
             return incoming
-        return await (batches.answer(incoming) if isinstance(incoming, list) else self._serve(incoming))
+        if isinstance(incoming, Call):
+            return await self._serve(incoming)
+        reply = await batches.answer(incoming)
+        self._offer_prepares()
+        return reply
+
+    def _offer_prepares(self) -> None:
+        """Without concordat_blockers(), the repetition of an unfinished prepare may find no place at another replica."""
+        if self._runtime.database._lacks_blockers:
+            self.reply_headers.pop(_PREPARES, None)
+        elif self._settings.batches:
+            self.reply_headers[_PREPARES] = "1"
+
+    async def _commit_together(self, calls: list[Call]) -> list[Reply]:
+        try:
+            known = await self._runtime.protocol._commit_together(calls)
+        except Exception as error:  # noqa: BLE001 - the coordinator must get an answer
+            return [self._count(self._failure(call, error)) for call in calls]
+        return [reply or await self._answer_and_count(call) for call, reply in zip(calls, known, strict=True)]
 
     async def _serve(self, call: Call) -> Reply:
         return await self._serve_admitted(self._runtime._admissions.admit(call))
@@ -254,9 +274,11 @@ class Service(Generic[Tx]):
 
     async def _answer_and_count(self, call: Call) -> Reply:
         try:
-            reply = await self._answer(call)
+            return self._count(await self._answer(call))
         except Exception as error:  # noqa: BLE001 - the coordinator must get an answer
-            reply = self._failure(call, error)
+            return self._count(self._failure(call, error))
+
+    def _count(self, reply: Reply) -> Reply:
         if reply.status in NOT_DONE:
             self.metrics.record(metrics.NOT_DONE, NOT_DONE[reply.status])
         return reply

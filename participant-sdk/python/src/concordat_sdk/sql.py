@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Sequence
 from importlib import resources
 from typing import Any
 
+from concordat_sdk._internal import pipelines
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.inner.postgres import PLAIN, Catalog, PostgresServer, literal
 from concordat_sdk._internal.inner.server import Server
@@ -52,6 +53,11 @@ def _entry(call: Call) -> tuple[Value, ...]:
 
 def _select(info: SchemaInfo, name: str, values: Sequence[Value]) -> str:
     return f"SELECT {info.schema}.concordat_{name}({', '.join(['%s'] * len(values))})"
+
+
+def _decision(info: SchemaInfo, call: Call) -> str:
+    verb = "COMMIT" if call.operation == "commit" else "ROLLBACK"
+    return f"{verb} PREPARED '{info.prefix}:{call.xid}:{call.branch}'"
 
 
 def schema_sql() -> str:
@@ -209,6 +215,7 @@ class Postgres(Database):
         return None if text is None else reply_of(text)
 
     async def enter_all(self, calls: Sequence[Call]) -> list[int]:
+        await self.schema_info()
         if not self.is_current:
             return []
         listed = json.dumps([(*_entry(call), call.work) for call in calls])
@@ -256,15 +263,25 @@ class Postgres(Database):
 
     async def end_prepared(self, call: Call) -> tuple[bool, Reply | None]:
         info = await self.schema_info()
-        verb = "COMMIT" if call.operation == "commit" else "ROLLBACK"
         try:
-            await self._connections.query(f"{verb} PREPARED '{info.prefix}:{call.xid}:{call.branch}'", ())
+            await self._connections.query(_decision(info, call), ())
         except Exception as error:
             if sqlstate(error) not in NOT_HERE:
                 raise
             await self._read_info()  # the prefix may have changed
             return False, None
         return True, COMMITTED if call.operation == "commit" and not info.confirm else None
+
+    @property
+    def _has_pipelines(self) -> bool:
+        return self._connections._has_pipelines and self.info is not None and not self.info.confirm
+
+    async def _commit_together(self, calls: Sequence[Call]) -> list[bool]:
+        info = await self.schema_info()
+        if info.confirm:
+            return await super()._commit_together(calls)
+        statements = [_decision(info, call) for call in calls]
+        return list(await self._connections.use(lambda connection: pipelines.commit_all(connection, statements)))
 
     async def forget(self) -> bool:
         return bool(await self._decide("forget") >= 1000)

@@ -225,6 +225,7 @@ class DecisionConnection:
 
     def __init__(self, connection: sa.Connection, pool: sa.Pool) -> None:
         self._connection = connection
+        self._concordat_driver = connection.connection.driver_connection
         self._pool = pool
 
     def query(self, sql: str, values: Sequence[Value]) -> Any:

@@ -19,4 +19,5 @@ CONCORDAT = {
     "url": os.environ.get("SERVICE_URL"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
     "strict": True,
+    "batches": True,
 }

@@ -21,5 +21,6 @@ CONCORDAT = {
     "token": os.environ.get("CONCORDAT_TOKEN"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
     "strict": True,
+    "batches": True,
 }
 CONCORDAT_JOINS = ["POST /accounts/<customer>/debit/<int:amount>"]

@@ -8,12 +8,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from concordat_sdk._internal.places import Ticket
+from concordat_sdk.batches import _PREPARE_RUNS
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.open_branches import OpenBranches
 from concordat_sdk.protocol import Protocol
-
-PREPARE_RUNS = Reply(503, '{"status": 503, "retry_after_ms": 0, "reason": "still running"}')
 
 
 @dataclass(eq=False, slots=True)
@@ -55,6 +54,10 @@ class Admissions:
         admission.waiting = admission.ticket.decided
         return admission
 
+    def admit_all(self, calls: list[Call]) -> list[Admission]:
+        """Precedes the start of all calls of a batch, so that one statement records its prepares."""
+        return [self.admit(call) for call in calls]
+
     def end(self, admission: Admission, reply: Reply) -> None:
         """Frees the place, and passes the reply on to a repetition. A second call does nothing."""
         if admission.ticket is not None:
@@ -74,7 +77,7 @@ class Admissions:
                 return False
             admission.is_repetition, admission.waiting = True, self._scheduler._future()
             earlier, self._prepares[key] = self._prepares[key], admission.waiting
-        _answer(earlier, PREPARE_RUNS)
+        _answer(earlier, _PREPARE_RUNS)
         return True
 
 

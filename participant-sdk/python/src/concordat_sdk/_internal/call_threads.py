@@ -8,42 +8,55 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from concordat_sdk._internal.admissions import Admission
+from concordat_sdk._internal.pipelines import COMMITS_IN_PIPELINE
 from concordat_sdk.batches import INTERRUPTED
-from concordat_sdk.calls import Reply
+from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import run
 from concordat_sdk.connections import MAX_CONNECTIONS
 from concordat_sdk.runtime import Runtime
 
 
 class CallThreads:
-    """A call gets its thread only after its wait. So the threads never make a second queue in front of the places."""
+    """A call gets its thread only after its wait. So the threads never make a second queue in front of the places.
 
-    def __init__(self, runtime: Runtime, serve: Callable[[Admission], Coroutine[Any, Any, Reply]]) -> None:
+    No method waits, and their futures cannot be cancelled.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        serve: Callable[[Admission], Coroutine[Any, Any, Reply]],
+        commit_together: Callable[[list[Call]], Coroutine[Any, Any, list[Reply]]],
+    ) -> None:
         self.decisions = ThreadPoolExecutor(2 * MAX_CONNECTIONS, "concordat-decisions")
-        self._work = ThreadPoolExecutor(
-            2 * max(runtime.settings.max_prepares, 1) + runtime.max_queued, "concordat-work"
-        )
+        work_threads = 2 * max(runtime.settings.max_prepares, 1) + runtime.max_queued
+        self._work = ThreadPoolExecutor(work_threads, "concordat-work")
         self._runtime = runtime
         self._serve = serve
+        self._commit_together = commit_together
+
+    def start_all(self, calls: list[Call], context: contextvars.Context) -> list[Future[Reply]]:
+        """Starts the calls of a batch, each with a copy of the context."""
+        commits = [call for call in calls if self._runtime.protocol._may_share_round_trip(call)]
+        shared: dict[int, Future[Reply]] = {}
+        for first in range(0, len(commits) if len(commits) > 1 else 0, COMMITS_IN_PIPELINE):
+            group = commits[first : first + COMMITS_IN_PIPELINE]
+            shared.update(zip(map(id, group), self._start_commits(group, context.copy()), strict=True))
+        admissions = self._runtime._admissions.admit_all(calls)
+        return [shared.get(id(one.call)) or self.start(one, context.copy()) for one in admissions]
 
     def start(self, admission: Admission, context: contextvars.Context) -> Future[Reply]:
-        """Never waits. The future cannot be cancelled."""
+        """Starts one call."""
         reply: Future[Reply] = self._runtime.scheduler._future()
 
         def serve() -> None:
-            try:
-                reply.set_result(run(self._serve(admission)))
-            except BaseException as error:  # noqa: BLE001 - the future raises it
-                reply.set_exception(error)
+            _fulfil([reply], lambda: [run(self._serve(admission))])
 
         def begin(_waiting: object = None) -> None:
+            threads = self._work if self._runtime.protocol.uses_pool(admission.call) else self.decisions
             if not admission.may_run:  # its reply needs no query
                 serve()
-                return
-            threads = self._work if self._runtime.protocol.uses_pool(admission.call) else self.decisions
-            try:
-                threads.submit(context.run, serve)
-            except RuntimeError:  # the interpreter is shutting down, and starts no threads
+            elif not _submit(threads, context, serve):
                 self._runtime._admissions.end(admission, INTERRUPTED)
                 reply.set_result(INTERRUPTED)
 
@@ -52,3 +65,28 @@ class CallThreads:
         else:
             admission.waiting.add_done_callback(begin)
         return reply
+
+    def _start_commits(self, calls: list[Call], context: contextvars.Context) -> list[Future[Reply]]:
+        replies = [self._runtime.scheduler._future() for _ in calls]
+        if not _submit(self.decisions, context, lambda: _fulfil(replies, lambda: run(self._commit_together(calls)))):
+            _fulfil(replies, lambda: [INTERRUPTED] * len(calls))
+        return replies
+
+
+def _submit(threads: ThreadPoolExecutor, context: contextvars.Context, job: Callable[[], None]) -> bool:
+    try:
+        threads.submit(context.run, job)
+    except RuntimeError:  # the interpreter is shutting down, and starts no threads
+        return False
+    return True
+
+
+def _fulfil(futures: list[Future[Reply]], serve: Callable[[], list[Reply]]) -> None:
+    try:
+        replies = serve()
+    except BaseException as error:  # noqa: BLE001 - the futures raise it
+        for future in futures:
+            future.set_exception(error)
+    else:
+        for future, reply in zip(futures, replies, strict=True):
+            future.set_result(reply)
