@@ -7,11 +7,11 @@ import asyncpg
 import httpx
 import pytest
 import sqlalchemy as sa
-from concordat_sdk import AsyncParticipants, Doubt, Participants, asgi, wsgi
+from concordat_sdk import AsyncParticipants, Doubt, Participants, Refused, asgi, current_branch, wsgi
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
-from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
+from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal, Rehearsal
 from psycopg_pool import ConnectionPool
 from support import engine_of, rows
 from test_inner_transactions import ADD, commit_joined
@@ -99,6 +99,21 @@ def test_a_session_lock_ends_after_the_write_of_a_stored_function(url):
     service = Participants(SQLAlchemyStore(engine), name="orders", strict=True)
     for work, is_early in ((COUNT, False), (PLACE, True)):
         assert ("early-unlock" in commit_joined(service, handler).text) == is_early
+
+
+def test_the_row_of_a_claim_is_no_write_of_the_function(library):
+    service = Participants(library.store, strict=True)
+
+    @service.on("orders")
+    def place(tx, sql):
+        with current_branch().transaction() as inner:
+            library.execute(inner, sql)
+        library.execute(tx, "SELECT pg_advisory_unlock(1)")
+
+    with Rehearsal(service) as orders:
+        orders.prepare("orders", COUNT)
+        with pytest.raises(Refused, match="early-unlock"):
+            orders.prepare("orders", PLACE)
 
 
 @pytest.mark.parametrize(

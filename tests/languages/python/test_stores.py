@@ -325,6 +325,38 @@ def test_a_connection_may_prepare_every_statement(url: str, database: psycopg.Co
     assert rows(database) == [("A-1", 1)]
 
 
+def test_work_keeps_the_options_of_its_connection_and_cannot_end_its_transaction(url: str) -> None:
+    def connect() -> psycopg.Connection:
+        connection = psycopg.connect(url)
+        connection.isolation_level = psycopg.IsolationLevel.SERIALIZABLE
+        return connection
+
+    service, seen = Participants(PsycopgStore(connect)), []
+
+    @service.on("orders")
+    def place(connection: Any, payload: str) -> None:
+        for end in (connection.commit, connection.rollback):
+            with pytest.raises(psycopg.ProgrammingError, match="forbidden"):
+                end()
+        seen.append((connection.execute("SHOW transaction_isolation").fetchone()[0], payload))
+
+    Rehearsal(service).prepare("orders", awkward := "'); %s \\ 灯 $$").commit()
+    assert seen == [("serializable", awkward)]
+
+
+def test_a_subclass_begins_the_transactions_of_the_work(url: str) -> None:
+    class OfTenant(PsycopgStore):
+        @contextlib.contextmanager
+        def transaction(self) -> Iterator[psycopg.Connection]:
+            with super().transaction() as connection:
+                connection.execute("SET LOCAL app.tenant = 'north'")
+                yield connection
+
+    service = Participants(OfTenant(lambda: psycopg.connect(url)))
+    service.on("orders")(lambda connection, _: connection.execute("SHOW app.tenant").fetchone()[0])
+    assert Rehearsal(service).step("orders", None).result == "north"
+
+
 def test_a_cancelled_request_keeps_the_hooks_of_its_commit(url: str, database: psycopg.Connection) -> None:
     """Some servers and middleware cancel a request when its client leaves."""
     requests, heard = [], []

@@ -12,6 +12,7 @@ import asyncpg  # type: ignore[import-untyped]
 from concordat_sdk._internal.asyncpg_lending import Handle, unwatch, watch_pool
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
+from concordat_sdk._internal.shortcuts import Begun, Select
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost, numbered
@@ -49,6 +50,17 @@ class AsyncpgStore:
         raise_if(_HOOKS.problem(Pool=asyncpg.Pool))
         async with self._borrow() as connection, connection.transaction():
             yield connection
+
+    @asynccontextmanager
+    async def _concordat_begin(self, entry: Select | None, claim: Select) -> AsyncIterator[Begun]:
+        """Borrows once for the record and the work, because the pool resets each connection that returns."""
+        raise_if(_HOOKS.problem(Pool=asyncpg.Pool))
+        async with self._borrow() as connection:
+            if entry and (answer := await _run(connection, *entry)):
+                yield Begun(connection, answer, None)
+            else:
+                async with connection.transaction():
+                    yield Begun(connection, None, await _run(connection, *claim))
 
     async def query(self, sql: str, values: Sequence[Value], tx: asyncpg.Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""

@@ -44,6 +44,7 @@ class Attempt(ABC):
 
     is_broken = False  # the connection was lost before anything could commit
     _use: str | None = None  # that is stored with the claimed work
+    _answer: Reply | None = None  # to a prepare that this attempt has recorded, if its work must not run
 
     def __init__(self, store: Adapter, info: SchemaInfo) -> None:
         self.info = info
@@ -55,6 +56,14 @@ class Attempt(ABC):
             raise Refused(claimed["refusal"])
         self._use = claimed.get("use") if claimed else None
         return claimed
+
+    def _takes_entry(self) -> bool:
+        """Offers the attempt to do what `Database.enter` does. Returns whether `_transaction_for` will."""
+        return False
+
+    def _transaction_for(self, call: Call) -> AbstractAsyncContextManager[Any]:
+        """Does what `transaction` does, if `claim` follows. It may send the statements of the claim early."""
+        return self.transaction()
 
     def _server(self) -> Server:
         """Returns the real transaction of a function, after the claim."""

@@ -129,18 +129,20 @@ class Protocol:
         return self._functions.works[name]
 
     async def _work(self, call: Call) -> Reply:
-        if call.operation == "prepare" and (known := await self._enter(call)):
-            return known
         work = Work(self._database, call, self._function(call))
-        reply = await self._attempt(work)
-        return await self._or_earlier_vote(call, reply) if work.stage is Stage.CONNECTING else reply
-
-    async def _enter(self, call: Call, release_when_begun: bool | None = None) -> Reply | None:
         try:
-            return None if await self.entries.enter(call) else await self._database.enter(call, release_when_begun)
+            work._needs_entry = call.operation == "prepare" and not await self.entries.enter(call)
         except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
             reply = await self._answer_error(call, Stage.CONNECTING, error)
-        return await self._or_earlier_vote(call, reply) if release_when_begun is None else reply
+        else:
+            reply = await self._attempt(work)
+        return await self._or_earlier_vote(call, reply) if work.stage is Stage.CONNECTING else reply
+
+    async def _enter_reservation(self, call: Call, release_when_begun: bool) -> Reply | None:
+        try:
+            return await self._database.enter(call, release_when_begun)
+        except Exception as error:  # noqa: BLE001 - stores raise the errors of their libraries
+            return await self._answer_error(call, Stage.CONNECTING, error)
 
     async def _or_earlier_vote(self, call: Call, reply: Reply) -> Reply:
         if reply.status == 503 and call.operation == "prepare":
@@ -168,6 +170,8 @@ class Protocol:
         """Runs the work of a prepare or of a commit in one phase."""
         await self._run(work)
         call = work.call
+        if work._answer is not None:
+            return work._answer
         if work.error is not None:
             return await self._answer_error(call, work.stage, work.error)
         if work.stage is Stage.COMMITTED and call.operation != "prepare":
@@ -220,7 +224,7 @@ class Protocol:
         return await self._database.answer(call)
 
     async def _reserve(self, call: Call, reservation: Reservation) -> Reply:
-        reply = await self._enter(call, reservation.release_when_begun)
+        reply = await self._enter_reservation(call, reservation.release_when_begun)
         reply = reply or await self._attempt(ReservationWork(self._database, call, reservation.functions["prepare"]))
         if reservation.release_when_begun and member(reply, "vote") == "no":
             await self._end_reservation(replace(call, operation="abort"), reservation)  # recovery repeats a failure

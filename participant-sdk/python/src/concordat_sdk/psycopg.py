@@ -13,10 +13,12 @@ from psycopg.rows import tuple_row
 from psycopg.transaction import OutOfOrderTransactionNesting
 
 from concordat_sdk import sql as statements
+from concordat_sdk._internal import psycopg_opening
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
 from concordat_sdk._internal.psycopg_lending import BORROWER, handle_of, unwatch, watch_pool
+from concordat_sdk._internal.shortcuts import Begun, Select
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, Proxy, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost
@@ -52,26 +54,28 @@ class PsycopgStore:
     def transaction(self) -> Iterator[Connection]:
         """Borrows a connection, and begins a transaction on it."""
         raise_if(_hook_problem(self._pool))
+        with self._connect() as connection, _transaction(connection):
+            yield connection
+
+    @contextmanager
+    def _concordat_begin(self, entry: Select | None, claim: Select) -> Iterator[Begun]:
+        raise_if(_hook_problem(self._pool))
         with self._connect() as connection:
-            try:
-                with connection.transaction():
-                    yield connection
-            except OutOfOrderTransactionNesting:  # the work left a nested block open, which spoils the connection
-                connection.close()
-                raise
+            if psycopg_opening.can_open(connection):
+                with psycopg_opening.opened(connection, entry, claim) as begun:
+                    yield begun
+            elif entry and (answer := _run_with_autocommit(connection, *entry)):
+                yield Begun(connection, answer, None)
+            else:
+                with _transaction(connection):
+                    yield Begun(connection, None, _run(connection, *claim))
 
     def query(self, sql: str, values: Sequence[Value], tx: Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""
         if tx is not None:
             return _run(tx, sql, values)
         with self._connect() as connection:
-            before = connection.autocommit
-            connection.autocommit = True
-            try:
-                return _run(connection, sql, values)
-            finally:
-                if not connection.closed:
-                    connection.autocommit = before
+            return _run_with_autocommit(connection, sql, values)
 
     def is_lost(self, error: BaseException) -> bool:
         """Tells whether the connection broke."""
@@ -201,6 +205,26 @@ class _WrapperHandle(Proxy):
         value = super().__getattr__(name)
         self._gate.require_transaction()
         return value
+
+
+@contextmanager
+def _transaction(connection: Connection) -> Iterator[None]:
+    try:
+        with connection.transaction():
+            yield
+    except OutOfOrderTransactionNesting:  # the work left a nested block open, which spoils the connection
+        connection.close()
+        raise
+
+
+def _run_with_autocommit(connection: Connection, sql: str, values: Sequence[Value]) -> Any:
+    before = connection.autocommit
+    connection.autocommit = True
+    try:
+        return _run(connection, sql, values)
+    finally:
+        if not connection.closed:
+            connection.autocommit = before
 
 
 def _run(connection: Connection, sql: str, values: Sequence[Value]) -> Any:

@@ -6,7 +6,8 @@ import contextlib
 import functools
 import json
 import logging
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import AbstractAsyncContextManager
 from importlib import resources
 from typing import Any
 
@@ -15,6 +16,7 @@ from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.inner.postgres import PLAIN, Catalog, PostgresServer, literal
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.shortcuts import Begun, Select
 from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
 from concordat_sdk.database import INSTALL, Attempt, Database, SchemaInfo
 from concordat_sdk.errors import Unavailable, as_conflict, is_conflict, message, sqlstate
@@ -75,18 +77,55 @@ class PostgresAttempt(Attempt):
     _ending: str
     _catalog: Catalog
     _real: PostgresServer
+    _begin: Callable[..., AbstractAsyncContextManager[Begun]] | None = None  # the store's shortcut
+    _begun: Begun | None = None
+    _enters = False
+    _has_written = False  # by its claim
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncIterator[Any]:
         async with self._store.transaction() as self._tx:
             yield self._tx
 
+    def _takes_entry(self) -> bool:
+        self._enters = self._begin is not None and not self.info.refusal
+        return self._enters
+
+    def _transaction_for(self, call: Call) -> AbstractAsyncContextManager[Any]:
+        if self._begin is None:
+            return self.transaction()
+        entry = self._select("enter", *_entry(call), call.work) if self._enters else None
+        return self._transaction_after(self._begin(entry, self._claim_of(call)))
+
+    @contextlib.asynccontextmanager
+    async def _transaction_after(self, beginning: AbstractAsyncContextManager[Begun]) -> AsyncIterator[Any]:
+        async with beginning as begun:
+            self._begun, self._tx = begun, begun.tx
+            yield self._tx
+
     async def claim(self, call: Call) -> bool:
-        if self.info.identity and ("use" in call.body or "step_age" in call.body):
-            return await self._claim_as_json("claim_call", call.xid, call.branch, call.context) is not None
-        return await self._claim("claim", call.xid, call.branch, call.operation != "prepare")
+        if self._begun and self._begun.answer is not None:
+            self._answer = reply_of(self._begun.answer)
+            return False
+        claimed = self._begun.claimed if self._begun else await self._store.query(*self._claim_of(call), self._tx)
+        if claimed is None:
+            return False
+        self._ending = self._read_claim(json.loads(claimed))["ending"] if self._needs_body(call) else claimed
+        self._has_written = call.operation == "prepare" or self._use is not None
+        return True
+
+    def _needs_body(self, call: Call) -> bool:
+        return self.info.identity and ("use" in call.body or "step_age" in call.body)
+
+    def _claim_of(self, call: Call) -> Select:
+        if self._needs_body(call):
+            return self._select("claim_call", call.xid, call.branch, call.context)
+        return self._select("claim", call.xid, call.branch, call.operation != "prepare")
 
     async def prepare(self) -> None:
+        """The ending begins an empty transaction, for a driver that sends ROLLBACK in any case."""
+        is_lazy = self._begun.rolls_back_lazily if self._begun else self._store.optional("_rolls_back_lazily")
+        self._ending = self._ending.removesuffix("; BEGIN") if is_lazy else self._ending
         await self._end()
 
     async def leave(self, call: Call, result: str | None) -> None:
@@ -95,10 +134,8 @@ class PostgresAttempt(Attempt):
         await self._store.query(f"{self._ending}; SELECT {self.info.schema}.concordat_leave({values})", (), self._tx)
 
     async def claim_reservation(self, call: Call) -> Any:
-        return await self._claim_as_json("claim_reservation", call.operation, call.xid, call.branch)
-
-    async def _claim_as_json(self, name: str, *values: Value) -> Any:
-        claimed = self._read_claim(json.loads(await self._call(name, *values) or "null"))
+        text = await self._call("claim_reservation", call.operation, call.xid, call.branch)
+        claimed = self._read_claim(json.loads(text or "null"))
         if claimed is not None:
             self._ending = claimed["ending"]
         return claimed
@@ -117,6 +154,7 @@ class PostgresAttempt(Attempt):
 
     def _server(self, opened: dict[str, Any] | None = None) -> Server:
         self._real = PostgresServer(lambda sql: self._store.query(sql, (), self._tx), opened or {}, self._catalog)
+        self._real.claim_has_written = self._has_written
         return self._real
 
     async def _open_part(self, xid: str, participant: str, access: str) -> Server | None:
@@ -154,7 +192,10 @@ class PostgresAttempt(Attempt):
         await self._store.query(self._ending, (), self._tx)
 
     async def _call(self, name: str, *values: Value) -> Any:
-        return await self._store.query(_select(self.info, name, values), values, self._tx)
+        return await self._store.query(*self._select(name, *values), self._tx)
+
+    def _select(self, name: str, *values: Value) -> Select:
+        return Select(_select(self.info, name, values), values)
 
 
 class Postgres(Database):
@@ -199,7 +240,7 @@ class Postgres(Database):
 
     async def attempt(self) -> Attempt:
         attempt = PostgresAttempt(self.store, await self.schema_info())
-        attempt._catalog = self._catalog
+        attempt._catalog, attempt._begin = self._catalog, self.store._shortcut()
         return attempt
 
     @functools.cached_property

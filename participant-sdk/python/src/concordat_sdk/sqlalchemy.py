@@ -171,6 +171,9 @@ class Engine:
         """Tells whether the database is MySQL or MariaDB."""
         return self._engine.dialect.name in ("mysql", "mariadb")
 
+    def _rolls_back_lazily(self) -> bool:
+        return self._engine.dialect.driver == "psycopg"
+
     def open_decision_connection(self) -> DecisionConnection | ConnectionLink:
         """Connects through a copy of the pool, which has the same arguments and listeners."""
         if problem := self._dialect_problem():
@@ -254,6 +257,7 @@ class SQLAlchemyStore:
         self._engine = Engine(engine, getattr(self._sessions, "kw", {}).get("bind"))
         self.is_lost = is_lost
         self.is_mysql = self._engine.is_mysql
+        self._rolls_back_lazily = self._engine._rolls_back_lazily
         self.hold_connection = hold_connection
         self.open_decision_connection = self._engine.open_decision_connection
         self.configuration_problem = self._engine.problem

@@ -47,6 +47,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, Asyn
 from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
 from concordat_sdk._internal.revisions import revisions_of
+from concordat_sdk._internal.shortcuts import shortcut_of
 from concordat_sdk.concurrency import run
 from concordat_sdk.errors import first_line, is_connection_lost, message, sqlstate
 
@@ -127,6 +128,10 @@ class Adapter:
     def transaction(self) -> AbstractAsyncContextManager[Any]:
         """Begins a transaction of the store."""
         return self._entered(self._store.transaction())
+
+    def _shortcut(self) -> Callable[..., AbstractAsyncContextManager[Any]] | None:
+        begin = shortcut_of(self._store)
+        return begin and (lambda *arguments: self._entered(begin(*arguments)))
 
     def guard(self, tx: Any, branch: Any) -> AbstractAsyncContextManager[Any]:
         """Yields the handle for the function."""

@@ -45,6 +45,8 @@ class Work:
         self.error: Exception | None = None
         self.result: str | None = None  # of a step, as JSON
         self._use: str | None = None
+        self._needs_entry = False  # the prepare is not recorded yet
+        self._answer: Reply | None = None  # if the record has kept the work from running
         self._database = database
         self._function = function
         self._prepares = call.operation == "prepare"
@@ -60,9 +62,12 @@ class Work:
         attempt = None
         try:
             attempt = await self._database.attempt()
+            if self._needs_entry and not attempt._takes_entry() and (known := await self._database.enter(self.call)):
+                self.stage, self._answer = Stage.TAKEN, known
+                return
             if self._prepares and attempt.info.refusal:
                 raise Refused(attempt.info.refusal)
-            async with attempt.transaction() as tx:
+            async with self._transaction(attempt) as tx:
                 try:
                     await self._transact(attempt, tx)
                 except Exception as error:
@@ -87,7 +92,7 @@ class Work:
 
     async def _transact(self, attempt: Attempt, tx: Any) -> None:
         if not await self._claim(attempt):
-            self.stage = Stage.TAKEN
+            self.stage, self._answer = Stage.TAKEN, attempt._answer
             return
         self.stage, self._use = Stage.WORKING, attempt._use
         database, work = self._database, self.state._work
@@ -126,6 +131,9 @@ class Work:
             return error if await self._database.is_alive(tx) else Unavailable(message(error))
         return error
 
+    def _transaction(self, attempt: Attempt) -> contextlib.AbstractAsyncContextManager[Any]:
+        return attempt._transaction_for(self.call)
+
     async def _claim(self, attempt: Attempt) -> bool:
         return await attempt.claim(self.call)
 
@@ -140,6 +148,9 @@ class ReservationWork(Work):
         super().__init__(database, call, function)
         self._prepares = False
         self._payload = numbers.dumps(call.payload) if call.operation == "prepare" else None  # the work may change it
+
+    def _transaction(self, attempt: Attempt) -> contextlib.AbstractAsyncContextManager[Any]:
+        return attempt.transaction()
 
     async def _claim(self, attempt: Attempt) -> bool:
         claimed = await attempt.claim_reservation(self.call)

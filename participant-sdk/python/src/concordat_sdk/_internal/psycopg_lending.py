@@ -6,7 +6,9 @@ import contextlib
 import functools
 import sys
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NoReturn
+
+from psycopg import ProgrammingError
 
 from concordat_sdk._internal.inner.borrower import Borrower
 from concordat_sdk._internal.inner.bystander import Bystander, is_watching
@@ -59,6 +61,12 @@ def _handle_class(base: type) -> type:
             with Driven(self.concordat_borrower.running(CURSOR)), super().pipeline() as pipeline:
                 yield pipeline
 
+        def commit(self) -> None:
+            _forbid("commit", self.concordat_borrower)
+
+        def rollback(self) -> None:
+            _forbid("rollback", self.concordat_borrower)
+
         def close(self) -> None:
             raise WorkEnded(ENDED)
 
@@ -66,6 +74,12 @@ def _handle_class(base: type) -> type:
             """The connection stays open, so psycopg must not warn."""
 
     return Handle
+
+
+def _forbid(method: str, borrower: Borrower) -> NoReturn:
+    """Raises what psycopg raises inside its own `transaction()`."""
+    borrower.inner.gate.require_open()
+    raise ProgrammingError(f"Explicit {method}() forbidden within a Transaction context.")
 
 
 @contextlib.contextmanager

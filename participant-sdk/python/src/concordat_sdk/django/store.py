@@ -58,6 +58,9 @@ class DjangoStore:
         """Tells whether the database is MySQL or MariaDB."""
         return bool(connections[self._using].vendor == "mysql")
 
+    def _rolls_back_lazily(self) -> bool:
+        return bool(connections[self._using].Database.__name__ == "psycopg")
+
     def hold_connection(self, tx: Any) -> AbstractContextManager[DriverLink]:
         """Yields the link for the package's own statements on MySQL."""
         return nullcontext(_HeldConnection(tx))

@@ -22,6 +22,12 @@ SAVEPOINT_HAS_WRITTEN = (
     "SELECT count(*) > 1 FROM pg_catalog.pg_locks "
     "WHERE pid = pg_catalog.pg_backend_pid() AND locktype = 'transactionid'"
 )
+# A transaction keeps the lock of each table in which it has written or locked rows.
+HAS_WRITTEN_AFTER_CLAIM = (
+    "SELECT EXISTS (SELECT FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_class c ON c.oid = l.relation "
+    "WHERE l.pid = pg_catalog.pg_backend_pid() AND l.mode <> 'AccessShareLock' AND c.relkind IN ('r', 'p', 'm') "
+    "AND c.relname NOT IN ('concordat_outcome', 'concordat_use'))"
+)
 REQUIRE_NO_WRITE = "SELECT 1 / (pg_catalog.pg_current_xact_id_if_assigned() IS NULL)::integer"
 UNSEEN_WRITE = "the work has written past the library, on the driver's own connection: use the handle or the ORM"
 UNCLEAR = "may be local, and would outlive its transaction: name it in SET LOCAL or set_config(name, value, true)"
@@ -58,6 +64,7 @@ class PostgresServer(Server):
 
     def __init__(self, query: Query, opened: dict[str, Any], catalog: Catalog) -> None:
         super().__init__(query, opened)
+        self.claim_has_written = False  # so the id of the transaction tells nothing about the work
         self._catalog = catalog
         self._handle_sets_constraints = False
         self._handle_has_written = False
@@ -116,10 +123,12 @@ class PostgresServer(Server):
         tx.hides_setting |= statement.hides_setting
 
     async def has_written(self, tx: Transaction) -> bool:
-        return bool(await self.query(SAVEPOINT_HAS_WRITTEN if tx.savepoint or tx.has_outer_savepoint else HAS_WRITTEN))
+        if tx.savepoint or tx.has_outer_savepoint:
+            return bool(await self.query(SAVEPOINT_HAS_WRITTEN))
+        return await self.has_unseen_writes()
 
     async def has_unseen_writes(self) -> bool:
-        return bool(await self.query(HAS_WRITTEN))
+        return bool(await self.query(HAS_WRITTEN_AFTER_CLAIM if self.claim_has_written else HAS_WRITTEN))
 
     async def restore_session(self) -> None:
         # The work's own RESET is rolled back with its last transaction.
