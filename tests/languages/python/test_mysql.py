@@ -30,12 +30,14 @@ from concordat_sdk import (
 )
 from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.inner.proxies import Driven
+from concordat_sdk._internal.mysql_commits import commit_at_once
 from concordat_sdk.alembic import upgrade
 from concordat_sdk.flask import init_app
 from concordat_sdk.mysql import MySQLStore
 from concordat_sdk.mysql.driver import DriverLink
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
+from concordat_sdk.store import resolved
 from concordat_sdk.testing import AsyncJoinedRehearsal, AsyncRehearsal, JoinedRehearsal, Rehearsal
 from mysql_server import PASSWORD, MysqlServer
 from postgres import UNSYNCED, PostgresCluster
@@ -229,6 +231,55 @@ def test_a_prepare_without_an_answer_stays_prepared(server, lamps):
     assert send(service, "prepare", "unanswered").status == 500
     wait_until(lambda: "yes" in send(service, "prepare", "unanswered").body, "the service votes yes")
     assert (send(service, "commit", "unanswered").status, lamps()) == (200, 9)
+
+
+@pytest.mark.parametrize("driver", ["pymysql", "mysqldb", "aiomysql", "asyncmy"])
+def test_a_commit_in_one_message_reports_only_what_has_happened(server, lamps, driver):
+    is_async = driver.startswith("a")
+    engine = (create_async_engine if is_async else sa.create_engine)(url_of(server, driver), poolclass=sa.NullPool)
+    xa_id = f"'{Rehearsal(service_on(MySQLStore(connector(server)))).prepare('orders', None).xid}','stock:0',1"
+
+    async def main():
+        link = await resolved(
+            (AsyncSQLAlchemyStore if is_async else SQLAlchemyStore)(engine).open_decision_connection()
+        )
+        results = [await commit_at_once(link, "'unknown','stock:0',1")]
+        server.execute(None, "SET GLOBAL read_only = ON")
+        try:
+            results.append(await commit_at_once(link, xa_id))
+        finally:
+            server.execute(None, "SET GLOBAL read_only = OFF")
+        results += [lamps(), await commit_at_once(link, xa_id), await resolved(link.query("SELECT 2", ()))]
+        await resolved(link.close())
+        return results
+
+    assert (asyncio.run(main()), lamps()) == ([False, False, 10, True, 2], 9)
+
+
+def test_a_connection_with_single_statements_commits_through_the_procedure(server, lamps):
+    service = service_on(MySQLStore(connector(server, multi_statements=False)))
+    Rehearsal(service).prepare("orders", None).commit()
+    store = MySQLStore(connector(server, pymysql.connect))
+    store.open_decision_connection().close()
+    with pytest.raises(pymysql.ProgrammingError):
+        store.query("DO 1; DO 2", (), None)
+    assert lamps() == 9
+
+
+def test_work_replaces_an_idle_connection_that_is_broken(server, lamps):
+    service = service_on(store := MySQLStore(connector(server), pool_size=1))
+    session = store.query("SELECT CONNECTION_ID()", (), None)
+    server.execute(None, f"KILL {session}")
+    Rehearsal(service).prepare("orders", None).commit()
+    assert lamps() == 9
+
+
+def test_work_begins_after_the_query_of_a_listener(server, lamps):
+    engine = sa.create_engine(url_of(server, "pymysql"), **ONE_CONNECTION)
+    sa.event.listen(engine, "begin", lambda connection: execute(connection.connection, "SELECT * FROM stock"))
+    for _ in range(2):
+        Rehearsal(service_on(SQLAlchemyStore(engine))).prepare("orders", None).commit()
+    assert lamps() == 8
 
 
 @pytest.mark.parametrize("driver", ["aiomysql", "asyncmy"])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 from abc import ABC, abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from typing import Any
@@ -131,6 +131,7 @@ class Database(ABC):
         self._settings = settings
         self._identity = Identity(self._identify)
         self._doubts = Doubts(settings.strict)
+        self._is_part: Callable[[str, int], bool] = lambda _xid, _branch: False  # that this process has prepared
         self._lacks_blockers = False  # the schema is older than concordat_blockers()
 
     def _inner(self, server: Server, work: WorkState, *, is_function: bool = False) -> InnerTransactions:

@@ -92,6 +92,9 @@ class OpenBranches:
                 del self._parts[next(iter(self._parts))]
             self._has_parts.set()
 
+    def _is_part(self, xid: str, branch: int) -> bool:
+        return (xid, branch) in self._parts
+
     def _parts_older_than(self, seconds: float) -> list[tuple[str, int]]:
         with self._lock:
             if not self._parts:

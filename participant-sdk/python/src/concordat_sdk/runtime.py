@@ -50,7 +50,7 @@ class Runtime:
         """It is chosen at its first use, because Django may load its settings after the service is made."""
         kind = Mysql if self._store.is_mysql() else Postgres
         created = kind(self._store, self.connections, self.settings)
-        created._doubts = self._doubts
+        created._doubts, created._is_part = self._doubts, self.branches._is_part
         database: Database = vars(self).setdefault("database", created)
         return database  # the same object for threads that race
 

@@ -125,6 +125,9 @@ class SessionWork:
                 self._root.__exit__(error and type(error), error, None)
             return
         self._take_connection()
+        if self.held and self.held._is_clean:
+            self.held._release(commits=error is None)
+            return
         with self.connection:
             if error is None:
                 self.connection.commit()
@@ -185,7 +188,7 @@ class Engine:
         connection = sa.Connection(self._engine, pool.connect())
         self._driver_has_autocommit = _has_autocommit(connection)
         opened = DecisionConnection(connection.execution_options(isolation_level="AUTOCOMMIT"), pool)
-        return ConnectionLink(connection, opened.close) if self.is_mysql() else opened
+        return ConnectionLink(connection, opened.close)._for_decisions() if self.is_mysql() else opened
 
     def enable_joining(self) -> None:
         """Makes all sessions and connections of the engine part of the joined work in whose context they begin."""

@@ -117,6 +117,8 @@ class _InGreenlet:
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
+        self._takes_several = getattr(connection, "_takes_several", False)
+        self._note_clean = getattr(connection, "_note_clean", None)
 
     async def __aenter__(self) -> None:
         await greenlet_spawn(self._connection.__enter__)
@@ -129,6 +131,9 @@ class _InGreenlet:
 
     async def rows(self, sql: str, values: Sequence[Value] = ()) -> Any:
         return await greenlet_spawn(self._connection.rows, sql, values)
+
+    async def _last_value(self, statements: Sequence[str]) -> Any:
+        return await greenlet_spawn(self._connection._last_value, statements)
 
     async def close(self) -> None:
         await greenlet_spawn(self._connection.close)

@@ -121,7 +121,8 @@ class DjangoStore:
         """Opens a connection with the settings of the database, without its pool."""
         model = connections[self._using]
         if self.is_mysql():  # a backend with a pool would lend a connection that has done work
-            return DriverLink(model.Database.connect(**model.get_connection_params() | {"autocommit": True}))
+            driver = model.Database.connect(**model.get_connection_params() | {"autocommit": True})
+            return DriverLink(driver)._for_decisions()
         if model.vendor != "postgresql":
             raise ImproperlyConfigured(self.configuration_problem())
         options = {name: value for name, value in model.settings_dict["OPTIONS"].items() if name != "pool"}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager
 from typing import Any
 
 from concordat_sdk._internal import numbers
@@ -16,12 +17,19 @@ from concordat_sdk.database import INSTALL, Attempt, SchemaInfo
 from concordat_sdk.errors import EffectUnknown, Unavailable, error_number, is_connection_lost, message
 from concordat_sdk.exchange import XID
 from concordat_sdk.mysql.driver import Link
-from concordat_sdk.store import Adapter, Value, resolved
+from concordat_sdk.store import Adapter, Value, resolved, run
 
 DUPLICATE_KEY = 1062
 DUPLICATE_XID = 1440
 _NO_PROCEDURE = 1305
+_OUTSIDE_XA = 1400
 NO_HOOKS = "on MySQL a joined GET or HEAD cannot register hooks: use another method"
+
+
+def _xa_id_of(call: Call, info: SchemaInfo) -> str:
+    if not XID.fullmatch(call.xid):
+        raise ValueError(f"{call.xid!r} is no xid")
+    return f"'{call.xid}','{info.prefix}:{call.branch:d}',1"
 
 
 class MysqlAttempt(Attempt):
@@ -35,13 +43,30 @@ class MysqlAttempt(Attempt):
         self._is_nested = store.has_outer_transaction()  # a test's transaction, which must go on
         self._xa_id: str | None = None  # set once XA START has succeeded
         self._part: str | None = None  # of joined work that may write
+        self._is_free: bool | None = None  # set once the transaction of a claim has begun
         self._has_ended = False
+        self._is_clean = False  # the session has no open transaction
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncIterator[Any]:
         """Ignores errors after the prepare or the commit, because they concern an empty transaction."""
+        async with self._surrounding(self._store.transaction()) as tx:
+            yield tx
+
+    def _transaction_for(self, call: Call) -> AbstractAsyncContextManager[Any]:
+        """The package's own pool, which blocks, needs no statement before and after the work."""
+
+        def begin(link: Link) -> None:
+            self._link = link
+            self._is_free = run(self._begin(call))
+
+        lend = None if self._is_nested or not XID.fullmatch(call.xid) else self._store._shortcut()
+        return self._surrounding(lend(begin, lambda: self._is_clean)) if lend else self.transaction()
+
+    @contextlib.asynccontextmanager
+    async def _surrounding(self, transaction: AbstractAsyncContextManager[Any]) -> AsyncIterator[Any]:
         try:
-            async with self._store.transaction() as tx, self._store.hold(tx) as self._link:
+            async with transaction as tx, self._store.hold(tx) as self._link:
                 try:
                     yield tx
                 except BaseException as error:
@@ -118,7 +143,9 @@ class MysqlAttempt(Attempt):
         return await self._call("claim_joined", xid, branch, self._part) is not None
 
     async def _claim(self, procedure: str, call: Call, *more: Value) -> Any:
-        if not (self._is_nested or await self._begin(call)):
+        if self._is_free is None:
+            self._is_free = self._is_nested or await self._begin(call)
+        if not self._is_free:
             return None
         values = (call.operation, call.xid, call.branch, call.context, call.work, *more)
         return self._read_claim(await self._call(procedure, *values))
@@ -126,13 +153,16 @@ class MysqlAttempt(Attempt):
     async def _begin(self, call: Call) -> bool:
         if self.info.refusal:
             return await self._send("START TRANSACTION")
-        if not XID.fullmatch(call.xid):
-            raise ValueError(f"{call.xid!r} is no xid")
-        xa_id = f"'{call.xid}','{self.info.prefix}:{call.branch:d}',1"
-        await self._send("ROLLBACK")  # XA START fails if the framework has sent a query
-        if await self._send(f"XA START {xa_id}", unless=DUPLICATE_XID):
-            self._xa_id = xa_id
-        return self._xa_id is not None
+        xa_id = _xa_id_of(call, self.info)
+        try:
+            is_free = await self._send(f"XA START {xa_id}", unless=DUPLICATE_XID)
+        except Exception as error:
+            if error_number(error) != _OUTSIDE_XA:
+                raise
+            await self._send("ROLLBACK")  # the framework has sent a query
+            is_free = await self._send(f"XA START {xa_id}", unless=DUPLICATE_XID)
+        self._xa_id = xa_id if is_free else None
+        return is_free
 
     async def _commit(self) -> None:
         if not self._is_nested:
@@ -145,17 +175,18 @@ class MysqlAttempt(Attempt):
             await self._send(statement)
         except Exception as error:
             raise EffectUnknown(message(error)) from error
-        self._has_ended = True
+        self._has_ended = self._is_clean = True
+        if note_clean := getattr(self._link, "_note_clean", None):
+            note_clean()
 
     async def _clean_up(self, error: BaseException) -> None:
         """Rolls back, or else ends the session. A cancellation may have interrupted a statement."""
-        is_clean = False
         try:
             if isinstance(error, Exception) and not isinstance(error, EffectUnknown):
                 self.is_broken = is_connection_lost(error, without_state=False)
-                is_clean = await self._roll_back() and not self.is_broken
+                self._is_clean = await self._roll_back() and not self.is_broken
         finally:
-            if not is_clean:
+            if not self._is_clean:
                 with contextlib.suppress(Exception):  # the first error counts
                     await resolved(self._link.close())
 

@@ -10,12 +10,14 @@ from typing import Any
 
 from concordat_sdk._internal import numbers
 from concordat_sdk._internal.blockers import Answer
+from concordat_sdk._internal.mysql_commits import commit_at_once
 from concordat_sdk._internal.revisions import Revisions
-from concordat_sdk.calls import Call, Reply, reply_of
+from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
 from concordat_sdk.database import Attempt, Database, SchemaInfo
 from concordat_sdk.errors import as_conflict, error_number, is_conflict, is_connection_lost, message
+from concordat_sdk.exchange import XID
 from concordat_sdk.mysql import events
-from concordat_sdk.mysql.attempt import MysqlAttempt
+from concordat_sdk.mysql.attempt import MysqlAttempt, _xa_id_of
 from concordat_sdk.mysql.driver import Link
 from concordat_sdk.store import Value, resolved
 
@@ -70,7 +72,11 @@ class Mysql(Database):
         return (await self._answer(call, reason, number))[1]
 
     async def end_prepared(self, call: Call) -> tuple[bool, Reply]:
-        return await self._answer(call, None, None)
+        """A joined branch has an id that only the procedure knows."""
+        info = await self.schema_info()
+        is_plain = XID.fullmatch(call.xid) and not self._is_part(call.xid, call.branch)
+        xa_id = _xa_id_of(call, info) if call.operation == "commit" and is_plain and not info.refusal else None
+        return await self._answer(call, None, None, xa_id)
 
     async def in_doubt(self, older_than_ms: int) -> Any:
         info = await self.schema_info()
@@ -114,13 +120,22 @@ class Mysql(Database):
         self.awaits_repair = not ready["xa"] and ready["refusal"] == ready["problem"]
         return ready["problem"]  # type: ignore[no-any-return]
 
-    async def _answer(self, call: Call, reason: str | None, number: int | None) -> tuple[bool, Reply]:
+    async def _answer(
+        self, call: Call, reason: str | None, number: int | None, commits: str | None = None
+    ) -> tuple[bool, Reply]:
+        """`commits` is the id of a branch to commit first. The procedure answers if that fails."""
         await self.schema_info()
         dialogue = _Dialogue(
             self._revisions, "answer", (call.operation, call.xid, call.branch, call.context, call.work, reason, number)
         )
-        reply = reply_of(await self._connections.use(dialogue.run))
-        return dialogue.has_ended_branch, reply
+
+        async def answer(link: Link) -> tuple[bool, Reply]:
+            if commits and await commit_at_once(link, commits):
+                return True, COMMITTED
+            reply = reply_of(await dialogue.run(link))
+            return dialogue.has_ended_branch, reply
+
+        return await self._connections.use(answer)  # type: ignore[no-any-return]
 
     async def _decide(self, name: str, *values: Value) -> Any:
         await self.schema_info()

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, Self
 
+from concordat_sdk._internal.mysql_commits import allow_several_statements
 from concordat_sdk._internal.revisions import Revisions
 from concordat_sdk.store import DecisionConnection, Value
 
@@ -22,8 +23,28 @@ class Link(DecisionConnection, Protocol):
 class DriverLink:
     """A link on a DB-API connection."""
 
+    _takes_several = False  # statements in one message
+
     def __init__(self, driver: Any) -> None:
         self._driver = driver
+
+    def _for_decisions(self) -> Self:
+        """Call it only for a connection that the application never gets."""
+        allow_several_statements(getattr(self._driver, "driver_connection", self._driver))
+        self._takes_several = True
+        return self
+
+    def _last_value(self, statements: Sequence[str]) -> Any:
+        """The asynchronous adapters of SQLAlchemy do not tell whether another result follows, so this counts them."""
+        cursor = self._driver.cursor()
+        cursor.execute("; ".join(statements))
+        for _ in statements[1:]:
+            if cursor.description:
+                cursor.fetchall()
+            cursor.nextset()
+        rows = cursor.fetchall()
+        cursor.close()
+        return next(iter(rows[0].values() if isinstance(rows[0], Mapping) else rows[0])) if rows else None
 
     def rows(self, sql: str, values: Sequence[Value] = ()) -> Rows:
         """Runs one statement, and returns the rows of its first result."""

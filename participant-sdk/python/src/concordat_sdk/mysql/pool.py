@@ -26,21 +26,35 @@ class Pool:
     @contextlib.contextmanager
     def transaction(self) -> Iterator[Any]:
         """Lends a connection for a transaction. Raises Unavailable after the time-out."""
+        is_clean = False
+        with self._lend(lambda connection: connection.rollback(), lambda: is_clean) as connection:
+            try:
+                yield connection
+                connection.commit()
+                is_clean = True
+            except Exception:
+                is_clean = _reset(connection)
+                raise
+
+    @contextlib.contextmanager
+    def _lend(self, begin: Callable[[Any], object], is_clean: Callable[[], bool]) -> Iterator[Any]:
+        """`begin` sends the first statement, which shows whether an idle connection still works.
+
+        The borrower ends the transaction. If it is not clean afterwards, the connection is closed.
+        """
         slots, idle = self._own()
         if not slots.acquire(timeout=self._timeout):
             raise Unavailable(f"all {self.size} connections of the pool are in use")
-        connection, is_clean = None, False
+        connection = None
         try:
-            connection = next(filter(_reset, _drain(idle)), None) or self._connect()
-            connection.autocommit(False)
+            for candidate in _drain(idle):
+                with contextlib.suppress(Exception):  # a new connection tells whether the error stays
+                    connection = _begun(candidate, begin)
+                    break
+            connection = connection or _begun(self._connect(), begin)
             yield connection
-            connection.commit()
-            is_clean = True
-        except Exception:
-            is_clean = connection is not None and _reset(connection)
-            raise
         finally:
-            if is_clean:
+            if connection is not None and is_clean():
                 idle.append(connection)
             elif connection is not None:
                 DriverLink(connection).close()
@@ -59,6 +73,16 @@ def _drain(idle: list[Any]) -> Iterator[Any]:
     with contextlib.suppress(IndexError):
         while True:
             yield idle.pop()
+
+
+def _begun(connection: Any, begin: Callable[[Any], object]) -> Any:
+    try:
+        connection.autocommit(False)
+        begin(connection)
+    except BaseException:
+        DriverLink(connection).close()
+        raise
+    return connection
 
 
 def _reset(connection: Any) -> bool:

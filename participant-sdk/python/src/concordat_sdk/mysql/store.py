@@ -46,6 +46,11 @@ class MySQLStore:
         """Lends a connection. Commits at the end of the block, or rolls back after an error."""
         return _watched(self._pool) if self._is_strict or is_watching() else self._pool.transaction()
 
+    def _concordat_begin(
+        self, begin: Callable[[DriverLink], None], is_clean: Callable[[], bool]
+    ) -> AbstractContextManager[Any]:
+        return self._pool._lend(lambda connection: begin(DriverLink(connection)), is_clean)
+
     def close(self) -> None:
         """Closes the connections of the pool that are not in use."""
         self._pool.close_idle()
@@ -95,7 +100,7 @@ class MySQLStore:
         """Opens a connection that never does any work."""
         connection = self._open()
         connection.autocommit(True)
-        return DriverLink(connection)
+        return DriverLink(connection)._for_decisions()
 
     def pool_limit(self) -> int:
         """Returns the size of the pool."""
