@@ -1,7 +1,12 @@
-"""The inventory in Python on asyncpg's pool under uvicorn. It reads the environment of the other inventories."""
+"""The inventory in Python on asyncpg's pool under uvicorn. It reads the environment of the other inventories.
+
+With the argument `uvloop` it uses uvloop and httptools.
+"""
 
 import asyncio
+import importlib
 import os
+import sys
 from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
@@ -10,6 +15,7 @@ from concordat_sdk import AsyncParticipants, Refused
 from concordat_sdk.asyncpg import AsyncpgStore
 from starlette.applications import Starlette
 
+HAS_UVLOOP = sys.argv[1:] == ["uvloop"]
 TAKE = "UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2"
 
 
@@ -28,7 +34,10 @@ async def main() -> None:
     app = Starlette()
     app.mount("/v1/branches", service.asgi)
     service.start()
-    await uvicorn.Server(uvicorn.Config(app, port=port, log_level="error", lifespan="off")).serve()
+    config = uvicorn.Config(
+        app, port=port, http="httptools" if HAS_UVLOOP else "h11", log_level="error", lifespan="off"
+    )
+    await uvicorn.Server(config).serve()
 
 
-asyncio.run(main())
+(importlib.import_module("uvloop") if HAS_UVLOOP else asyncio).run(main())

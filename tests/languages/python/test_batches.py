@@ -97,8 +97,8 @@ def test_one_commit_records_the_prepares_of_a_batch(url, database, is_async):
 def test_commits_share_round_trips_and_one_error_changes_no_other_answer(stored, database, monkeypatch):  # noqa: F811
     service, execute = Participants(stored[0]._store._store, batches=True), stored[1]
     service.on("orders")(lambda tx, order: execute(tx, f"INSERT INTO orders VALUES ('{order['order']}', 1)") and None)
-    xids, sent, commit_all = sorted(uuid.uuid4().hex for _ in range(7)), [], pipelines.commit_all
-    monkeypatch.setattr(pipelines, "commit_all", lambda *values: sent.append(ended := commit_all(*values)) or ended)
+    xids, sent, send_all = sorted(uuid.uuid4().hex for _ in range(7)), [], pipelines._in_pipeline
+    monkeypatch.setattr(pipelines, "_in_pipeline", lambda *values: sent.append(ended := send_all(*values)) or ended)
     service.serve(*batch_of("prepare", xids))
     send(service, "abort", xids[1])
     assert members(service.serve(*batch_of("commit", xids)), "status") == [200, 409, 200, 200, 200, 200, 200]
@@ -113,3 +113,23 @@ def test_a_database_without_blockers_gets_no_prepares_in_batches(empty_url):
         database.execute(schema_sql())
         database.execute("DROP FUNCTION concordat_blockers")
     assert (service.problem(), service.reply_headers) == (None, {"Concordat-Batch": "requests"})
+
+
+@pytest.mark.usefixtures("patient_batches")
+def test_asynchronous_commits_share_a_connection_and_one_error_changes_no_other_answer(url, database):
+    xids = sorted(uuid.uuid4().hex for _ in range(9))
+
+    async def main():
+        async with asyncpg.create_pool(url, min_size=1) as pool:
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), batches=True, max_prepares=9)
+
+            @service.on("orders")
+            async def place(connection, order):
+                await connection.execute("INSERT INTO orders VALUES ($1, 1)", order["order"])
+
+            await service.serve(*batch_of("prepare", xids))
+            await send(service, "abort", xids[1])
+            return await service.serve(*batch_of("commit", xids))
+
+    assert members(asyncio.run(main()), "status") == [200, 409, *[200] * 7]
+    assert [order for order, _ in rows(database)] == [xids[0], *xids[2:]]

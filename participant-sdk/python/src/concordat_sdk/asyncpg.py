@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
@@ -124,12 +124,23 @@ class AsyncpgStore:
         """Returns the size of the pool."""
         return self._pool.get_max_size() if hasattr(self._pool, "get_max_size") else None
 
-    @asynccontextmanager
-    async def _borrow(self) -> AsyncIterator[asyncpg.Connection]:
-        async with AsyncExitStack() as stack:
-            async with asyncio.timeout(self._pool_timeout):
-                connection = await stack.enter_async_context(self._pool.acquire())
-            yield connection
+    def _borrow(self) -> _Borrowing:
+        return _Borrowing(self._pool.acquire(), self._pool_timeout)
+
+
+class _Borrowing:
+    """Limits the wait for a connection. The time-out of `acquire` would cost a task, and also limit the reset."""
+
+    def __init__(self, acquiring: Any, seconds: float) -> None:
+        self._acquiring = acquiring
+        self._seconds = seconds
+
+    async def __aenter__(self) -> asyncpg.Connection:
+        async with asyncio.timeout(self._seconds):
+            return await self._acquiring.__aenter__()
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._acquiring.__aexit__(*error)
 
 
 class _DecisionConnection:

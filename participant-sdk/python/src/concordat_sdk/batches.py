@@ -52,6 +52,7 @@ class Batches:
         self._start_all: Callable[[list[Call]], Sequence[Any]] = lambda calls: [start(call) for call in calls]
         self._busy = busy
         self._ask: Callable[[], Any] | None = None
+        self._running: set[Any] = set()  # a loop keeps only weak references to its tasks
         self._room = threading.Semaphore(MAX_CALLS)  # it is only tried, so it never blocks
 
     @classmethod
@@ -82,12 +83,14 @@ class Batches:
             else:
                 progress.end(position, self._busy())
         for position, future in zip(accepted, self._start_all(list(accepted.values())), strict=True):
+            self._running.add(future)
             future.add_done_callback(functools.partial(self._end, progress, position))
         ended = await progress.wait()
         bodies = [(ended.get(position) or _unfinished(call)).body for position, call in enumerate(calls)]
         return Reply(200, f'{{"answers": [{", ".join(bodies)}]}}')
 
     def _end(self, progress: _Progress, position: int, future: Any) -> None:
+        self._running.discard(future)
         self._room.release()
         has_failed = future.cancelled() or future.exception() is not None
         progress.end(position, INTERRUPTED if has_failed else future.result())

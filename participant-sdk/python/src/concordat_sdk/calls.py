@@ -81,8 +81,8 @@ class Call:
     @property
     def is_undo(self) -> bool:
         """Whether the call undoes a step of a saga."""
-        has_step = isinstance(self.payload, dict) and "compensates" in self.payload
-        return self.operation == "commit-one-phase" and self.branch >= FIRST_UNDO_BRANCH and has_step
+        is_late_step = self.operation == "commit-one-phase" and self.branch >= FIRST_UNDO_BRANCH
+        return is_late_step and isinstance(self.payload, dict) and "compensates" in self.payload
 
 
 def read_call(method: str, path: str, headers: Mapping[str, str], body: bytes) -> Call | Reply:

@@ -147,6 +147,8 @@ class Tasks:
 
     async def acquire(self, semaphore: Any, seconds: float) -> bool:
         """Takes the semaphore. Returns False after a time-out."""
+        if not semaphore.locked():  # a timer costs more than the rest
+            return bool(await semaphore.acquire())
         return await _in_time(semaphore.acquire(), seconds)
 
     def spawn(self, job: Job) -> Any:

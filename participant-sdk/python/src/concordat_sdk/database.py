@@ -158,12 +158,12 @@ class Database(ABC):
         """Asks which prepared transactions keep others waiting."""
         return Answer()
 
-    @property
-    def _has_pipelines(self) -> bool:
-        return False
+    def _groups_of(self, commits: list[Call]) -> list[list[Call]]:
+        """Returns those commits of a batch that gain by `_commit_together`."""
+        return []
 
     async def _commit_together(self, calls: Sequence[Call]) -> list[bool]:
-        """Commits in one round trip. Returns which branches that has ended. The others need `end_prepared`."""
+        """Commits on one connection. Returns which branches that has ended. The others need `end_prepared`."""
         return [False] * len(calls)
 
     async def check(self) -> str | None:

@@ -73,7 +73,8 @@ class Gate:
         finally:
             with self._changed:
                 self._running -= 1
-                self._changed.notify_all()
+                if self._is_closed:
+                    self._changed.notify_all()
                 if self._drained and not self._running:
                     self._drained.set()
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import functools
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any, Unpack
@@ -13,7 +14,7 @@ from concordat_sdk import web
 from concordat_sdk._internal import forks
 from concordat_sdk._internal.call_threads import CallThreads
 from concordat_sdk._internal.inner.statements import checked_level
-from concordat_sdk.batches import Batches
+from concordat_sdk.batches import INTERRUPTED, Batches
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import Blocking, Tasks, detached, run, uninterrupted
 from concordat_sdk.joining.blocks import AsyncTransactionBlock, TransactionBlock
@@ -170,12 +171,21 @@ class AsyncParticipants(Service[Tx]):
     def _reset(self) -> None:
         super()._reset()
         runtime = self._runtime
+        self._batches = Batches._of_service(
+            runtime.scheduler, self._start_all, self._put_off, runtime.branches._blockers.ask
+        )
 
-        def start_all(calls: list[Call]) -> list[asyncio.Task[Reply]]:
-            admissions = runtime._admissions.admit_all(calls)
-            return [detached(self._serve_admitted(one), self._outside_requests.copy()) for one in admissions]
-
-        self._batches = Batches._of_service(runtime.scheduler, start_all, self._put_off, runtime.branches._blockers.ask)
+    def _start_all(self, calls: list[Call]) -> list[asyncio.Future[Reply]]:
+        loop, outside = asyncio.get_running_loop(), self._outside_requests
+        shared: dict[int, asyncio.Future[Reply]] = {}
+        for group in self._runtime.protocol._groups_of_commits(calls):
+            replies = [shared.setdefault(id(call), loop.create_future()) for call in group]
+            task = detached(self._commit_together(group), outside.copy())
+            task.add_done_callback(functools.partial(_pass_on, replies))
+        return [
+            shared.get(id(one.call)) or loop.create_task(self._serve_admitted(one), context=outside.copy())
+            for one in self._runtime._admissions.admit_all(calls)
+        ]
 
     def start(self) -> None:
         """Registers the participants and starts recovery in the running loop. See `Participants.start`."""
@@ -233,3 +243,9 @@ class AsyncParticipants(Service[Tx]):
     async def asgi(self, scope: Mapping[str, Any], receive: web.Receive, send: web.Send) -> None:
         """Serves the routes as an ASGI application. Mount it at /v1/branches."""
         await web.serve_asgi(self.serve, self.reply_headers, scope, receive, send)
+
+
+def _pass_on(futures: list[asyncio.Future[Reply]], task: asyncio.Task[list[Reply]]) -> None:
+    has_failed = task.cancelled() or task.exception() is not None
+    for future, reply in zip(futures, [INTERRUPTED] * len(futures) if has_failed else task.result(), strict=True):
+        future.set_result(reply)

@@ -21,6 +21,7 @@ __all__ = ["FIRST_UNDO_BRANCH", "OLD_FUNCTIONS", "Call", "Protocol", "Refused", 
 log = logging.getLogger("concordat")
 
 YES = Reply(200, '{"status": 200, "vote": "yes"}')
+_YES_BEGINS = YES.body[:-1]
 OLD_FUNCTIONS = f"reservations need newer functions of Concordat: {INSTALL}"
 UNAVAILABLE_SECONDS = 0.25
 VOTE_PAUSES_MS = (1, 2, 4, 8, 16, 32, 64)
@@ -79,7 +80,7 @@ class Protocol:
         return await self._database.vote(call)
 
     def _count_vote(self, reply: Reply) -> Reply:
-        if vote := member(reply, "vote"):
+        if vote := "yes" if reply.body.startswith(_YES_BEGINS) else member(reply, "vote"):
             self._metrics.record(metrics.VOTES, vote)
         return reply
 
@@ -87,8 +88,9 @@ class Protocol:
         """Commits or aborts a branch in any state, without the application's pool."""
         return await self._follow_decision(call, *await self._database.end_prepared(call))
 
-    def _may_share_round_trip(self, call: Call) -> bool:
-        return call.operation == "commit" and self._database._has_pipelines and not self.uses_pool(call)
+    def _groups_of_commits(self, calls: list[Call]) -> list[list[Call]]:
+        commits = [call for call in calls if call.operation == "commit" and self._reservation(call) is None]
+        return self._database._groups_of(commits)
 
     async def _commit_together(self, calls: list[Call]) -> list[Reply | None]:
         """Returns None for each call that still needs `answer`."""
@@ -99,7 +101,7 @@ class Protocol:
         if has_ended:
             self._count_outcome(call)
         reply = await self._answer_decision(call, reply)
-        if (outcome := member(reply, "outcome")) in ("committed", "aborted"):
+        if (outcome := "committed" if reply is COMMITTED else member(reply, "outcome")) in ("committed", "aborted"):
             self._branches.settle(call.xid, call.branch, outcome)
         return reply
 
@@ -118,7 +120,9 @@ class Protocol:
         self._metrics.record(metrics.OUTCOMES, "aborted" if call.operation == "abort" else "committed")
 
     def _reservation(self, call: Call) -> Reservation | None:
-        return None if call.is_undo else self._functions.reservations.get(self._functions.resolve(call.participant))
+        if not self._functions.reservations or call.is_undo:
+            return None
+        return self._functions.reservations.get(self._functions.resolve(call.participant))
 
     def _function(self, call: Call) -> Function | Refused:
         name = self._functions.resolve(call.participant)

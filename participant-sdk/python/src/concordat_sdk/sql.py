@@ -18,6 +18,7 @@ from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
 from concordat_sdk._internal.shortcuts import Begun, Select
 from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
+from concordat_sdk.connections import MAX_CONNECTIONS
 from concordat_sdk.database import INSTALL, Attempt, Database, SchemaInfo
 from concordat_sdk.errors import Unavailable, as_conflict, is_conflict, message, sqlstate
 from concordat_sdk.store import Value
@@ -313,9 +314,10 @@ class Postgres(Database):
             return False, None
         return True, COMMITTED if call.operation == "commit" and not info.confirm else None
 
-    @property
-    def _has_pipelines(self) -> bool:
-        return self._connections._has_pipelines and self.info is not None and not self.info.confirm
+    def _groups_of(self, commits: list[Call]) -> list[list[Call]]:
+        if self.info is None or self.info.confirm:
+            return []
+        return pipelines.groups_of(commits, 1 if self._connections._has_pipelines else MAX_CONNECTIONS)
 
     async def _commit_together(self, calls: Sequence[Call]) -> list[bool]:
         info = await self.schema_info()

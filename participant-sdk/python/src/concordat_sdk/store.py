@@ -42,8 +42,8 @@ hold_connection(tx)
 from __future__ import annotations
 
 import inspect
-from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack, asynccontextmanager
+from collections.abc import Callable, Sequence
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
 from typing import Any, Protocol, TypeAlias, TypeVar, cast
 
 from concordat_sdk._internal.revisions import revisions_of
@@ -197,13 +197,23 @@ class Adapter:
         method = getattr(self._store, name, None)
         return None if method is None else method(*arguments)
 
-    @asynccontextmanager
-    async def _entered(self, manager: Any, default: Any = None) -> AsyncIterator[Any]:
-        async with AsyncExitStack() as stack:
-            if manager is None:
-                yield default
-            else:
-                yield await stack.enter_async_context(manager) if self.is_async else stack.enter_context(manager)
+    def _entered(self, manager: Any, default: Any = None) -> AbstractAsyncContextManager[Any]:
+        if manager is None:
+            return nullcontext(default)
+        return cast("AbstractAsyncContextManager[Any]", manager) if self.is_async else _Entered(manager)
+
+
+class _Entered:
+    """Lets `async with` use a context manager that blocks."""
+
+    def __init__(self, manager: AbstractContextManager[Any]) -> None:
+        self._manager = manager
+
+    async def __aenter__(self) -> Any:
+        return self._manager.__enter__()
+
+    async def __aexit__(self, *error: Any) -> bool | None:  # noqa: PYI036 - they are only passed on
+        return self._manager.__exit__(*error)
 
 
 async def resolved(value: Any) -> Any:

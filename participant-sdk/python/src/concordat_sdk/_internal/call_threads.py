@@ -8,7 +8,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 from concordat_sdk._internal.admissions import Admission
-from concordat_sdk._internal.pipelines import COMMITS_IN_PIPELINE
 from concordat_sdk.batches import INTERRUPTED
 from concordat_sdk.calls import Call, Reply
 from concordat_sdk.concurrency import run
@@ -37,10 +36,8 @@ class CallThreads:
 
     def start_all(self, calls: list[Call], context: contextvars.Context) -> list[Future[Reply]]:
         """Starts the calls of a batch, each with a copy of the context."""
-        commits = [call for call in calls if self._runtime.protocol._may_share_round_trip(call)]
         shared: dict[int, Future[Reply]] = {}
-        for first in range(0, len(commits) if len(commits) > 1 else 0, COMMITS_IN_PIPELINE):
-            group = commits[first : first + COMMITS_IN_PIPELINE]
+        for group in self._runtime.protocol._groups_of_commits(calls):
             shared.update(zip(map(id, group), self._start_commits(group, context.copy()), strict=True))
         admissions = self._runtime._admissions.admit_all(calls)
         return [shared.get(id(one.call)) or self.start(one, context.copy()) for one in admissions]

@@ -173,9 +173,13 @@ class Places:
         """Returns the tickets that no longer wait."""
         if self._is_closed():
             return self._refuse_all()
-        granted = [ticket for ticket in list(self._waiting) if self._grant(ticket)]
-        for ticket in granted:
-            self._remove(ticket)
+        granted = []
+        for ticket in list(self._waiting):
+            if not (self._free > 0 or self._has_spare or self._answer.blocking):
+                break
+            if self._grant(ticket):
+                self._remove(ticket)
+                granted.append(ticket)
         return granted
 
     @contextlib.contextmanager
@@ -205,15 +209,18 @@ class Places:
         with self._deciding() as decided:
             now = time.monotonic()
             decided += self._decide()
-            for ticket in [ticket for ticket in list(self._waiting) if self._deadline(ticket) <= now]:
+            next_at = now + FIRST_QUESTION_SECONDS
+            for ticket in list(self._waiting):
+                if (deadline := self._deadline(ticket)) > now:
+                    next_at = min(next_at, deadline)
+                    continue
                 self._remove(ticket)
                 decided.append(ticket)
                 self._paused_until = now + PAUSE_SECONDS if ticket.is_queued else self._paused_until
             is_watched = self._is_watched = bool(self._waiting)
             if asks := is_watched and not self._is_asking and now >= self._ask_at:
                 self._is_asking, self._interval = True, min(2 * self._interval, LONGEST_QUESTION_SECONDS)
-            times = [now + FIRST_QUESTION_SECONDS, *map(self._deadline, list(self._waiting))]
-            next_at = min(times if self._is_asking else [self._ask_at, *times])
+            next_at = next_at if self._is_asking else min(next_at, self._ask_at)
         if asks:
             self._ask().add_done_callback(self._hear)
         return next_at - now if is_watched else None
