@@ -15,7 +15,7 @@ from statistics import median
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-for part in ("harness", "scenes", "bench"):
+for part in ("harness", "scenes", "bench", "../scripts"):
     sys.path.insert(0, str(HERE.parents[1] / part))
 
 from dialects import DIALECTS
@@ -39,6 +39,8 @@ STORES = {
 }
 WARM_UP_SECONDS = {"java": 8, "typescript": 8}  # they compile while they run
 ALONE = "database alone"
+WITH_UVLOOP = "python-uvloop"
+UVLOOP_PACKAGES = ("uvloop==0.24.0", "httptools==0.9.0")
 
 Figures = dict[str, Any]
 Load = Callable[[int, float], Figures]  # takes the number of clients and the seconds
@@ -69,7 +71,7 @@ class Bench:
         database.sql(f"INSERT INTO stock VALUES {rows}")
 
     def new_database(self, name: str) -> Any:
-        database = DIALECTS[self.kind](self.server, f"{name}_{self.way}")
+        database = DIALECTS[self.kind](self.server, f"{name}_{self.way}".replace("-", "_"))
         database.create()
         self.fill(database)
         return database
@@ -89,7 +91,7 @@ class Bench:
         if self.way == "joined":
             return self.joined(language, cluster)
         if self.kind == "postgresql" or language == "cpp":
-            service = self.inventory(language, cluster)
+            service = self.inventory(language, cluster, self.new_database(language).url, *free_ports(1))
             branches = ["inventory=" + json.dumps({"sku": f"{letter}{{row}}", "quantity": 1}) for letter in "ab"]
         else:
             store = self.scene_store(language, self.way, cluster)
@@ -119,26 +121,38 @@ class Bench:
         command = (program("concordat_load"), "--rows", ROWS, "--warm-up", 0.3, "--json", "-", *processes, *options)
         return lambda clients, seconds: figures_of(*command, "--clients", clients, "--seconds", seconds)
 
-    def inventory(self, language: str, cluster: Cluster) -> Program:
-        url, log, (port,) = self.new_database(language).url, self.folder / f"{language}.log", free_ports(1)
+    def inventory(self, language: str, cluster: Cluster, url: str, port: int, name: str = "inventory") -> Program:
+        """Only C++ takes another name."""
+        log = self.folder / f"{language}-{port}.log"
         if language == "cpp":
             options = ["--listen", f"127.0.0.1:{port}", "--coordinator", cluster.urls[0], "--database", url]
+            options += ["--name", name]
             service = Program("inventory-service", [program("inventory-service"), *options], log)
         else:
-            library = Language(language)
+            library = Language(language.removesuffix("-uvloop"))
             library.install()
-            if language == "python":
+            if library.name == "python":
                 library.told["inventory"] = ["{python}", str(HERE / "inventory_asyncpg.py")]
+            if language == WITH_UVLOOP:
+                library.told["inventory"].append("uvloop")
+                library.told["environment"]["PYTHONPATH"] += f":{self.install_uvloop()}"
             service = library.service("inventory", port, url, log, cluster.urls)
         service.start()
         self.stack.callback(service.kill)
         registration, branch = (
-            f"{cluster.urls[0]}/v1/participants/inventory",
+            f"{cluster.urls[0]}/v1/participants/{name}",
             f"http://127.0.0.1:{port}/v1/branches/x/0",
         )
         wait_until(lambda: call("GET", registration).status == 200, "the registration", 120, service.log_tail)
         service.wait_for_url(branch)
         return service
+
+    def install_uvloop(self) -> Path:
+        """They get a folder of their own, because uvicorn would also use them in the tests."""
+        folder = self.folder / "uvloop"
+        pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--upgrade", f"--target={folder}"]
+        subprocess.run([*pip, *UVLOOP_PACKAGES], check=True)
+        return folder
 
     def scene_store(self, language: str, role: str, cluster: Cluster) -> Any:
         (store,) = replicas(language, STORES[self.kind][language], role, 1, self.server, cluster.urls, self.folder)
@@ -175,7 +189,7 @@ def row(name: str, rounds: list[dict[str, Figures]]) -> str:
         return float(figures["cpu_ms_per_transaction"][0])
 
     has_cpp = "cpp" in rounds[0]
-    cells = [TITLES.get(name, name), f"{of_all(rate):,.0f}", ratio(rate, ".0%")]
+    cells = [(TITLES | {WITH_UVLOOP: "Python, uvloop"}).get(name, name), f"{of_all(rate):,.0f}", ratio(rate, ".0%")]
     if name == ALONE:
         return f"| {' | '.join(cells)} | | | | | |"
     cells += [
@@ -190,7 +204,8 @@ def row(name: str, rounds: list[dict[str, Figures]]) -> str:
 def compare(bench: Bench, chosen: argparse.Namespace) -> None:
     has_cpp = (bench.kind, bench.way) != ("mysql", "joined")
     loads = {ALONE: bench.alone()}
-    for name in ["cpp"] * has_cpp + chosen.languages:
+    has_uvloop = chosen.uvloop and bench.kind == "postgresql" and bench.way != "joined"
+    for name in ["cpp"] * has_cpp + chosen.languages + [WITH_UVLOOP] * has_uvloop:
         loads[name] = bench.library(name, has_batches=name == "cpp" or not chosen.no_batches)
     for name, load in loads.items():
         load(max(chosen.clients), WARM_UP_SECONDS.get(name, 1.5))
@@ -211,6 +226,9 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=3, help="measured window of each run")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--no-batches", action="store_true", help="only the C++ SDK gets batches")
+    parser.add_argument(
+        "--uvloop", action="store_true", help="also measure Python's inventory with uvloop and httptools"
+    )
     chosen = parser.parse_args()
     print(f"machine: {machine()}", flush=True)
     for kind in chosen.databases:
