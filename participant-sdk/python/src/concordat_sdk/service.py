@@ -242,7 +242,7 @@ class Service(Generic[Tx]):
         return reply
 
     def _offer_prepares(self) -> None:
-        """Without concordat_blockers(), the repetition of an unfinished prepare may find no place at another replica."""
+        """Without concordat_blockers(), a repeated prepare may find no place at another replica."""
         if self._runtime.database._lacks_blockers:
             self.reply_headers.pop(_PREPARES, None)
         elif self._settings.batches:

@@ -69,7 +69,7 @@ class Admissions:
             _answer(repetition, reply)
 
     def _repeats(self, admission: Admission) -> bool:
-        """Only the latest repetition waits. Each may keep a thread of the server, and the node has given up the others."""
+        """Only the latest repetition waits. The node has given up the others, and each may keep a server's thread."""
         key = _key_of(admission.call)
         with self._lock:
             if key not in self._prepares:

@@ -37,7 +37,7 @@ class Right(enum.Enum):
 
 @dataclass(eq=False, slots=True)
 class Ticket:
-    """A request for a place. `decided` is a future if the work has to wait. Afterwards it may run if it has a `right`."""
+    """A request for a place. `decided` is a future if the work has to wait. It may run if it then has a `right`."""
 
     xid: str
     right: Right | None = None
@@ -87,7 +87,7 @@ class Places:
         self._watcher: Any = None  # a loop keeps only weak references
 
     def request(self, xid: str, seconds: float | None = None) -> Ticket:
-        """Never waits. Call `leave` afterwards in any case. With `seconds` the work waits that long, beside the queue."""
+        """Returns at once. Call `leave` afterwards in any case. `seconds` replaces the limits of the queue."""
         ticket = Ticket(xid)
         with self._lock:
             if self._is_closed() or self._grant(ticket):
