@@ -1,5 +1,5 @@
 // The actions of the comparing suite, as an application of each store writes them.
-import { ambient, fence, withTransaction, type Isolation, type Locks } from "concordat-sdk";
+import { ambient, fence, outsideTransaction, withTransaction, type Isolation, type Locks } from "concordat-sdk";
 import type { Action } from "./scene_callers.js";
 import type { Application } from "./scene_stores.js";
 
@@ -35,7 +35,7 @@ export function handlerActions(
     read: async (text) => (memory.last = cellOf(await (app.read ?? app.sql)(tx, filled(text)))),
     write: (text) => app.sql(tx, filled(text)),
     parallel: (...actions) => Promise.all(actions.map((action) => run(tx, [action], { ...memory }))),
-    bypass: async (text) => (app.bypass ?? (await other()).pooled)(text),
+    bypass: async (text) => (app.bypass ?? (await outsideTransaction(other)).pooled)(text),
     locked: (name, ...actions) => locks.withLock(name, () => run(tx, actions, memory)),
     fenced: (name, ...actions) =>
       locks.withLock(name, ({ token }) =>
