@@ -5350,10 +5350,10 @@ paths:
       - participant
       summary: Many requests in one
       description: 'Coordinators from 0.5.0 send this form of a batch to participants whose answers carry Concordat-Batch:
-        requests. Prepares travel alone. Run the requests at the same time, each as if it had arrived alone. One
-        that waits for a lock must not delay the others. So answer when some have ended and then none for 50 ms, and let the
-        others go on. Answer these with status 500. The coordinator repeats them, and sends steps without batches for up to a
-        minute.'
+        requests. Prepares travel alone, unless those answers also carry Concordat-Batch-Prepares: 1. Run the requests at the
+        same time, each as if it had arrived alone. One that waits for a lock must not delay the others. So answer when some have
+        ended and then none for 50 to 500 ms, and let the others go on. Answer these with status 500, and prepares with status 503
+        and retry_after_ms 0. The coordinator repeats them, and sends work without batches for up to a minute.'
       security:
       - {}
       - participantSecret: []
@@ -5776,7 +5776,7 @@ components:
         type: string
     Batch:
       description: 'This participant also takes batches. 1 offers POST /v1/branches:batch, and requests offers POST
-        /v1/branches/batch.'
+        /v1/branches/batch. That form gets prepares only with the further header Concordat-Batch-Prepares: 1.'
       schema:
         type: string
         enum:
@@ -7297,7 +7297,8 @@ components:
         max_concurrent_calls:
           type: integer
           minimum: 1
-          description: Calls in flight at a time; 64 when absent.
+          description: Prepares and steps in flight at a time; 64 when absent. Decisions have the same limit of their own, and
+            transactions that hold rows there may exceed it. For a plain service it limits all calls.
           maximum: 4096
         metadata:
           $ref: '#/components/schemas/Metadata'

@@ -32,13 +32,47 @@ bool begins_work(Operation operation) {
     return operation == Operation::prepare || operation == Operation::commit_one_phase;
 }
 
+/// The PREPARE of a joined step only asks for its vote.
+bool runs_work(const VolatileBranch& branch, Operation operation) {
+    return begins_work(operation) && !(branch.spec.step && branch.spec.step->joined);
+}
+
+bool share_rows(const VolatileBranch& one, const VolatileBranch& other) {
+    return one.lane == other.lane ||
+           (one.spec.database != DatabaseId{} && one.spec.database == other.spec.database);
+}
+
+CallKind call_kind_of(const VolatileBranch& branch) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    const auto holds_rows = [&branch](const VolatileBranch& other) {
+        return other.may_hold_rows && share_rows(branch, other);
+    };
+    if (!branch.plain && !runs_work(branch, branch.operation)) {
+        return CallKind::ending;
+    }
+    if (!branch.plain && ((transaction.is_taken_over && branch.operation == Operation::prepare) ||
+                          std::ranges::any_of(transaction.branches, holds_rows))) {
+        return CallKind::holding;
+    }
+    return branch.begins ? CallKind::ordinary : CallKind::urgent;
+}
+
+/// A pause of zero is how a batch says that the prepare still runs.
+bool may_leave_prepared(const CallResult& result) {
+    const auto* voted = std::get_if<CallResult::Voted>(&result.answer);
+    const auto* later = std::get_if<CallResult::Later>(&result.answer);
+    return result.key.operation == Operation::prepare && result.was_sent &&
+           ((voted != nullptr && voted->vote == Vote::yes) ||
+            (later != nullptr && later->retry_after == Duration::zero()) ||
+            std::holds_alternative<CallResult::Unknown>(result.answer));
+}
+
 constexpr std::string_view paused_error = "an operator has paused the participant";
 
-/// K1: a step or an undo waits for the end of a cut, and likewise of a pause. The PREPARE of a
-/// joined step only asks for its vote.
+/// K1: a step or an undo waits for the end of a cut, and likewise of a pause.
 bool must_park(const VolatileBranch& branch) {
     return (branch.lane->is_cut || branch.lane->is_paused) && branch.transaction->saga &&
-           begins_work(branch.operation) && !(branch.spec.step && branch.spec.step->joined);
+           runs_work(branch, branch.operation);
 }
 
 /// A step on hold would keep its locks for as long as the decision waits for a paused participant.
@@ -84,18 +118,19 @@ void BranchCalls::release_steps(CallLane& lane) {
             error.clear();
         }
         scheduler_.cancel(call);
-        scheduler_.enqueue(call, call.urgent);
+        scheduler_.enqueue(call, call.kind);
     }
 }
 
 void BranchCalls::start(VolatileBranch& branch, Operation operation, bool begins) {
     stop(branch);
-    branch.urgent = !begins;
+    branch.begins = begins;
     branch.is_throttled = false;
     branch.in_flight = false;
     branch.operation = operation;
     branch.since = turn_.now();
     branch.tries = 0;
+    branch.busy_tries = 0;
     branch.last_error.clear();
     enqueue(branch);
 }
@@ -119,7 +154,7 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
     if (branch.tries > 0) {
         ++figures_.retries[static_cast<std::size_t>(branch.operation)];
     }
-    scheduler_.enqueue(branch, branch.urgent);
+    scheduler_.enqueue(branch, call_kind_of(branch));
 }
 
 std::vector<ParticipantCall> BranchCalls::take() {
@@ -238,7 +273,7 @@ VolatileBranch* BranchCalls::answered(const CallResult& result) {
     VolatileBranch& branch = *called;
     if (branch.outstanding > 0) {
         --branch.outstanding;
-        scheduler_.finished(branch);
+        scheduler_.finished(branch, !runs_work(branch, result.key.operation));
     }
     branch.was_unsent = !result.was_sent;
     branch.may_have_arrived |= result.was_sent && begins_work(result.key.operation);
@@ -250,7 +285,22 @@ VolatileBranch* BranchCalls::answered(const CallResult& result) {
     }
     branch.in_flight = false;
     note_answer(branch, result);
+    note_rows(branch, result);
     return &branch;
+}
+
+/// The transaction's queued work at that service now goes first.
+void BranchCalls::note_rows(VolatileBranch& branch, const CallResult& result) {
+    if (branch.may_hold_rows || !may_leave_prepared(result)) {
+        return;
+    }
+    branch.may_hold_rows = true;
+    for (VolatileBranch& other : branch.transaction->branches) {
+        if (other.queued && !other.is_parked && call_kind_of(other) != other.kind) {
+            scheduler_.cancel(other);
+            scheduler_.enqueue(other, call_kind_of(other));
+        }
+    }
 }
 
 void BranchCalls::note_health(CallLane& lane, const CallResult& result) const {
@@ -333,13 +383,15 @@ void BranchCalls::again_later(VolatileBranch& branch, CallResult& result) {
 
 void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
                               std::optional<Duration> retry_after) {
-    const std::uint32_t earlier_tries = branch.tries == 0 ? 0 : branch.tries - 1;
+    const std::uint32_t earlier_tries =
+        branch.tries - std::min(branch.tries, branch.busy_tries + 1);
     Duration delay =
         full_jitter(jitter_, options_.retry_initial, options_.retry_cap, earlier_tries);
     if (branch.plain) {
         delay = plain_pause(branch, delay, retry_after.value_or(Duration::zero()));
     } else if (retry_after && *retry_after > Duration::zero()) {
         // Not before the participant wants it, and not all callers at that same moment.
+        branch.busy_tries += branch.heard_nothing ? 0 : 1;
         delay = std::min(*retry_after, max_retry_after) + jitter_.up_to(options_.retry_initial);
     }
     again_after(branch, std::move(detail), delay);

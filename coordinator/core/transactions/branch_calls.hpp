@@ -83,6 +83,7 @@ private:
     [[nodiscard]] Duration plain_pause(const VolatileBranch& branch, Duration back_off,
                                        Duration retry_after);
     void note_answer(VolatileBranch& branch, const CallResult& result);
+    void note_rows(VolatileBranch& branch, const CallResult& result);
     void note_health(CallLane& lane, const CallResult& result) const;
     void call_those_who_wait(const CallLane& lane);
 

@@ -8,6 +8,9 @@
 namespace concordat::core {
 namespace {
 
+/// With the default cap, work fills at most the 256 connections that a node opens for it.
+constexpr std::uint64_t holding_factor = 4;
+
 void push_back(CallQueue& queue, QueuedCall& call) noexcept {
     call.previous = queue.last;
     call.next = nullptr;
@@ -27,20 +30,27 @@ CallQueue& queue_of(const QueuedCall& call) noexcept {
     if (call.is_parked) {
         return lane.parked;
     }
-    return call.is_throttled ? lane.throttled : call.urgent ? lane.urgent : lane.ordinary;
+    return call.is_throttled ? lane.throttled : lane.queues[std::to_underlying(call.kind)];
 }
 
 /// Null when no call may leave.
 QueuedCall* next_of(const CallLane& lane) noexcept {
     constexpr std::uint32_t throttled_share = 16;
+    const auto& [ending, holding, urgent, ordinary] = lane.queues;
+    if (ending.first != nullptr && lane.endings_in_flight < lane.max_concurrent_calls) {
+        return ending.first;
+    }
+    if (holding.first != nullptr && lane.in_flight < holding_factor * lane.max_concurrent_calls) {
+        return holding.first;
+    }
     if (lane.in_flight >= lane.max_concurrent_calls) {
         return nullptr;
     }
-    if (lane.urgent.first != nullptr) {
-        return lane.urgent.first;
+    if (urgent.first != nullptr) {
+        return urgent.first;
     }
     const bool has_room = lane.throttled_in_flight * throttled_share < lane.max_concurrent_calls;
-    return lane.throttled.first != nullptr && has_room ? lane.throttled.first : lane.ordinary.first;
+    return lane.throttled.first != nullptr && has_room ? lane.throttled.first : ordinary.first;
 }
 
 } // namespace
@@ -61,10 +71,10 @@ void CallScheduler::set_limit(const ParticipantName& participant,
     make_ready_if_possible(changed);
 }
 
-void CallScheduler::enqueue(QueuedCall& call, bool urgent) noexcept {
+void CallScheduler::enqueue(QueuedCall& call, CallKind kind) noexcept {
     CONCORDAT_ASSERT(!call.queued && call.lane != nullptr);
     call.queued = true;
-    call.urgent = urgent;
+    call.kind = kind;
     push_back(queue_of(call), call);
     ++queued_;
     ++call.lane->queued;
@@ -97,7 +107,9 @@ QueuedCall* CallScheduler::take() noexcept {
             continue;
         }
         cancel(*call);
-        ++lane.in_flight;
+        const bool is_ending = call->kind == CallKind::ending;
+        ++(is_ending ? lane.endings_in_flight : lane.in_flight);
+        ++(is_ending ? call->endings_in_flight : call->works_in_flight);
         if (call->is_throttled && !std::exchange(call->left_throttled, true)) {
             ++lane.throttled_in_flight;
         }
@@ -110,15 +122,27 @@ QueuedCall* CallScheduler::take() noexcept {
 std::size_t CallScheduler::ready() const noexcept {
     std::size_t count = 0;
     for (const CallLane* lane = first_ready_; lane != nullptr; lane = lane->next_ready) {
+        const auto left = [lane](std::uint32_t used) -> std::size_t {
+            return lane->max_concurrent_calls - std::min(used, lane->max_concurrent_calls);
+        };
+        const bool has_endings = lane->queues.front().first != nullptr;
         const std::size_t room =
-            lane->max_concurrent_calls - std::min(lane->in_flight, lane->max_concurrent_calls);
+            left(lane->in_flight) + (has_endings ? left(lane->endings_in_flight) : 0);
         count += std::min(lane->queued, room);
     }
     return count;
 }
 
-void CallScheduler::finished(QueuedCall& call) noexcept {
+void CallScheduler::finished(QueuedCall& call, bool is_ending) noexcept {
     CallLane& lane = *call.lane;
+    // A queued call keeps its kind when its operation changes.
+    if (call.endings_in_flight > 0 && (is_ending || call.works_in_flight == 0)) {
+        --call.endings_in_flight;
+        --lane.endings_in_flight;
+        make_ready_if_possible(lane);
+        return;
+    }
+    --call.works_in_flight;
     if (std::exchange(call.left_throttled, false)) {
         --lane.throttled_in_flight;
     }
@@ -128,7 +152,7 @@ void CallScheduler::finished(QueuedCall& call) noexcept {
 void CallScheduler::park(QueuedCall& call) noexcept {
     finished(call);
     call.is_parked = true;
-    enqueue(call, call.urgent);
+    enqueue(call, call.kind);
 }
 
 bool CallScheduler::borrow_slot(CallLane& lane) noexcept {
@@ -148,8 +172,8 @@ void CallScheduler::clear() noexcept {
         lane->in_flight = 0;
         lane->queued = 0;
         lane->health = {};
-        lane->urgent = {};
-        lane->ordinary = {};
+        lane->endings_in_flight = 0;
+        lane->queues = {};
         lane->throttled = {};
         lane->parked = {};
         lane->is_cut = false;
@@ -167,7 +191,7 @@ ParticipantsHealth CallScheduler::health() const {
     ParticipantsHealth all;
     for (const auto& [name, lane] : lanes_) {
         ParticipantHealth& health = all.emplace(name, lane->health).first->second;
-        health.in_flight = lane->in_flight;
+        health.in_flight = lane->in_flight + lane->endings_in_flight;
         health.queued = lane->queued;
     }
     return all;

@@ -2,9 +2,9 @@
 
 // Which participant call may leave now. Every participant has a lane of its own with a cap on
 // concurrent calls and its own queues, so a participant that hangs fills its own lane and delays
-// nobody else. Calls that end a branch (commit, abort) go before those that start one: they free
-// locks. Throttled calls repeat one that timed out. They get a sixteenth of the cap, so that they
-// do not keep a slow service slow.
+// nobody else. Work that waits for a row must not keep the row's holder from its calls: see
+// docs/internals/places.md. Throttled calls repeat one that timed out. They get a sixteenth of the
+// cap, so that they do not keep a slow service slow.
 //
 // Queued calls are linked through the branch itself: no allocation, removal in O(1).
 
@@ -22,16 +22,26 @@ namespace concordat::core {
 struct VolatileTransaction;
 struct CallLane;
 
+/// In the order in which calls leave.
+enum class CallKind : std::uint8_t {
+    ending,  ///< waits for no row, and has a cap of its own
+    holding, ///< work of a transaction that may hold rows there; it may exceed the cap
+    urgent,  ///< work that others wait for, such as an undo
+    ordinary
+};
+
 /// The part of a branch that the scheduler links. It must not move while it is queued.
 struct QueuedCall {
     VolatileTransaction* transaction = nullptr;
     BranchNumber branch;
     CallLane* lane = nullptr;
     bool queued = false;
-    bool urgent = false;
+    CallKind kind = CallKind::ordinary;
     bool is_throttled = false;   ///< must not change while it is queued
     bool left_throttled = false; ///< and that call is in flight
     bool is_parked = false;      ///< see CallLane::parked
+    std::uint16_t endings_in_flight = 0;
+    std::uint16_t works_in_flight = 0;
     QueuedCall* previous = nullptr;
     QueuedCall* next = nullptr;
 };
@@ -52,9 +62,9 @@ struct RecentCommits {
 struct CallLane {
     ParticipantName participant;
     std::uint32_t max_concurrent_calls = 1;
-    std::uint32_t in_flight = 0;
-    CallQueue urgent;
-    CallQueue ordinary;
+    std::uint32_t endings_in_flight = 0;
+    std::uint32_t in_flight = 0;     ///< of all other kinds
+    std::array<CallQueue, 4> queues; ///< by kind
     CallQueue throttled;
     CallQueue parked; ///< steps that wait for the end of a cut or a pause
     bool is_cut = false;
@@ -89,13 +99,15 @@ public:
     }
     void set_limit(const ParticipantName& participant, std::uint32_t max_concurrent_calls);
 
-    void enqueue(QueuedCall& call, bool urgent) noexcept;
+    void enqueue(QueuedCall& call, CallKind kind) noexcept;
     /// Takes the call out of its queue; nothing happens when it is not queued.
     void cancel(QueuedCall& call) noexcept;
     /// The next call that may leave, counted as in flight from now on; lanes take turns.
     [[nodiscard]] QueuedCall* take() noexcept;
-    /// A call that take() gave was answered, or does not leave.
-    void finished(QueuedCall& call) noexcept;
+    /// A call that take() gave does not leave.
+    void finished(QueuedCall& call) noexcept { finished(call, call.kind == CallKind::ending); }
+    /// It was answered. An abort and the prepare before it may both be in flight.
+    void finished(QueuedCall& call, bool is_ending) noexcept;
     /// Queues a call that take() gave, where take() does not find it. cancel() does.
     void park(QueuedCall& call) noexcept;
     /// Counts a call that belongs to no branch as in flight. False: the lane is full.
@@ -105,7 +117,7 @@ public:
     void clear() noexcept;
 
     [[nodiscard]] std::size_t queued() const noexcept { return queued_; }
-    /// How many calls take() gives now, at most.
+    /// About how many calls take() gives now.
     [[nodiscard]] std::size_t ready() const noexcept;
     [[nodiscard]] ParticipantsHealth health() const;
 

@@ -89,6 +89,7 @@ VolatileTransaction& Lifecycle::take_over(const TransactionRecord& record, Drive
     transaction.begin = begin;
     transaction.driver = &driver;
     transaction.evidence = record.evidence;
+    transaction.is_taken_over = true;
     live_.keep(transaction, weight::of_transaction(begin));
     transaction.begin.branches.clear();
     transaction.begin.branches.shrink_to_fit();

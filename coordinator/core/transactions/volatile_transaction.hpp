@@ -120,11 +120,14 @@ struct VolatileBranch : QueuedCall {
     bool has_other_outcome = false; ///< than the decision, and the alarm is raised
     bool may_roll_back = false;     ///< an abort need not compare stamps: see uses.hpp
     bool shows_tombstone = false;   ///< the latest answer
+    bool begins = false;            ///< its operation takes locks, and nothing waits for it
+    bool may_hold_rows = false;     ///< by what its prepares were answered
     bool meets_stranger = false;    ///< another database has refused the latest call
     std::uint16_t outstanding = 0;  ///< calls sent and not answered, late ones included
     std::uint16_t run = 0;          ///< sagas: see StepRun
     std::uint32_t attempt = 0;      ///< of any operation, in this leadership; names the call
     std::uint32_t tries = 0;        ///< of the current operation
+    std::uint32_t busy_tries = 0;   ///< those of them whose answer named a pause
     Instant since{};                ///< it is tried
     TimerHandle retry = 0;
     std::string last_error;
@@ -150,7 +153,8 @@ struct VolatileTransaction {
     bool was_committed = false; ///< an earlier use with the same request, at some branch
     bool decision_proposed = false;
     bool end_proposed = false;
-    bool in_order = false; ///< its branches are prepared one after another
+    bool in_order = false;      ///< its branches are prepared one after another
+    bool is_taken_over = false; ///< from an earlier leader
     bool attention = false;
     bool keeps_payloads = false; ///< they are needed after the decision
     bool may_overdraw = false;   ///< see LiveTransactions::may_get_result

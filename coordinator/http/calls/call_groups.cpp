@@ -12,9 +12,9 @@
 namespace concordat::http {
 namespace {
 
-/// Earlier versions of participants refuse a whole batch that has a seal. In a library, a prepare
-/// that outlasts its batch would hold its locks without a vote. At another replica its repetition
-/// needs a place, and the prepares that wait for these locks can take all places.
+/// Earlier versions of participants refuse a whole batch that has a seal. In a library of 0.5.0,
+/// a prepare that outlasts its batch would hold its locks without a vote. At another replica its
+/// repetition needs a place, and the prepares that wait for these locks can take all places.
 bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
     const core::Operation operation = call.key.operation;
     return operation == core::Operation::seal || call.plain || call.ballot ||
@@ -26,7 +26,7 @@ bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
 /// they belong to sagas. In a batch of requests, decisions would end while steps are still
 /// queued, and the participant would take that for a wait on a lock.
 bool side_of(const core::ParticipantCall& call, BatchForm form) {
-    return form == BatchForm::requests ? !may_wait(call.key) : is_of_saga(call);
+    return form == BatchForm::operations ? is_of_saga(call) : !may_wait(call.key);
 }
 
 } // namespace

@@ -18,7 +18,8 @@ using CallSpan = std::span<core::ParticipantCall* const>;
 enum class BatchForm : std::uint8_t {
     none,
     operations, ///< POST /v1/branches:batch
-    requests,   ///< POST /v1/branches/batch
+    requests,   ///< POST /v1/branches/batch, without prepares
+    requests_with_prepares,
 };
 
 /// The calls for one participant at one address. Groups of a turn may go to different threads.

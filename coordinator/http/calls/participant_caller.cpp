@@ -26,6 +26,7 @@ constexpr std::size_t max_counted_participants = 256;
 /// Who puts a decision off for so long is not merely busy.
 constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_header = "Concordat-Batch";
+constexpr const char* prepares_header = "Concordat-Batch-Prepares";
 
 std::size_t body_limit(const CallerOptions& options) {
     // Every answer of a batch may carry a reason of full length, each character as two escapes, or
@@ -166,6 +167,7 @@ ParticipantCaller::ParticipantCaller(transport::IoThreads& threads, CallerOption
       group_secret_(options_.group_secret),
       secret_headers_(options_.secret_headers, std::move(file_problems)),
       client_(threads, client_options(options_, true)),
+      ending_client_(threads, client_options(options_, true)),
       single_use_client_(threads, client_options(options_, false)) {}
 
 void ParticipantCaller::name_coordinators(std::vector<std::string> urls) {
@@ -374,9 +376,9 @@ void ParticipantCaller::send_batch(const TargetPtr& target, CallSpan calls, Batc
         asked.keys.push_back(std::move(call->key));
         traces.push_back(asked.spans.back().context());
     }
-    transport::OutboundRequest request = form == BatchForm::requests
-                                             ? batch_of_requests(calls, bodies, traces)
-                                             : batch_of_operations(calls, bodies, traces);
+    transport::OutboundRequest request = form == BatchForm::operations
+                                             ? batch_of_operations(calls, bodies, traces)
+                                             : batch_of_requests(calls, bodies, traces);
     request.target.insert(0, target->url.base_path);
     CONCORDAT_FAILPOINT("leader.send.*.before", failpoint::kinds_of(bodies));
     send(target, std::move(request), std::move(asked));
@@ -404,7 +406,9 @@ void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::Outbou
                                       Asked asked) {
     requests_.fetch_add(1, std::memory_order_relaxed);
     const bool is_sent_once = asked.function && !asked.function->repeats && !request.idempotent;
-    transport::Client& client = is_sent_once ? single_use_client_ : client_;
+    const bool is_ending = !asked.function && std::ranges::none_of(asked.keys, may_wait);
+    transport::Client& kept = is_ending ? ending_client_ : client_;
+    transport::Client& client = is_sent_once ? single_use_client_ : kept;
     client.send(target->url.origin, std::move(request),
                 [weak = weak_from_this(), target,
                  asked = std::move(asked)](transport::Client::Result result) mutable {
@@ -539,7 +543,10 @@ void ParticipantCaller::note_batch_support(Target& target, const transport::Resp
         target.batch_form.store(BatchForm::none, std::memory_order_relaxed);
         target.all_alone.begin(BatchPause::Clock::now());
     } else if (response.status < 400 && (offer == "1" || offer == "requests")) {
-        target.batch_form.store(offer == "1" ? BatchForm::operations : BatchForm::requests,
+        const BatchForm of_library = response.headers.find(prepares_header) == "1"
+                                         ? BatchForm::requests_with_prepares
+                                         : BatchForm::requests;
+        target.batch_form.store(offer == "1" ? BatchForm::operations : of_library,
                                 std::memory_order_relaxed);
     }
 }
@@ -580,6 +587,7 @@ void ParticipantCaller::stop() {
         stopped_ = true;
     }
     client_.stop();
+    ending_client_.stop();
     single_use_client_.stop();
     secret_headers_.stop();
 }

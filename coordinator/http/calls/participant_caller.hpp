@@ -183,6 +183,7 @@ private:
     std::atomic<std::uint64_t> breaker_rejections_{0};
     plain::SecretWatch secret_headers_; ///< its thread uses the members above
     transport::Client client_;
+    transport::Client ending_client_;     ///< work that waits cannot take its connections
     transport::Client single_use_client_; ///< opens a connection for each call
 };
 

@@ -27,7 +27,7 @@ protected:
 // A participant never has more calls in flight than its cap; a freed slot lets the next one go.
 TEST_F(CallScheduling, obeys_the_cap_of_a_participant) {
     for (QueuedCall& call : calls) {
-        scheduler.enqueue(call, false);
+        scheduler.enqueue(call, CallKind::ordinary);
     }
     EXPECT_EQ(scheduler.take(), &calls[0]);
     EXPECT_EQ(scheduler.take(), &calls[1]);
@@ -43,7 +43,7 @@ TEST_F(CallScheduling, gives_throttled_calls_a_sixteenth_of_the_cap) {
     calls[0].is_throttled = true;
     calls[1].is_throttled = true;
     for (std::size_t i = 0; i < 3; ++i) {
-        scheduler.enqueue(calls[i], false);
+        scheduler.enqueue(calls[i], CallKind::ordinary);
     }
     EXPECT_EQ(scheduler.take(), &calls[0]);
     EXPECT_EQ(scheduler.take(), &calls[2]);
@@ -56,9 +56,9 @@ TEST_F(CallScheduling, gives_throttled_calls_a_sixteenth_of_the_cap) {
 // A full lane does not hold up another one, and ready lanes take turns.
 TEST_F(CallScheduling, lets_other_participants_pass) {
     for (QueuedCall& call : calls) {
-        scheduler.enqueue(call, false);
+        scheduler.enqueue(call, CallKind::ordinary);
     }
-    scheduler.enqueue(other, false);
+    scheduler.enqueue(other, CallKind::ordinary);
     EXPECT_EQ(scheduler.ready(), 3U);
     EXPECT_EQ(scheduler.take(), &calls[0]);
     EXPECT_EQ(scheduler.take(), &other);
@@ -66,10 +66,41 @@ TEST_F(CallScheduling, lets_other_participants_pass) {
     EXPECT_EQ(scheduler.take(), nullptr);
 }
 
-// What ends a branch goes before what starts one.
+TEST_F(CallScheduling, gives_ending_calls_a_cap_of_their_own) {
+    scheduler.set_limit(a, 1);
+    scheduler.enqueue(calls[0], CallKind::ordinary);
+    scheduler.enqueue(calls[1], CallKind::ordinary);
+    EXPECT_EQ(scheduler.take(), &calls[0]);
+    scheduler.enqueue(calls[0], CallKind::ending);
+    scheduler.enqueue(calls[2], CallKind::ending);
+    EXPECT_EQ(scheduler.take(), &calls[0]);
+    EXPECT_EQ(scheduler.take(), nullptr);
+    scheduler.finished(calls[0], true);
+    EXPECT_EQ(scheduler.take(), &calls[2]);
+    EXPECT_EQ(scheduler.take(), nullptr);
+    scheduler.finished(calls[0], false);
+    EXPECT_EQ(scheduler.take(), &calls[1]);
+}
+
+TEST_F(CallScheduling, lets_holders_exceed_the_cap_up_to_four_times) {
+    std::array<QueuedCall, 4> holders;
+    scheduler.set_limit(a, 1);
+    scheduler.enqueue(calls[0], CallKind::ordinary);
+    scheduler.enqueue(calls[1], CallKind::ordinary);
+    EXPECT_EQ(scheduler.take(), &calls[0]);
+    for (QueuedCall& holder : holders) {
+        holder.lane = calls[0].lane;
+        scheduler.enqueue(holder, CallKind::holding);
+        EXPECT_EQ(scheduler.take(), &holder == &holders.back() ? nullptr : &holder);
+    }
+    scheduler.finished(calls[0]);
+    EXPECT_EQ(scheduler.take(), &holders.back());
+    EXPECT_EQ(scheduler.take(), nullptr);
+}
+
 TEST_F(CallScheduling, prefers_urgent_calls) {
-    scheduler.enqueue(calls[0], false);
-    scheduler.enqueue(calls[1], true);
+    scheduler.enqueue(calls[0], CallKind::ordinary);
+    scheduler.enqueue(calls[1], CallKind::urgent);
     EXPECT_EQ(scheduler.take(), &calls[1]);
     EXPECT_EQ(scheduler.take(), &calls[0]);
 }
@@ -77,7 +108,7 @@ TEST_F(CallScheduling, prefers_urgent_calls) {
 // A cancelled call is never taken, wherever it stood in its queue.
 TEST_F(CallScheduling, drops_cancelled_calls) {
     for (QueuedCall& call : calls) {
-        scheduler.enqueue(call, false);
+        scheduler.enqueue(call, CallKind::ordinary);
     }
     scheduler.cancel(calls[0]);
     scheduler.cancel(calls[2]);
@@ -91,7 +122,7 @@ TEST_F(CallScheduling, drops_cancelled_calls) {
 // A raised cap is used at once, a cap of zero still lets one call through.
 TEST_F(CallScheduling, follows_a_changed_cap) {
     for (QueuedCall& call : calls) {
-        scheduler.enqueue(call, false);
+        scheduler.enqueue(call, CallKind::ordinary);
     }
     static_cast<void>(scheduler.take());
     static_cast<void>(scheduler.take());
@@ -99,7 +130,7 @@ TEST_F(CallScheduling, follows_a_changed_cap) {
     scheduler.set_limit(a, 3);
     EXPECT_EQ(scheduler.take(), &calls[2]);
     scheduler.set_limit(b, 0);
-    scheduler.enqueue(other, false);
+    scheduler.enqueue(other, CallKind::ordinary);
     EXPECT_EQ(scheduler.take(), &other);
 }
 
