@@ -9,6 +9,7 @@ concordat_add_library(
         deadline_watch.cpp
         disk.cpp
         fiber.cpp
+        flash_sale.cpp
         group.cpp
         ledger.cpp
         lock_ledger.cpp

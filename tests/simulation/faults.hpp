@@ -60,6 +60,8 @@ enum class Course : std::uint8_t {
     moved_participants,
     /// A service with an empty database shares the name and the address of a participant.
     second_database,
+    /// All clients want one row. Nothing goes wrong, except that some votes are lost.
+    flash_sale,
 };
 
 /// Each breaks one rule of docs/internals/protocols.md, outside of the code under test: a simulator

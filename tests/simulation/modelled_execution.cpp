@@ -155,6 +155,8 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
         return truth(prepared_.contains(statement.text(0)));
     case Shape::list_prepared:
         return list_prepared(statement);
+    case Shape::list_blockers:
+        return list_blockers();
     case Shape::forget_branches:
     case Shape::forget_outcomes:
         return forget(backend, statement);
@@ -382,24 +384,56 @@ ModelledPostgres::OneResult ModelledPostgres::update_acceptor(Backend& backend,
 // Who is prepared is read before the row is waited for.
 ModelledPostgres::OneResult ModelledPostgres::accept_first(Backend& backend,
                                                            const Statement& statement) {
-    const RowName name = row_name('b', statement.text(0), statement.text(1));
-    if (!prepared_.contains(statement.text(2)) || visible(*backend.transaction, name) == nullptr) {
-        return tagged("UPDATE 0");
+    const auto xids = elements_of(statement.text(0));
+    const auto branches = elements_of(statement.text(1));
+    const auto gids = elements_of(statement.text(2));
+    std::map<RowName, std::size_t> chosen; // all are chosen before the first one is locked
+    for (std::size_t at = 0; at < xids.size(); ++at) {
+        const RowName name = row_name('b', xids[at], branches.at(at));
+        if (prepared_.contains(gids.at(at)) && visible(*backend.transaction, name) != nullptr) {
+            chosen.emplace(name, at);
+        }
     }
-    if (auto error = acquire(backend, name)) {
-        return std::unexpected(std::move(*error));
+    Rows::Table changed;
+    for (const auto& [name, at] : chosen) {
+        if (auto error = acquire(backend, name)) {
+            return std::unexpected(std::move(*error));
+        }
+        const Row* found = visible(*backend.transaction, name);
+        if (found == nullptr) {
+            continue;
+        }
+        BranchRow row = std::get<BranchRow>(*found);
+        if (!row.accepted && row.promised_round == "0" && row.promised_proposer == "0") {
+            row.accepted = {"0", "0", "committed"};
+            backend.transaction->writes[name] = std::move(row);
+            changed.push_back({xids[at], branches[at]});
+        }
     }
-    const Row* found = visible(*backend.transaction, name);
-    if (found == nullptr) {
-        return tagged("UPDATE 0");
+    const std::string tag = "UPDATE " + std::to_string(changed.size());
+    return Rows(std::move(changed), tag);
+}
+
+std::vector<std::string> ModelledPostgres::blocking_gids() const {
+    std::vector<std::string> gids;
+    for (const auto& [gid, one] : prepared_) {
+        const std::uint64_t holder = one.transaction->number;
+        if (std::ranges::any_of(backends_, [holder](const BackendPtr& backend) {
+                return backend->waits_for == holder;
+            })) {
+            gids.push_back(gid);
+        }
     }
-    BranchRow row = std::get<BranchRow>(*found);
-    if (row.accepted || row.promised_round != "0" || row.promised_proposer != "0") {
-        return tagged("UPDATE 0");
+    return gids;
+}
+
+ModelledPostgres::OneResult ModelledPostgres::list_blockers() const {
+    Rows::Table table;
+    for (std::string& gid : blocking_gids()) {
+        table.push_back({std::move(gid)});
     }
-    row.accepted = {"0", "0", "committed"};
-    backend.transaction->writes[name] = std::move(row);
-    return tagged("UPDATE 1");
+    const std::string tag = "SELECT " + std::to_string(table.size());
+    return Rows(std::move(table), tag);
 }
 
 ModelledPostgres::OneResult ModelledPostgres::list_prepared(const Statement& statement) const {

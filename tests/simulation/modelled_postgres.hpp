@@ -161,6 +161,8 @@ public:
     [[nodiscard]] std::set<std::string> committed_branches() const;
     /// With the reservations that have voted in two phases.
     [[nodiscard]] std::vector<std::string> prepared_gids() const;
+    /// The prepared transactions for whose locks a session waits.
+    [[nodiscard]] std::vector<std::string> blocking_gids() const;
     [[nodiscard]] const std::map<std::string, BranchRow>& reserved() const { return reserved_; }
     /// No transaction is open, and nobody but prepared transactions holds a lock.
     [[nodiscard]] bool is_quiet() const;
@@ -212,6 +214,7 @@ private:
                                            const Statement& statement);
     [[nodiscard]] OneResult read_outcome(const Backend& backend, const Statement& statement) const;
     [[nodiscard]] OneResult list_prepared(const Statement& statement) const;
+    [[nodiscard]] OneResult list_blockers() const;
     [[nodiscard]] OneResult forget(Backend& backend, const Statement& statement);
     [[nodiscard]] OneResult book(Backend& backend, const Statement& statement);
 

@@ -67,9 +67,12 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "WHERE (xid, branch) = (?, ?)"},
     {Shape::accept_first,
      "UPDATE concordat_branch SET (accepted_round, accepted_proposer, accepted_value) = "
-     "(0, 0, 'committed') WHERE (xid, branch) = (?, ?) AND accepted_round IS NULL "
-     "AND (promised_round, promised_proposer) = (0, 0) AND EXISTS (SELECT FROM "
-     "pg_prepared_xacts WHERE gid = ? AND database = current_database())"},
+     "(0, 0, 'committed') WHERE ctid = ANY (ARRAY(SELECT (SELECT b.ctid FROM concordat_branch b "
+     "WHERE (b.xid, b.branch) = (k.xid, k.branch)) "
+     "FROM unnest(?, ?, ?) k (xid, branch, gid) WHERE k.gid IN "
+     "(SELECT gid FROM pg_prepared_xacts WHERE database = current_database()))) "
+     "AND accepted_round IS NULL AND (promised_round, promised_proposer) = (0, 0) "
+     "RETURNING xid, branch"},
     {Shape::claim,
      "INSERT INTO concordat_outcome (xid, branch, outcome) SELECT ?, ?, 'committed' "
      "WHERE pg_try_advisory_xact_lock(hashtextextended(?, 0)) ON CONFLICT DO NOTHING"},
@@ -172,6 +175,14 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "c (xid, branch, epoch, context, payload, its_use) "
      "LEFT JOIN concordat_use USING (xid, branch) "
      "WHERE (b.xid, b.branch) = (c.xid, c.branch) RETURNING b.epoch, b.payload, first_use"},
+    {Shape::list_blockers,
+     "WITH locks AS MATERIALIZED (SELECT granted, virtualtransaction AS holder, "
+     "transactionid, (locktype, database, relation, page, tuple, transactionid, classid, "
+     "objid, objsubid)::text AS target FROM pg_locks WHERE pid IS NULL OR NOT granted) "
+     "SELECT p.gid FROM pg_prepared_xacts p "
+     "JOIN locks own ON own.granted AND own.transactionid = p.transaction "
+     "WHERE p.database = current_database() AND own.holder IN (SELECT holder FROM locks "
+     "WHERE granted AND target IN (SELECT target FROM locks WHERE NOT granted))"},
     {Shape::forget_uses, "SELECT concordat_forget_uses(interval ?)"},
 };
 

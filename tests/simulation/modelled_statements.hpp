@@ -39,7 +39,7 @@ enum class Shape : std::uint8_t {
     read_acceptor,          ///< xid, branch
     update_acceptor,        ///< promised (2), accepted (2), value, xid, branch
     update_acceptor_unset,  ///< promised (2), xid, branch
-    accept_first,           ///< xid, branch, gid
+    accept_first,           ///< arrays of xid, branch, gid
     claim,                  ///< xid, branch, gid
     claim_new,              ///< xid, branch, gid; an error on conflict and when the lock is taken
     claim_unlocked,         ///< xid, branch
@@ -52,26 +52,27 @@ enum class Shape : std::uint8_t {
     keep_result,            ///< result, xid, branch
     is_prepared,            ///< gid
     list_prepared,          ///< prefix length, prefix, age in ms, limit
-    forget_branches,        ///< prefix, limit
-    forget_outcomes,        ///< hours (3), limit
-    record_alarm,           ///< xid, branch, kind, detail
-    insert_outcome,         ///< xid, branch, outcome, perhaps a reason; an error on conflict
-    read_context,           ///< xid, branch
-    read_reservation,       ///< xid, branch
-    is_reserved,            ///< xid, branch, the mark of a begun one
-    list_reserved,          ///< prefix, age in ms, limit
-    begin_reservation,      ///< that mark, xid, branch
-    renew_reservation,      ///< payload, context, xid, branch
-    reserve,                ///< xid, branch
-    settle_reservation,     ///< xid, branch
-    identify,               ///< also the question whether that function exists
-    insert_use,             ///< xid, branch, use; an error on conflict and after an outcome
-    keep_use,               ///< xid, branch, use; only with the first context
-    replace_use,            ///< xid, branch, use
-    read_use,               ///< xid, branch
-    update_branch_by_use,   ///< xid, branch, epoch, context, payload, use
-    forget_uses,            ///< hours
-    book,                   ///< amount, account: the work of the service
+    list_blockers,
+    forget_branches,      ///< prefix, limit
+    forget_outcomes,      ///< hours (3), limit
+    record_alarm,         ///< xid, branch, kind, detail
+    insert_outcome,       ///< xid, branch, outcome, perhaps a reason; an error on conflict
+    read_context,         ///< xid, branch
+    read_reservation,     ///< xid, branch
+    is_reserved,          ///< xid, branch, the mark of a begun one
+    list_reserved,        ///< prefix, age in ms, limit
+    begin_reservation,    ///< that mark, xid, branch
+    renew_reservation,    ///< payload, context, xid, branch
+    reserve,              ///< xid, branch
+    settle_reservation,   ///< xid, branch
+    identify,             ///< also the question whether that function exists
+    insert_use,           ///< xid, branch, use; an error on conflict and after an outcome
+    keep_use,             ///< xid, branch, use; only with the first context
+    replace_use,          ///< xid, branch, use
+    read_use,             ///< xid, branch
+    update_branch_by_use, ///< xid, branch, epoch, context, payload, use
+    forget_uses,          ///< hours
+    book,                 ///< amount, account: the work of the service
 };
 
 struct Statement {

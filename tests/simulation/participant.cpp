@@ -111,6 +111,14 @@ Participant::~Participant() {
     fibers_.drain();
 }
 
+void Participant::prepare_for_a_sale() {
+    crash();
+    upgrade();
+    style_ = BranchStyle::prepared;
+    has_sale_ = true;
+    start();
+}
+
 core::PutParticipantRequest Participant::registration() const {
     core::PutParticipantRequest request{
         core::ParticipantName{name_}, {"http://" + name_, "", std::chrono::seconds{1}, 8}, name_};

@@ -57,6 +57,8 @@ public:
 
     /// It gets the current library. Earlier ones have no `seal`, and register without an id.
     void upgrade() noexcept { knows_sagas_ = true; }
+    /// Before any work. It restarts with the current library, prepared branches and few places.
+    void prepare_for_a_sale();
     [[nodiscard]] core::PutParticipantRequest registration() const;
 
     /// All processes die; the database stays.
@@ -100,6 +102,7 @@ private:
     }
     [[nodiscard]] bool knows_sagas() const override { return knows_sagas_; }
     [[nodiscard]] BranchStyle style() const override { return style_; }
+    [[nodiscard]] bool has_sale() const override { return has_sale_; }
     void alarm(const Alarm& alarm) override;
 
     void ask_coordinator(const participant::OutboundCall& call, PeerAnswer answer);
@@ -123,7 +126,8 @@ private:
     ModelledPostgres database_;
     std::array<ReplicaPtr, 2> replicas_;
     bool knows_sagas_;
-    const BranchStyle style_;
+    BranchStyle style_;
+    bool has_sale_ = false;
     std::set<std::string> one_phase_;
     std::map<std::string, core::Epoch> bound_;  ///< by xid; since the last crash of the database
     std::map<std::string, core::Outcome> ends_; ///< by xid; at most one branch of each is here

@@ -40,6 +40,8 @@ public:
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
         return resource_->database_ids(earlier);
     }
+    [[nodiscard]] bool holds_locks() const override { return resource_->holds_locks(); }
+    Blockers blockers() override { return resource_->blockers(); }
     std::expected<OnePhaseResult, NotDone> commit_one_phase(const PrepareOrder& order) override {
         return resource_->commit_one_phase(order);
     }

@@ -16,7 +16,7 @@ namespace {
 
 using core::CallResult;
 
-constexpr std::size_t most_requests = 12; ///< at once; beyond, all workers are busy
+constexpr std::size_t most_waiting = 8; ///< for a place; beyond, all workers are busy
 constexpr std::size_t accounts = 5;
 constexpr std::uint64_t looks_between_forgetting = 8;
 
@@ -29,11 +29,11 @@ RecoveryOptions recovery_options() {
     return options;
 }
 
-PostgresOptions database_options(Timeline& timeline) {
+PostgresOptions database_options(Timeline& timeline, bool has_sale) {
     PostgresOptions options;
-    options.max_connections = timeline.chance(200) ? 6 : 100;
+    options.max_connections = !has_sale && timeline.chance(200) ? 6 : 100;
     options.acquire_timeout = {}; // a wait would block the only thread
-    options.isolation = static_cast<Isolation>(timeline.pick(3));
+    options.isolation = static_cast<Isolation>(has_sale ? 0 : timeline.pick(3));
     return options;
 }
 
@@ -104,17 +104,18 @@ Replica::Replica(ReplicaHost& host)
     : host_(host),
       resource_(misbehaving(open_resource(), host.bug(), host.timeline(), host.database())),
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
-      database_check_(*resource_,
-                      [this] {
-                          return std::chrono::steady_clock::time_point(
-                              std::chrono::milliseconds(host_.timeline().now()));
-                      }),
+      database_check_(*resource_, [this] { return now(); }),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
       recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
-                [this](const Alarm& alarm) { host_.alarm(alarm); }) {}
+                [this](const Alarm& alarm) { host_.alarm(alarm); }),
+      places_(host.has_sale() ? 2 : 6, resource_->holds_locks()) {}
+
+participant::Places::Time Replica::now() const {
+    return participant::Places::Time(std::chrono::milliseconds(host_.timeline().now()));
+}
 
 std::shared_ptr<Resource> Replica::open_resource() {
-    const PostgresOptions options = database_options(host_.timeline());
+    const PostgresOptions options = database_options(host_.timeline(), host_.has_sale());
     auto sessions = modelled_sessions(host_.database(), host_.fibers(), host_.timeline(),
                                       host_.observer(), process_);
     const auto first_phase = [this](postgres::Connection& session, const PrepareOrder& order) {
@@ -130,10 +131,7 @@ std::shared_ptr<Resource> Replica::open_resource() {
          .confirm = std::bind_front(&Replica::second_phase, this, is_outside ? 1 : 0),
          .release = std::bind_front(&Replica::second_phase, this, is_outside ? 0 : -1),
          .release_when_begun = is_outside,
-         .now = [this] {
-             return std::chrono::steady_clock::time_point(
-                 std::chrono::milliseconds(host_.timeline().now()));
-         }});
+         .now = [this] { return now(); }});
 }
 
 bool Replica::is_over() const {
@@ -191,6 +189,9 @@ void Replica::serve(const core::ParticipantCall& call, std::function<void(core::
             if (told.vote) {
                 host_.voted(key.xid.value(), *told.vote);
             }
+            if (host_.has_sale() && told.vote == Vote::yes && host_.timeline().chance(50)) {
+                return [key, answer] { answer({key, CallResult::Unknown{"the vote is lost"}}); };
+            }
             return [key, told, answer, id = host_.database().id()] {
                 transport::Response response;
                 response.status = told.status;
@@ -215,7 +216,7 @@ wire::BranchAnswer Replica::deliver(std::string_view xid, std::uint16_t branch,
     }
     const bool begins = request->operation == wire::Operation::prepare ||
                         request->operation == wire::Operation::commit_one_phase;
-    if (begins && (open_.size() > most_requests ||
+    if (begins && (places_.waiting() >= most_waiting ||
                    host_.observer().goes_wrong(Fault::participant_busy, 15))) {
         return put_off("all workers are busy");
     }
@@ -224,11 +225,61 @@ wire::BranchAnswer Replica::deliver(std::string_view xid, std::uint16_t branch,
     if (is_run_together && host_.timeline().chance(500)) {
         return run_in_batch(*request);
     }
-    const bool is_announced = announce(*request);
+    return begins ? work_in_a_place(std::move(*request)) : delivery_.run(std::move(*request));
+}
+
+// As Operations and Preparers do it.
+wire::BranchAnswer Replica::work_in_a_place(wire::BranchRequest&& request) {
+    const bool is_announced = announce(request);
     if (is_announced && host_.timeline().chance(30)) {
         return put_off("no worker was free in time");
     }
-    return delivery_.run(std::move(*request), is_announced);
+    const std::string xid = request.xid;
+    wait_for_place(xid);
+    if (is_over()) {
+        return put_off("the process has ended");
+    }
+    wire::BranchAnswer answer = delivery_.run(std::move(request), is_announced);
+    if (answer.vote == Vote::yes) {
+        places_.note_prepared(xid);
+    }
+    places_.leave(now());
+    hand_out_places();
+    return answer;
+}
+
+void Replica::wait_for_place(const std::string& xid) {
+    constexpr Milliseconds between_looks = 10;
+    struct Turn {
+        bool has_come = false;
+        std::optional<Fibers::Ticket> sleeper;
+    };
+    const auto turn = std::make_shared<Turn>();
+    places_.add(xid, [turn, &fibers = host_.fibers()] {
+        turn->has_come = true;
+        if (turn->sleeper) {
+            fibers.wake(*turn->sleeper);
+        }
+    });
+    for (hand_out_places(); !turn->has_come && !is_over(); hand_out_places()) {
+        if (const auto due = places_.question_due(); due && *due <= now() && !is_asking_) {
+            is_asking_ = true;
+            const Blockers blockers = resource_->blockers();
+            places_.hear(blockers, now());
+            is_asking_ = false;
+        } else {
+            turn->sleeper = host_.fibers().ticket();
+            host_.fibers().sleep(between_looks);
+            turn->sleeper.reset();
+        }
+    }
+    stand_still();
+}
+
+void Replica::hand_out_places() {
+    while (places_.has_next()) {
+        places_.next(now())();
+    }
 }
 
 // As with the commits, or the pre-commits, of a batch: this one, beside the one before, of which
@@ -318,6 +369,15 @@ VoteCast Replica::work(postgres::Connection& session, const BranchKey& key,
                        std::string_view payload) {
     Timeline& timeline = host_.timeline();
     const std::int64_t amount = amount_to_book(key, payload);
+    if (host_.has_sale()) {
+        const std::uint64_t account = amount == hot_amount ? 0 : 1 + timeline.pick(1'000'000'000);
+        const auto booked =
+            session.run("UPDATE account SET amount = amount + " + std::to_string(amount) +
+                        " WHERE id = " + std::to_string(account));
+        return booked
+                   ? vote_yes()
+                   : vote_no(postgres::reason_of(booked.error().sqlstate, booked.error().message));
+    }
     if (auto no = refuse(key)) {
         return *std::move(no);
     }

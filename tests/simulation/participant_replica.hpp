@@ -8,6 +8,7 @@
 #include "participant-sdk/src/participant/database_check.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
+#include "participant-sdk/src/participant/places.hpp"
 #include "participant-sdk/src/participant/recovery.hpp"
 #include "tests/simulation/faults.hpp"
 #include "tests/simulation/fiber.hpp"
@@ -43,6 +44,9 @@ enum class BranchStyle : std::uint8_t {
     reserved_outside, ///< with release_when_begun; `confirm` books the amount
 };
 
+/// During a sale this amount is booked on one account, and each other amount on a new one.
+inline constexpr std::int64_t hot_amount = 1;
+
 /// What a process reaches of its participant.
 class ReplicaHost {
 public:
@@ -67,6 +71,7 @@ public:
     /// Else its version is one before sagas: it cannot seal, and gives no results.
     [[nodiscard]] virtual bool knows_sagas() const = 0;
     [[nodiscard]] virtual BranchStyle style() const = 0;
+    [[nodiscard]] virtual bool has_sale() const = 0;
     virtual void alarm(const Alarm& alarm) = 0;
 };
 
@@ -92,6 +97,10 @@ private:
     void run(std::function<std::function<void()>()> work, std::function<void()> when_it_dies);
     [[nodiscard]] wire::BranchAnswer deliver(std::string_view xid, std::uint16_t branch,
                                              const std::string& body);
+    [[nodiscard]] wire::BranchAnswer work_in_a_place(wire::BranchRequest&& request);
+    void wait_for_place(const std::string& xid);
+    void hand_out_places();
+    [[nodiscard]] participant::Places::Time now() const;
     [[nodiscard]] bool announce(const wire::BranchRequest& request);
     [[nodiscard]] wire::BranchAnswer run_in_batch(const wire::BranchRequest& request);
     [[nodiscard]] participant::OutboundReply answer_peer(const PeerCall& call);
@@ -113,6 +122,8 @@ private:
     participant::Counters counters_;
     participant::Delivery delivery_;
     participant::Recovery recovery_;
+    participant::Places places_;
+    bool is_asking_ = false;                              ///< for blockers
     std::map<std::uint64_t, std::function<void()>> open_; ///< requests, with what ends them
     std::uint64_t last_request_ = 0;
     std::optional<wire::BranchRequest> latest_prepare_;

@@ -253,6 +253,10 @@ TEST(Simulation, undoes_nothing_of_a_forgotten_saga_that_has_committed) {
     EXPECT_GT(left, 0U) << "no repetition has aborted";
 }
 
+TEST(Simulation, lets_the_holder_of_a_hot_row_make_progress) {
+    expect_no_violation("flash_sale");
+}
+
 TEST(Simulation, extends_no_lease_on_old_acknowledgements) {
     expect_no_violation("slow_leader");
 }

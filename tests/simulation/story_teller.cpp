@@ -125,6 +125,7 @@ std::optional<Course> course_named(std::string_view name) {
         {"reused_saga", Course::reused_saga},
         {"old_leader_disk", Course::old_leader_disk},
         {"only_voter_disk", Course::only_voter_disk},
+        {"flash_sale", Course::flash_sale},
         {"slow_leader", Course::slow_leader},
         {"restored_everywhere", Course::restored_everywhere},
         {"founded_beside_old_disks", Course::founded_beside_old_disks},

@@ -99,6 +99,9 @@ Figures World::run(Course course) {
     case Course::second_database:
         share_an_address();
         break;
+    case Course::flash_sale:
+        hold_a_flash_sale();
+        break;
     }
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),

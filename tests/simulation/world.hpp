@@ -10,7 +10,7 @@
 // members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader;
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
-// groups that lack records, and addresses that move.
+// groups that lack records, and addresses that move; flash_sale.cpp: a hot row.
 
 #include "tests/simulation/cutter.hpp"
 #include "tests/simulation/deadline_watch.hpp"
@@ -149,6 +149,7 @@ private:
     void set_back_the_leader();
     void set_back_the_only_voter();
     void slow_down_leaders();
+    void hold_a_flash_sale();
     void restore_everywhere();
     void found_beside_old_disks();
     void expect_standstill();

@@ -66,7 +66,8 @@ struct RecoveryOptions {
 
 struct ParticipantOptions {
     /// Threads for prepare. They may wait for locks that prepared branches hold, so commit and
-    /// abort, which release those locks, have `workers` / 2 + 1 threads of their own.
+    /// abort, which release those locks, have `workers` / 2 + 1 threads of their own. So do
+    /// prepares for whose transactions all workers wait, unless there is only one worker.
     std::size_t workers = 8;
     std::size_t max_queued = 1024; ///< operations of either kind that wait; beyond: 503
     std::chrono::milliseconds retry_after{100}; ///< told with a 503

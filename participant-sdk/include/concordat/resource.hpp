@@ -126,6 +126,12 @@ struct InDoubtBranch {
     bool has_not_voted = false;
 };
 
+/// The transactions whose prepared branches hold a lock for which other work waits.
+struct Blockers {
+    std::vector<Xid> xids{};
+    bool are_certain = true; ///< false: the store only knows that they have a prepared branch
+};
+
 class Resource {
 public:
     virtual ~Resource() = default;
@@ -203,6 +209,9 @@ public:
     virtual std::expected<DatabaseIds, NotDone> database_ids(const std::string& /*earlier*/) {
         return DatabaseIds{};
     }
+    /// Asked while all workers stand still, if holds_locks(). The calls of these transactions then
+    /// pass the queue. Empty after an error. A resource that wraps another passes both on.
+    virtual Blockers blockers() { return {}; }
 };
 
 } // namespace concordat

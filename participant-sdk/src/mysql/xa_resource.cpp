@@ -65,6 +65,19 @@ public:
         return twice([&] { return decide(key, Outcome::aborted, use); });
     }
 
+    // The server does not tell which prepared transaction holds a lock.
+    Blockers blockers() override {
+        Blockers prepared{.are_certain = false};
+        const auto session = pool_.acquire();
+        if (const auto listed = session ? (*session)->ask({{"XA RECOVER"}}) : Answers{};
+            listed && !listed->empty()) {
+            for (BranchKey& key : prepared_in(listed->front(), **session)) {
+                prepared.xids.push_back(std::move(key.xid));
+            }
+        }
+        return prepared;
+    }
+
     // Not repeated: a rule may remember what it has seen.
     std::expected<AcceptorState, NotDone> change_acceptor(const BranchKey& key,
                                                           const AcceptorRule& rule) override {

@@ -14,6 +14,8 @@ concordat_add_library(
         outbound.cpp
         participant.cpp
         participant_server.cpp
+        places.cpp
+        preparers.cpp
         reasons.cpp
         recovery.cpp
         repetitions.cpp

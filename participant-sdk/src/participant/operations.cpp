@@ -42,11 +42,12 @@ void end_span(tracing::Span& span, const wire::BranchAnswer& answer) {
 
 } // namespace
 
-Operations::Operations(Delivery& delivery, Counters& counters, const ParticipantOptions& options)
+Operations::Operations(Resource& resource, Delivery& delivery, Counters& counters,
+                       const ParticipantOptions& options)
     : delivery_(delivery),
       counters_(counters),
       retry_after_(options.retry_after),
-      preparers_("prepare", std::max<std::size_t>(1, options.workers), options.max_queued),
+      preparers_(resource, std::max<std::size_t>(1, options.workers), options.max_queued),
       finishers_("finish", options.workers / 2 + 1, options.max_queued),
       voters_("vote", std::max<std::size_t>(1, options.workers / 2), options.max_queued),
       repetitions_(options.max_queued),
@@ -64,14 +65,13 @@ void Operations::run(wire::BranchRequest&& order, TraceContext&& trace, CallHead
     if (needs_no_run(order, tell)) {
         return;
     }
-    WorkerPool& pool = pool_for(order);
     Job job{.order = std::move(order),
             .trace = std::move(trace),
             .tell = tell,
             .headers = std::move(headers)};
-    if (!pool.submit([this, job = std::move(job)]() mutable {
-            [[maybe_unused]] const wire::Operation operation = job.order.operation;
-            run_now(std::move(job));
+    if (!hand_over(std::move(job), [this](Job&& its) {
+            [[maybe_unused]] const wire::Operation operation = its.order.operation;
+            run_now(std::move(its));
             CONCORDAT_FAILPOINT("participant.*.answer.after", name_of(operation));
         })) {
         tell(overloaded());
@@ -102,6 +102,9 @@ void Operations::run_now(Job&& job, bool is_announced) {
     const wire::BranchAnswer done =
         run_traced(std::move(job.order), std::move(job.trace), is_announced);
     if (is_prepare) {
+        if (done.vote == Vote::yes) {
+            preparers_.note_prepared(about.xid);
+        }
         repetitions_.end(about, done);
     }
     CONCORDAT_FAILPOINT("participant.*.answer.before", name_of(about.operation));
@@ -181,10 +184,9 @@ void Operations::run_batch(std::vector<wire::BranchRequest>&& orders,
 
 void Operations::submit(const BatchPointer& batch, Job&& job, bool is_announced) {
     const std::size_t index = job.index;
-    WorkerPool& pool = pool_for(job.order);
-    if (!pool.submit([this, batch, is_announced, job = std::move(job)]() mutable {
-            if (batch->begin(job.index)) {
-                run_now(std::move(job), is_announced);
+    if (!hand_over(std::move(job), [this, batch, is_announced](Job&& its) {
+            if (batch->begin(its.index)) {
+                run_now(std::move(its), is_announced);
             }
         })) {
         batch->set(index, overloaded());
@@ -204,7 +206,8 @@ void Operations::submit_prepares(const BatchPointer& batch, Jobs&& prepares) {
         std::ranges::transform(*all, std::back_inserter(orders), &Job::order);
         submit_all(delivery_.announce(std::move(orders)));
     };
-    if (all->size() <= few || !preparers_.submit(announce)) {
+    // It takes no place: one of these prepares may be what all places wait for.
+    if (all->size() <= few || !finishers_.submit(announce)) {
         submit_all(false);
     }
 }
@@ -259,11 +262,14 @@ wire::BranchAnswer Operations::still_running(wire::Operation operation) const {
     return answer;
 }
 
-WorkerPool& Operations::pool_for(const wire::BranchRequest& order) noexcept {
-    if (order.operation == wire::Operation::prepare) {
-        return order.joined ? voters_ : preparers_;
-    }
-    return order.operation == wire::Operation::commit_one_phase ? preparers_ : finishers_;
+bool Operations::hand_over(Job&& job, std::move_only_function<void(Job&&)> run) {
+    const bool is_prepare = job.order.operation == wire::Operation::prepare;
+    const bool is_work =
+        is_prepare ? !job.order.joined : job.order.operation == wire::Operation::commit_one_phase;
+    const std::string xid = is_work ? job.order.xid : std::string();
+    auto task = [job = std::move(job), run = std::move(run)]() mutable { run(std::move(job)); };
+    return is_work ? preparers_.submit(xid, std::move(task))
+                   : (is_prepare ? voters_ : finishers_).submit(std::move(task));
 }
 
 } // namespace concordat::participant

@@ -12,6 +12,7 @@
 #include "participant-sdk/src/participant/call_headers.hpp"
 #include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
+#include "participant-sdk/src/participant/preparers.hpp"
 #include "participant-sdk/src/participant/repetitions.hpp"
 #include "participant-sdk/src/participant/worker_pool.hpp"
 
@@ -29,7 +30,8 @@ class Operations {
 public:
     using Tell = Repetitions::Answer;
 
-    Operations(Delivery& delivery, Counters& counters, const ParticipantOptions& options);
+    Operations(Resource& resource, Delivery& delivery, Counters& counters,
+               const ParticipantOptions& options);
 
     void run(wire::BranchRequest&& order, TraceContext&& trace, CallHeaders&& headers,
              const Tell& tell);
@@ -73,12 +75,13 @@ private:
     void submit_together(const BatchPointer& batch, Jobs&& jobs, std::size_t at_a_time);
     [[nodiscard]] wire::BranchAnswer not_begun() const;
     [[nodiscard]] wire::BranchAnswer still_running(wire::Operation operation) const;
-    [[nodiscard]] WorkerPool& pool_for(const wire::BranchRequest& order) noexcept;
+    /// Gives the job to the threads for its operation. False: their queue is full.
+    [[nodiscard]] bool hand_over(Job&& job, std::move_only_function<void(Job&&)> run);
 
     Delivery& delivery_;
     Counters& counters_;
     const std::chrono::milliseconds retry_after_;
-    WorkerPool preparers_;
+    Preparers preparers_;
     WorkerPool finishers_;
     WorkerPool voters_; ///< for joined steps, whose votes poll and must not delay decisions
     Repetitions repetitions_;

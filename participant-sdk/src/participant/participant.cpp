@@ -124,7 +124,7 @@ public:
           outbound_(participant::make_http_outbound(options_.recovery.tls)),
           recovery_(*resource_, delivery_, *outbound_, counters_, options_.recovery,
                     [this](const Alarm& alarm) { raise(alarm); }),
-          operations_(delivery_, counters_, options_) {}
+          operations_(*resource_, delivery_, counters_, options_) {}
 
     using Answer = std::function<void(HttpResponse)>;
 

@@ -23,24 +23,13 @@ WorkerPool::~WorkerPool() {
 bool WorkerPool::submit(Task&& task) {
     {
         const std::lock_guard lock(mutex_);
-        if (stopping_ || paused_ || tasks_.size() >= max_queued_) {
+        if (stopping_ || tasks_.size() >= max_queued_) {
             return false;
         }
         tasks_.push_back(std::move(task));
     }
     work_.notify_one();
     return true;
-}
-
-void WorkerPool::pause(std::chrono::milliseconds patience) {
-    std::unique_lock lock(mutex_);
-    paused_ = true;
-    ended_.wait_for(lock, patience, [this] { return tasks_.empty() && running_ == 0; });
-}
-
-void WorkerPool::resume() {
-    const std::lock_guard lock(mutex_);
-    paused_ = false;
 }
 
 void WorkerPool::stop() {
@@ -72,14 +61,8 @@ void WorkerPool::run() {
             }
             task = std::move(tasks_.front());
             tasks_.pop_front();
-            ++running_;
         }
         task();
-        task = {}; // what it holds goes before it counts as ended
-        const std::lock_guard lock(mutex_);
-        if (--running_ == 0 && tasks_.empty()) {
-            ended_.notify_all();
-        }
     }
 }
 

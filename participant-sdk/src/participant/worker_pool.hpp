@@ -3,10 +3,9 @@
 // Named threads for work that blocks, behind a bounded queue.
 //
 // Threading: submit() from any thread, also from a worker. Ownership: stop() and the destructor run
-// what is queued to its end and join. Errors: submit() is false when the queue is full, paused or
+// what is queued to its end and join. Errors: submit() is false when the queue is full or
 // stopped; the task is then untouched.
 
-#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -29,9 +28,6 @@ public:
     WorkerPool& operator=(const WorkerPool&) = delete;
 
     [[nodiscard]] bool submit(Task&& task);
-    /// Takes nothing new until resume(), and waits so long at most until all tasks have ended.
-    void pause(std::chrono::milliseconds patience);
-    void resume();
     void stop();
     [[nodiscard]] std::size_t queued() const;
 
@@ -41,10 +37,7 @@ private:
     const std::size_t max_queued_;
     mutable std::mutex mutex_;
     std::condition_variable work_;
-    std::condition_variable ended_;
     std::deque<Task> tasks_;
-    std::size_t running_ = 0;
-    bool paused_ = false;
     bool stopping_ = false;
     std::vector<std::jthread> threads_;
 };

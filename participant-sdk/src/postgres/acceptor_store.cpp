@@ -6,13 +6,21 @@
 
 #include <algorithm>
 #include <iterator>
-#include <numeric>
 #include <string>
 #include <utility>
 
 namespace concordat::postgres {
 
 namespace {
+
+bool has_row_of(const Rows& rows, const BranchKey& key) {
+    for (std::size_t row = 0; row < rows.size(); ++row) {
+        if (rows.text(row, 0) == key.xid.value() && rows.number(row, 1) == key.branch) {
+            return true;
+        }
+    }
+    return false;
+}
 
 Command update_acceptor(const BranchKey& key, const AcceptorState& after) {
     Command command{
@@ -166,7 +174,7 @@ BranchStore::change_acceptor(const BranchKey& key, const Resource::AcceptorRule&
     return *stored;
 }
 
-// Always in one order, so that of two that accept for the same branches one waits for the other.
+// Rows are changed in the order of their ctid, so two calls for the same branches cannot deadlock.
 // Who has promised or accepted while this one waits for the row is seen then. An error, or a row
 // that is not changed, is looked into by change_acceptor().
 std::vector<bool> BranchStore::accept_first(std::span<const BranchKey> keys) {
@@ -178,27 +186,33 @@ std::vector<bool> BranchStore::accept_first(std::span<const BranchKey> keys) {
     if (!lease) {
         return accepted;
     }
-    std::vector<std::size_t> sorted(keys.size());
-    std::iota(sorted.begin(), sorted.end(), std::size_t{0});
-    std::ranges::sort(sorted, {}, [keys](std::size_t at) -> const BranchKey& { return keys[at]; });
-    Commands commands{{"BEGIN"}};
-    for (const std::size_t at : sorted) {
-        Command accept{
-            "UPDATE concordat_branch SET (accepted_round, accepted_proposer, accepted_value) = "
-            "(0, 0, 'committed') WHERE (xid, branch) = ($1::text, $2::integer) AND accepted_round "
-            "IS NULL "
-            "AND (promised_round, promised_proposer) = (0, 0) AND EXISTS (SELECT FROM "
-            "pg_prepared_xacts WHERE gid = $3::text AND database = current_database())",
-            name_of_branch(keys[at])};
-        accept.values.emplace_back(gid(keys[at]));
-        commands.push_back(std::move(accept));
+    Values columns(3, std::string());
+    for (const BranchKey& key : keys) {
+        add_element(*columns[0], key.xid.value());
+        add_element(*columns[1], std::to_string(key.branch));
+        add_element(*columns[2], gid(key));
     }
-    commands.push_back({"COMMIT"});
+    for (auto& column : columns) {
+        *column += '}';
+    }
+    const Commands commands{
+        {"BEGIN"},
+        {"SET LOCAL enable_seqscan = off"}, // the plan may be made while the table is small
+        {"UPDATE concordat_branch SET (accepted_round, accepted_proposer, accepted_value) = "
+         "(0, 0, 'committed') WHERE ctid = ANY (ARRAY(SELECT (SELECT b.ctid FROM concordat_branch "
+         "b "
+         "WHERE (b.xid, b.branch) = (k.xid, k.branch)) "
+         "FROM unnest($1::text[], $2::integer[], $3::text[]) k (xid, branch, gid) WHERE k.gid IN "
+         "(SELECT gid FROM pg_prepared_xacts WHERE database = current_database()))) "
+         "AND accepted_round IS NULL AND (promised_round, promised_proposer) = (0, 0) "
+         "RETURNING xid, branch",
+         std::move(columns)},
+        {"COMMIT"}};
     CONCORDAT_FAILPOINT("acceptor.*.before", name_of(vocabulary::Operation::pre_commit));
     const auto done = (*lease)->execute(commands);
     CONCORDAT_FAILPOINT("acceptor.*.after", name_of(vocabulary::Operation::pre_commit));
-    for (std::size_t at = 0; done && at < sorted.size(); ++at) {
-        accepted[sorted[at]] = (*done)[at + 1].affected() == 1;
+    for (std::size_t at = 0; done && at < keys.size(); ++at) {
+        accepted[at] = has_row_of((*done)[2], keys[at]);
     }
     return accepted;
 }

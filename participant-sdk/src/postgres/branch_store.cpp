@@ -32,7 +32,8 @@ Command commit_unflushed() {
     return {"SET LOCAL synchronous_commit = off"};
 }
 
-// As an array's text has them.
+} // namespace
+
 void add_element(std::string& array, std::string_view text) {
     array += array.empty() ? "{\"" : ",\"";
     for (const char c : text) {
@@ -43,8 +44,6 @@ void add_element(std::string& array, std::string_view text) {
     }
     array += '"';
 }
-
-} // namespace
 
 Outcome outcome_of(std::string_view text) {
     return vocabulary::word_from<Outcome>(text).value_or(Outcome::aborted);
@@ -407,6 +406,25 @@ BranchStore::in_doubt(std::chrono::milliseconds min_age, std::size_t limit) {
         branches.push_back(std::move(branch));
     }
     return branches;
+}
+
+// As concordat_blockers() does it, which an older database lacks.
+Blockers BranchStore::blockers() {
+    const auto answer =
+        ask("WITH locks AS MATERIALIZED (SELECT granted, virtualtransaction AS holder, "
+            "transactionid, (locktype, database, relation, page, tuple, transactionid, classid, "
+            "objid, objsubid)::text AS target FROM pg_locks WHERE pid IS NULL OR NOT granted) "
+            "SELECT p.gid FROM pg_prepared_xacts p "
+            "JOIN locks own ON own.granted AND own.transactionid = p.transaction "
+            "WHERE p.database = current_database() AND own.holder IN (SELECT holder FROM locks "
+            "WHERE granted AND target IN (SELECT target FROM locks WHERE NOT granted))");
+    Blockers blockers;
+    for (std::size_t row = 0; answer && row < answer->front().size(); ++row) {
+        if (auto key = key_of_gid(answer->front().text(row, 0))) {
+            blockers.xids.push_back(std::move(key->xid));
+        }
+    }
+    return blockers;
 }
 
 // The prepared transactions are read first, so a branch that commits in between has its outcome.

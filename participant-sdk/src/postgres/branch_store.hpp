@@ -66,6 +66,11 @@ public:
         return pool_.acquire();
     }
 
+    /// For the service's work, which may wait for a row.
+    [[nodiscard]] std::expected<ConnectionPool::Lease, SqlError> connect_for_work() {
+        return pool_.acquire(ConnectionPool::Use::work);
+    }
+
     /// `<prefix>:<xid>:<branch>`.
     [[nodiscard]] std::string gid(const BranchKey& key) const;
     [[nodiscard]] std::optional<BranchKey> key_of_gid(std::string_view gid) const;
@@ -127,10 +132,11 @@ public:
     /// A reserved commit in one phase must be confirmed first: "later", with the outcome committed.
     [[nodiscard]] std::expected<AcceptorState, NotDone>
     change_acceptor(const BranchKey& key, const Resource::AcceptorRule& rule);
-    /// See Resource. Each is one statement, and the commit is shared.
+    /// See Resource. One statement and one commit serve all.
     [[nodiscard]] std::vector<bool> accept_first(std::span<const BranchKey> keys);
     [[nodiscard]] std::expected<std::vector<InDoubtBranch>, NotDone>
     in_doubt(std::chrono::milliseconds min_age, std::size_t limit);
+    [[nodiscard]] Blockers blockers();
     /// The outcomes of those among `keys` that have ended since their yes. Empty after an error.
     [[nodiscard]] std::map<BranchKey, Outcome> outcomes(std::span<const BranchKey> keys);
     [[nodiscard]] std::expected<std::size_t, NotDone> forget_finished();
@@ -220,7 +226,9 @@ protected:
 /// xid and branch, for `(xid, branch) = ($1::text, $2::integer)`: a prepared statement keeps the
 /// types that it finds, so the SDK's own say theirs.
 [[nodiscard]] Values name_of_branch(const BranchKey& key);
-/// The same as SQL literals, with their parentheses.
+/// Appends to the text of an array, which still needs its closing brace.
+void add_element(std::string& array, std::string_view text);
+/// xid and branch as SQL literals, with their parentheses.
 [[nodiscard]] std::string sql_key(const BranchKey& key);
 /// Writes the branch's row as it is. What another session has prepared or committed is seen
 /// when its wait for the synchronous standby is cut off, and what it has prepared even before. A

@@ -10,26 +10,30 @@ ConnectionPool::ConnectionPool(SessionFactory open, std::size_t max_connections,
       max_connections_(max_connections),
       acquire_timeout_(acquire_timeout) {}
 
-std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire() {
+std::expected<ConnectionPool::Lease, SqlError> ConnectionPool::acquire(Use use) {
+    const bool is_limited = use == Use::work && max_connections_ > 2;
+    const auto has_room = [&] {
+        return in_use_ < max_connections_ && (!is_limited || at_work_ + 1 < max_connections_);
+    };
     {
         std::unique_lock lock(mutex_);
-        if (!returned_.wait_for(lock, acquire_timeout_,
-                                [this] { return in_use_ < max_connections_; })) {
+        if (!returned_.wait_for(lock, acquire_timeout_, has_room)) {
             return std::unexpected(SqlError{{}, "all database connections are in use", false});
         }
         ++in_use_;
+        at_work_ += use == Use::work ? 1 : 0;
         if (!idle_.empty()) {
             auto connection = std::move(idle_.back());
             idle_.pop_back();
-            return Lease(*this, std::move(connection));
+            return Lease(*this, std::move(connection), use);
         }
     }
     auto opened = open_();
     if (!opened) {
-        give_back(nullptr);
+        give_back(nullptr, use);
         return std::unexpected(opened.error());
     }
-    return Lease(*this, std::move(*opened));
+    return Lease(*this, std::move(*opened), use);
 }
 
 void ConnectionPool::close_idle() {
@@ -38,12 +42,13 @@ void ConnectionPool::close_idle() {
     stale.swap(idle_);
 }
 
-void ConnectionPool::give_back(std::unique_ptr<Connection> connection) {
+void ConnectionPool::give_back(std::unique_ptr<Connection> connection, Use use) {
     const bool usable = connection && connection->reset();
     std::vector<std::unique_ptr<Connection>> stale; // closed outside the lock
     {
         const std::lock_guard lock(mutex_);
         --in_use_;
+        at_work_ -= use == Use::work ? 1 : 0;
         if (usable) {
             idle_.push_back(std::move(connection));
         } else {
@@ -51,7 +56,7 @@ void ConnectionPool::give_back(std::unique_ptr<Connection> connection) {
             stale.swap(idle_);
         }
     }
-    returned_.notify_one();
+    returned_.notify_all(); // the first waiter may be work that has to go on waiting
 }
 
 } // namespace concordat::postgres

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
+#include <cstdint>
 #include <expected>
 #include <memory>
 #include <mutex>
@@ -19,16 +20,19 @@ namespace concordat::postgres {
 
 class ConnectionPool {
 public:
+    /// Work leaves one connection to the decision that frees its row, unless the pool has only two.
+    enum class Use : std::uint8_t { other, work };
+
     /// Returns its connection on destruction; one that is lost or cannot be reset is closed.
     class Lease {
     public:
-        Lease(ConnectionPool& pool, std::unique_ptr<Connection> connection)
-            : pool_(&pool), connection_(std::move(connection)) {}
+        Lease(ConnectionPool& pool, std::unique_ptr<Connection> connection, Use use)
+            : pool_(&pool), connection_(std::move(connection)), use_(use) {}
         Lease(Lease&& other) noexcept = default;
         Lease& operator=(Lease&&) = delete;
         ~Lease() {
             if (connection_) {
-                pool_->give_back(std::move(connection_));
+                pool_->give_back(std::move(connection_), use_);
             }
         }
         [[nodiscard]] Connection* operator->() const noexcept { return connection_.get(); }
@@ -37,16 +41,17 @@ public:
     private:
         ConnectionPool* pool_;
         std::unique_ptr<Connection> connection_;
+        Use use_;
     };
 
     ConnectionPool(SessionFactory open, std::size_t max_connections,
                    std::chrono::milliseconds acquire_timeout);
-    [[nodiscard]] std::expected<Lease, SqlError> acquire();
+    [[nodiscard]] std::expected<Lease, SqlError> acquire(Use use = Use::other);
     /// Those that are in use stay.
     void close_idle();
 
 private:
-    void give_back(std::unique_ptr<Connection> connection);
+    void give_back(std::unique_ptr<Connection> connection, Use use);
 
     const SessionFactory open_;
     const std::size_t max_connections_;
@@ -54,6 +59,7 @@ private:
     std::mutex mutex_;
     std::condition_variable returned_;
     std::size_t in_use_ = 0;
+    std::size_t at_work_ = 0; ///< of those
     std::vector<std::unique_ptr<Connection>> idle_;
 };
 

@@ -60,6 +60,7 @@ public:
           after_commit_(std::move(after_commit)) {}
 
     [[nodiscard]] bool holds_locks() const override { return true; }
+    Blockers blockers() override { return store_.blockers(); }
 
     bool announce(std::span<const PrepareOrder> orders) override {
         const auto has_use = [](const PrepareOrder& order) { return !order.context.use.empty(); };
@@ -190,7 +191,7 @@ private:
     // one, which has forgotten them, that tries again.
     template <class Act>
     auto with_session(const Act& act) -> decltype(act(std::declval<Connection&>())) {
-        auto lease = store_.connect();
+        auto lease = store_.connect_for_work();
         if (!lease) {
             return std::unexpected(nothing_done(lease.error()));
         }

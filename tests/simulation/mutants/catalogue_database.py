@@ -43,7 +43,7 @@ ACCEPTORS = [
     Mutant(
         "pre_commit_told_unseen", "Q5", "a branch is told to have accepted the commit, whatever its row says",
         "world", _SPLIT,
-        (expression(STORED_ACCEPTORS, "(*done)[at + 1].affected() == 1", "true"),)),
+        (expression(STORED_ACCEPTORS, "has_row_of((*done)[2], keys[at])", "true"),)),
     Mutant(
         "refusal_of_a_ballot_not_stored", "Q2", "who refuses when peers ask may vote yes later",
         "world", (*_SPLIT, "S1", "S3", "S6"),

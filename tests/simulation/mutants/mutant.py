@@ -10,7 +10,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators", "histories")
+SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators", "histories",
+          "sale")
 ACTIVE = "::concordat::mutants::active"
 
 

@@ -50,6 +50,9 @@ void run_scene(Scene scene, std::uint64_t seed) {
     case Scene::operators:
         run_operators(seed);
         return;
+    case Scene::sale:
+        run_sale(seed);
+        return;
     }
 }
 
@@ -77,6 +80,8 @@ const char* name_of(Scene scene) {
         return "histories";
     case Scene::operators:
         return "operators";
+    case Scene::sale:
+        return "sale";
     }
     return "?";
 }

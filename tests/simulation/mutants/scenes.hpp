@@ -25,11 +25,12 @@ enum class Scene : std::uint8_t {
     plain,     ///< the whole system with sagas over plain services, also in a restored group
     cuts,      ///< the whole system with cuts, pauses and rechecks, also in a restored group
     histories, ///< the whole system: groups lack records, and addresses move
-    operators  ///< the whole system: an old disk returns at once, and second groups arise
+    operators, ///< the whole system: an old disk returns at once, and second groups arise
+    sale       ///< the whole system: all clients want one row
 };
-inline constexpr Scene scenes[] = {Scene::world,  Scene::group,     Scene::disk,     Scene::core,
-                                   Scene::quorum, Scene::restore,   Scene::locks,    Scene::plain,
-                                   Scene::cuts,   Scene::histories, Scene::operators};
+inline constexpr Scene scenes[] = {Scene::world,  Scene::group,     Scene::disk,      Scene::core,
+                                   Scene::quorum, Scene::restore,   Scene::locks,     Scene::plain,
+                                   Scene::cuts,   Scene::histories, Scene::operators, Scene::sale};
 
 struct Mutant {
     int number = 0; ///< what `active` is set to
@@ -62,5 +63,6 @@ void run_operators(std::uint64_t seed);
 void run_locks(std::uint64_t seed);
 void run_plain(std::uint64_t seed);
 void run_cuts(std::uint64_t seed);
+void run_sale(std::uint64_t seed);
 
 } // namespace concordat::mutants

@@ -46,4 +46,9 @@ void run_cuts(std::uint64_t seed) {
     }
 }
 
+void run_sale(std::uint64_t seed) {
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::flash_sale));
+}
+
 } // namespace concordat::mutants

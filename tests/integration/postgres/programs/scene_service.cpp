@@ -105,6 +105,7 @@ public:
     }
     std::string problem() override { return prepared_->problem(); }
     [[nodiscard]] bool holds_locks() const override { return prepared_->holds_locks(); }
+    Blockers blockers() override { return prepared_->blockers(); }
 
 private:
     Resource& choose(const PrepareOrder& order) {
@@ -199,7 +200,8 @@ public:
         : uses_libpqxx_(name == "libpqxx"),
           url_(settings.at("database")),
           participant_(url_.starts_with("postgres") ? open() : open_mysql(name.ends_with("-mysql")),
-                       {.recovery = {.interval = milliseconds(300),
+                       {.workers = 4,
+                        .recovery = {.interval = milliseconds(300),
                                      .grace = milliseconds(300),
                                      .coordinators = scenes::coordinators_in(settings)}}),
           joined_(mysql_ ? nullptr

@@ -1,0 +1,37 @@
+"""Seeded bugs of the rules for hot rows."""
+
+from __future__ import annotations
+
+from mutant import Mutant, expression
+
+CALLS = "coordinator/core/transactions/branch_calls.cpp"
+PLACES = "participant-sdk/src/participant/places.cpp"
+
+STANDSTILL = ("a holder makes no progress",)
+
+HOT_ROWS: list[Mutant] = [
+    Mutant(
+        "decisions_share_the_limit",
+        "I5",
+        "a commit waits at the node behind the prepares that wait for it",
+        "sale",
+        STANDSTILL,
+        (expression(CALLS, "CallKind::ending", "CallKind::urgent"),),
+    ),
+    Mutant(
+        "holders_share_the_limit",
+        "I5",
+        "the repetition of a lost vote waits at the node behind the prepares that wait for it",
+        "sale",
+        STANDSTILL,
+        (expression(CALLS, "CallKind::holding", "CallKind::urgent"),),
+    ),
+    Mutant(
+        "blockers_need_the_spare_place",
+        "I5",
+        "a service lets the transaction that blocks all others take only the spare place",
+        "sale",
+        STANDSTILL,
+        (expression(PLACES, "blockers.are_certain", "false"),),
+    ),
+]
