@@ -205,7 +205,7 @@ JOBS = (
     Job(
         "costs",
         Pytest(("bench/hot_paths",), options=_NO_CLOCK),
-        ("pytest", "valgrind"),
+        ("pytest", "valgrind", "postgres"),
         programs(BUILD_PROGRAMS, "hot_paths", also=("concordat_relay_ceiling",)),
         background=True,
     ),
