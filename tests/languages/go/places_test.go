@@ -47,8 +47,8 @@ func withFullPlaces(t *testing.T, maxQueued int, test func(*testing.T, *fullPlac
 			return p.answer
 		}
 		p.first = p.TakeForCall(t.Context(), "first")
+		defer time.Sleep(time.Minute) // lets all calls end, also after a failure
 		test(t, p)
-		time.Sleep(time.Minute)
 	})
 }
 
@@ -130,6 +130,7 @@ func TestOnlyTheSamePrepareWaitsForTheFirst(t *testing.T) {
 			answer, _ := repetitions.Answer(c, func() (string, error) { time.Sleep(delay); return members, nil })
 			return answer
 		}
+		defer time.Sleep(time.Minute)
 		go answerTo(`"attempt": 1`, time.Second)
 		synctest.Wait()
 		for _, member := range []string{"epoch", "capability", "use", "payload", "participant"} {
