@@ -10,6 +10,7 @@ import concordat.Participants;
 import concordat.Refused;
 import concordat.Rehearsal;
 import concordat.Reply;
+import concordat.Transactions;
 import concordat.http.ServletRoutes;
 
 import org.junit.jupiter.api.AfterEach;
@@ -126,8 +127,14 @@ class JdbcTest {
 
     @Test
     void aFutureDecidesTheVoteAndAPublisherIsRefused() {
-        service.on("late", Goods.class, (connection, goods) -> CompletableFuture.supplyAsync(goods::quantity));
-        service.on("failed", Goods.class, (connection, goods) -> CompletableFuture.failedStage(new Refused("no")));
+        service.on(
+                "late",
+                Goods.class,
+                (connection, goods) -> CompletableFuture.supplyAsync(goods::quantity));
+        service.on(
+                "failed",
+                Goods.class,
+                (connection, goods) -> CompletableFuture.failedStage(new Refused("no")));
         service.on("lazy", Goods.class, (connection, goods) -> new SubmissionPublisher<>());
         try (Rehearsal shop = new Rehearsal(service)) {
             assertThatThrownBy(() -> shop.prepare("failed", LAMP)).hasMessage("no");
@@ -200,6 +207,57 @@ class JdbcTest {
                             header -> null,
                             new ByteArrayInputStream(batch.getBytes(StandardCharsets.UTF_8)));
             assertThat(reply.body()).contains("\"of null\"");
+        }
+    }
+
+    @Test
+    void theRowOfTheClaimIsNoWriteOfTheFunction() throws SQLException {
+        execute(
+                "CREATE OR REPLACE FUNCTION restock() RETURNS void LANGUAGE sql"
+                        + " AS $$ INSERT INTO stock VALUES ('desk', 1) $$");
+        Participants strict = Participants.builder(database).strict(true).build();
+        strict.on(
+                "locker",
+                String.class,
+                (connection, sql) -> {
+                    run(connection, "SELECT pg_advisory_lock(80)");
+                    run(connection, sql);
+                    run(connection, "SELECT pg_advisory_unlock(80)");
+                    return null;
+                });
+        try (Rehearsal shop = new Rehearsal(strict)) {
+            shop.prepare("locker", "SELECT * FROM stock").commit();
+            assertThatThrownBy(() -> shop.prepare("locker", "SELECT restock()"))
+                    .hasMessageContaining("a session lock ends");
+        }
+    }
+
+    @Test
+    void theRecordOfAPrepareKeepsWhatTheStoreHasSet() {
+        AtomicBoolean hasTenant = new AtomicBoolean();
+        Transactions store =
+                (isPrepared, body) -> {
+                    try (Connection connection = database.getConnection()) {
+                        connection.setAutoCommit(false);
+                        if (hasTenant.get()) {
+                            run(connection, "SET LOCAL shop.tenant = '7'");
+                        }
+                        body.run(connection, () -> {});
+                        connection.commit();
+                    }
+                };
+        Participants own = Participants.builder(database).transactions(store).build();
+        own.on(
+                "reader",
+                String.class,
+                (connection, sql) -> {
+                    run(connection, sql);
+                    return null;
+                });
+        try (Rehearsal shop = new Rehearsal(own)) {
+            shop.prepare("reader", "SELECT 1").commit();
+            hasTenant.set(true);
+            shop.prepare("reader", "SELECT current_setting('shop.tenant')::int").commit();
         }
     }
 

@@ -15,6 +15,7 @@ import concordat.Events;
 import concordat.KafkaRecord;
 import concordat.Participants;
 import concordat.Rehearsal;
+import concordat.Transactions;
 import concordat.flyway.ConcordatMigration;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.mysql.Mysql;
@@ -133,6 +134,36 @@ class OnMysql implements EventCases {
                     .migrate();
             runLiquibase(second);
             assertThat(problem(first) + problem(second)).isEmpty();
+        }
+    }
+
+    @Test
+    void aClaimEndsWhatTheStoreHasBegun() {
+        for (String first : List.of("SELECT count(*) FROM note", "SET TRANSACTION READ ONLY")) {
+            Transactions store =
+                    (isPrepared, body) -> {
+                        try (Connection connection = SHOP.getConnection()) {
+                            connection.setAutoCommit(false);
+                            execute(connection, first);
+                            body.run(connection, () -> {});
+                        }
+                    };
+            try (Participants service = noting(Participants.builder(SHOP).transactions(store))) {
+                new Rehearsal(service).prepare("notes", first).commit();
+            }
+            assertThat(count(SHOP, first)).isOne();
+        }
+    }
+
+    @Test
+    void onlyTheConnectionsForDecisionsTakeSeveralStatements() {
+        try (HikariDataSource pool = new HikariDataSource()) {
+            pool.setJdbcUrl(url("shop", "owner"));
+            try (Participants service = noting(Participants.builder(pool))) {
+                new Rehearsal(service).prepare("notes", "several").commit();
+                assertThatThrownBy(() -> new JdbcTemplate(pool).execute("DO 1; DO 2"))
+                        .hasStackTraceContaining("SQL syntax");
+            }
         }
     }
 

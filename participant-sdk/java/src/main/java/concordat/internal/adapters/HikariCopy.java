@@ -16,6 +16,8 @@ import javax.sql.DataSource;
  * loaded only with HikariCP.
  */
 public class HikariCopy extends HikariDataSource {
+    private static final String SEVERAL_STATEMENTS = "allowMultiQueries=true";
+
     final HikariDataSource original;
     private volatile boolean isStarted;
 
@@ -43,6 +45,11 @@ public class HikariCopy extends HikariDataSource {
         }
         copy.setPoolName(
                 copy.getPoolName() == null ? "concordat" : copy.getPoolName() + "-concordat");
+        String url = copy.getJdbcUrl();
+        if (url != null && url.matches("jdbc:(mysql|mariadb):(?!.*allowMultiQueries).*")) {
+            // The properties are the application's own object, so only the URL may change.
+            copy.setJdbcUrl(url + (url.contains("?") ? "&" : "?") + SEVERAL_STATEMENTS);
+        }
         copy.setMaximumPoolSize(Pools.SIZE_OF_COPY);
         copy.setMinimumIdle(0);
         copy.setAutoCommit(true);
@@ -51,6 +58,14 @@ public class HikariCopy extends HikariDataSource {
         copy.setConnectionTimeout(
                 PoolWait.LIMIT.minusSeconds(1).toMillis()); // HikariCP's own error names the cause
         return Optional.of(copy);
+    }
+
+    /** Returns true for a copy whose connections to MySQL take several statements in one text. */
+    public static boolean takesSeveralStatements(DataSource pool) {
+        return pool instanceof HikariCopy copy
+                && copy.getDataSource() == null
+                && copy.getDataSourceClassName() == null
+                && copy.getJdbcUrl().contains(SEVERAL_STATEMENTS);
     }
 
     private static boolean overridesGetConnection(DataSource pool) {

@@ -5,6 +5,7 @@ import concordat.internal.shared.Reflection;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.stream.Stream;
 
 /** Asks PostgreSQL's JDBC driver for the state of a transaction. */
 public final class Pgjdbc {
@@ -18,6 +19,13 @@ public final class Pgjdbc {
     /** The public interface by which a connection of pgjdbc is recognized, or null. */
     private static final Class<?> PUBLIC_CONNECTION =
             Reflection.find("org.postgresql.PGConnection").orElse(null);
+
+    private static final Method GET_AUTOSAVE = // or null
+            Stream.ofNullable(PUBLIC_CONNECTION)
+                    .flatMap(type -> Stream.of(type.getMethods()))
+                    .filter(method -> method.getName().equals("getAutosave"))
+                    .findAny()
+                    .orElse(null);
 
     static {
         String connection = "org.postgresql.core.BaseConnection";
@@ -49,6 +57,23 @@ public final class Pgjdbc {
         return DRIVER_CONNECTION != null
                 && connection.isWrapperFor(DRIVER_CONNECTION)
                 && !connection.getAutoCommit();
+    }
+
+    /**
+     * Returns true if the next statement begins a transaction that may commit and chain. With
+     * `autosave` the driver would afterwards release a savepoint that is gone.
+     */
+    public static boolean mayCommitAndChain(Connection connection) throws SQLException {
+        try {
+            return GET_AUTOSAVE != null
+                    && beginsTransactions(connection)
+                    && isOutsideTransaction(connection)
+                    && GET_AUTOSAVE.invoke(connection.unwrap(PUBLIC_CONNECTION))
+                            instanceof Enum<?> mode
+                    && mode.name().equals("NEVER");
+        } catch (ReflectiveOperationException e) {
+            return false;
+        }
     }
 
     public static boolean isInState(Connection connection, String name) throws SQLException {

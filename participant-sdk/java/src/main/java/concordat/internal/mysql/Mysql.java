@@ -49,6 +49,8 @@ public final class Mysql implements Dialect {
     private static final String PUBLISH =
             "INSERT INTO concordat_outbox (event_id, topic, event_key, type, headers, payload) "
                     + "VALUES (?, ?, ?, ?, ?, ?)";
+    private static final String FAILS_IF_READ_ONLY =
+            "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
     private static final String NEEDS_SECOND_POOL =
             "on MySQL, commits need connections that the application never uses: pass a second pool to "
                     + "decisions(), or in Spring Boot define it as the bean concordatDecisions";
@@ -63,7 +65,11 @@ public final class Mysql implements Dialect {
                     "the JDBC URL names no database: add its name after the host");
 
     /** The result of the procedure `ready`. `refusal` and `problem` may be null. */
-    record Installation(String tag, boolean hasXa, String refusal, String problem) {}
+    record Installation(String tag, boolean hasXa, String refusal, String problem) {
+        String xaId(Call call) {
+            return "'" + call.xid() + "','" + tag + ":" + call.branch() + "',1";
+        }
+    }
 
     private final Database application;
     private final DecisionConnections decisions;
@@ -71,6 +77,7 @@ public final class Mysql implements Dialect {
     private final List<String> ignoredTables;
     private final MysqlProcedures procedures;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
+    private final AtomicBoolean needsRollback = new AtomicBoolean();
     private volatile Installation installation;
     private volatile boolean hasIdentity;
     private volatile boolean mayReceive;
@@ -179,7 +186,7 @@ public final class Mysql implements Dialect {
 
     @Override
     public WorkTransaction newTransaction() {
-        return new MysqlTransaction(installation, procedures);
+        return new MysqlTransaction(installation, procedures, needsRollback);
     }
 
     private JsonNode query(String procedure, Object... values) throws Exception {
@@ -260,7 +267,11 @@ public final class Mysql implements Dialect {
     }
 
     @Override
-    public String finish(Call call, Runnable onEnded) throws Exception {
+    public String finish(Call call, boolean isPart, Runnable onEnded) throws Exception {
+        if (call.operation().equals("commit") && !isPart && commitAtOnce(call)) {
+            onEnded.run();
+            return Replies.committed(null).body();
+        }
         AtomicBoolean hasEnded = new AtomicBoolean();
         try {
             return answer(call, null, null, () -> hasEnded.set(true));
@@ -268,6 +279,25 @@ public final class Mysql implements Dialect {
             if (hasEnded.get()) { // the connection is free again
                 onEnded.run();
             }
+        }
+    }
+
+    /**
+     * Returns false if the procedure must end the branch. MySQL runs XA COMMIT on a read-only
+     * server, whose successor may never get it. The second check covers a commit that has waited
+     * meanwhile.
+     */
+    private boolean commitAtOnce(Call call) throws Exception {
+        if (!installation.hasXa || !decisions.takesSeveralStatements()) {
+            return false;
+        }
+        String commit = "XA COMMIT " + installation.xaId(call);
+        String sql = String.join("; ", FAILS_IF_READ_ONLY, commit, FAILS_IF_READ_ONLY);
+        try {
+            return decisions.use(connection -> Database.queryAll(connection, sql)).size() == 2;
+        } catch (SQLException e) {
+            Log.LOG.log(Level.DEBUG, "the procedure takes the commit over", e);
+            return false;
         }
     }
 

@@ -17,8 +17,12 @@ import concordat.internal.shared.PartFailure;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.Arrays;
 import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * A transaction on MySQL or MariaDB. With XA all work runs in an XA transaction, where the server
@@ -29,6 +33,9 @@ final class MysqlTransaction implements WorkTransaction {
     private static final int DUPLICATE_XID = 1440;
     private static final int DOES_NOT_EXIST = 1305;
     private static final int OPEN_PART_REVISION = 20;
+
+    /** The errors for an open local transaction, and for a write in a read-only one. */
+    private static final Set<Integer> CURED_BY_ROLLBACK = Set.of(1400, 1792);
 
     /** The start of a statement that commits or rolls back, also implicitly. */
     private static final Pattern ENDING =
@@ -53,11 +60,16 @@ final class MysqlTransaction implements WorkTransaction {
 
     private final Mysql.Installation installation;
     private final MysqlProcedures procedures;
+    private final AtomicBoolean needsRollback; // for all transactions of the service
     private State state = State.OUTSIDE_XA;
     private String id;
     private JsonNode opened; // null unless this is a part
 
-    MysqlTransaction(Mysql.Installation installation, MysqlProcedures procedures) {
+    MysqlTransaction(
+            Mysql.Installation installation,
+            MysqlProcedures procedures,
+            AtomicBoolean needsRollback) {
+        this.needsRollback = needsRollback;
         this.procedures = procedures;
         this.installation = installation;
     }
@@ -78,34 +90,59 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     @Override
+    public boolean hasEnded() {
+        return state == State.PREPARED || state == State.COMMITTED;
+    }
+
+    @Override
     public boolean isEndedBy(String sql) {
         return ENDING.matcher(sql).lookingAt();
     }
 
     @Override
     public JsonNode claim(Connection connection, Call call) throws SQLException {
-        if (!begin(connection, call)) {
-            return null;
+        return claim(connection, call, "claim");
+    }
+
+    /**
+     * A query of the pool or the store may have begun a transaction, or asked for a read-only one.
+     * That is rare, so a rollback precedes the claims only once it has happened.
+     */
+    private JsonNode claim(Connection connection, Call call, String procedure, Object... more)
+            throws SQLException {
+        boolean skipsRollback = installation.hasXa() && !needsRollback.get();
+        try {
+            if (!begin(connection, call, skipsRollback)) {
+                return null;
+            }
+            Object[] first = {
+                call.operation(), call.xid(), call.branch(), call.body().toString(), call.work()
+            };
+            Object[] values = Stream.of(first, more).flatMap(Arrays::stream).toArray();
+            String claim = procedures.call(connection, procedure, values);
+            return claim == null ? null : Json.parse(claim);
+        } catch (SQLException e) {
+            if (!skipsRollback || !CURED_BY_ROLLBACK.contains(e.getErrorCode())) {
+                throw e;
+            }
+            needsRollback.set(true);
+            if (state == State.ACTIVE) {
+                rollBackXa(connection);
+            }
+            return claim(connection, call, procedure, more);
         }
-        String claim =
-                procedures.call(
-                        connection,
-                        "claim",
-                        call.operation(),
-                        call.xid(),
-                        call.branch(),
-                        call.body().toString(),
-                        call.work());
-        return claim == null ? null : Json.parse(claim);
     }
 
     /** Returns false if another session has the XA id. */
-    private boolean begin(Connection connection, Call call) throws SQLException {
+    private boolean begin(Connection connection, Call call, boolean skipsRollback)
+            throws SQLException {
         if (!installation.hasXa()) {
             return true;
         }
-        id = "'" + call.xid() + "','" + installation.tag() + ":" + call.branch() + "',1";
-        rollBackLocally(connection); // a query of the pool or the store may have begun one
+        id = installation.xaId(call);
+        if (!skipsRollback) {
+            rollBackLocally(connection);
+        }
         return sendOpening(connection, "XA START " + id);
     }
 
@@ -151,20 +188,7 @@ final class MysqlTransaction implements WorkTransaction {
 
     @Override
     public JsonNode claimReservation(Connection connection, Call call) throws SQLException {
-        if (!begin(connection, call)) {
-            return null;
-        }
-        String claim =
-                procedures.call(
-                        connection,
-                        "claim_reservation",
-                        call.operation(),
-                        call.xid(),
-                        call.branch(),
-                        call.body().toString(),
-                        call.work(),
-                        call.payload().toString());
-        return claim == null ? null : Json.parse(claim);
+        return claim(connection, call, "claim_reservation", call.payload().toString());
     }
 
     @Override
@@ -267,7 +291,7 @@ final class MysqlTransaction implements WorkTransaction {
     /** A connection that returned to its pool inside XA would swallow other requests' writes. */
     @Override
     public Remains abandon(Connection connection) {
-        if (state == State.PREPARED || state == State.COMMITTED) {
+        if (hasEnded()) {
             return Remains.LEFT_TO_STORE;
         } else if (state == State.UNCERTAIN) {
             Database.destroy(connection);

@@ -64,8 +64,11 @@ public final class Attempt implements Transactions.Context {
     static final class Rollback extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        Rollback() {
+        final boolean isNeedless;
+
+        Rollback(boolean isNeedless) {
             super(null, null, false, false);
+            this.isNeedless = isNeedless;
         }
     }
 
@@ -116,7 +119,7 @@ public final class Attempt implements Transactions.Context {
                         }
                         runBody(connection, flush, steps);
                         if (isPrepared || stage != Stage.ENDED) {
-                            throw new Rollback();
+                            throw new Rollback(transaction.hasEnded());
                         }
                     });
         } catch (Throwable error) {

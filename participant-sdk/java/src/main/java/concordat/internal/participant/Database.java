@@ -14,6 +14,8 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.sql.Types;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 
 import javax.sql.DataSource;
@@ -52,17 +54,24 @@ public final class Database implements Transactions {
     /** Sends several statements in one message, and returns the value of the last query. */
     public static Object queryAmong(Connection connection, String sql, Object... values)
             throws SQLException {
+        List<Object> results = queryAll(connection, sql, values);
+        return results.isEmpty() ? null : results.get(results.size() - 1);
+    }
+
+    /** Does the same, and returns the value of each query that has a row. */
+    public static List<Object> queryAll(Connection connection, String sql, Object... values)
+            throws SQLException {
         try (PreparedStatement statement = connection.prepareStatement(sql)) {
             bind(statement, values);
-            Object value = null;
+            List<Object> results = new ArrayList<>();
             for (boolean hasRows = statement.execute();
                     hasRows || statement.getUpdateCount() >= 0;
                     hasRows = statement.getMoreResults()) {
                 if (hasRows && statement.getResultSet().next()) {
-                    value = statement.getResultSet().getObject(1);
+                    results.add(statement.getResultSet().getObject(1));
                 }
             }
-            return value;
+            return results;
         }
     }
 
@@ -136,7 +145,9 @@ public final class Database implements Transactions {
             return null;
         } catch (Throwable thrown) {
             try {
-                connection.rollback();
+                if (!(thrown instanceof Attempt.Rollback rollback && rollback.isNeedless)) {
+                    connection.rollback();
+                }
             } catch (SQLException broken) {
                 thrown.addSuppressed(broken);
             }

@@ -199,6 +199,12 @@ public final class DecisionConnections {
         }
     }
 
+    /** Returns true if a text for MySQL may have several statements. */
+    public boolean takesSeveralStatements() {
+        DataSource pool = source;
+        return pool != null && Pools.isHikari(pool) && HikariCopy.takesSeveralStatements(pool);
+    }
+
     /** Returns true if decisions compete with the application for connections. */
     public boolean sharesThePool() {
         return source == Pools.unwrap(application) && !Pools.isWithoutPool(source);

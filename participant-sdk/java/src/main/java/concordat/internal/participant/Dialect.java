@@ -91,8 +91,11 @@ public interface Dialect {
         return Optional.empty();
     }
 
-    /** Answers a commit or an abort. `onEnded` runs if this call has ended a prepared branch. */
-    String finish(Call call, Runnable onEnded) throws Exception;
+    /**
+     * Answers a commit or an abort. `isPart` is true if the branch is known to be joined work.
+     * `onEnded` runs if this call has ended a prepared branch.
+     */
+    String finish(Call call, boolean isPart, Runnable onEnded) throws Exception;
 
     /** Returns true if {@link #commitAll} saves round trips, and its success needs no check. */
     default boolean pipelinesCommits() {

@@ -24,6 +24,10 @@ public final class OwnParts {
         }
     }
 
+    boolean has(String key) {
+        return preparedAt.containsKey(key);
+    }
+
     public void remove(String key) {
         preparedAt.remove(key);
     }

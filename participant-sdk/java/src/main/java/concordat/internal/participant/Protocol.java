@@ -83,30 +83,40 @@ public final class Protocol {
         return reply;
     }
 
-    private String enter(Call call, Entries.Entry entry) throws Exception {
+    private Reply prepare(Call call, Entries.Entry entry) throws Exception {
         Dialect database = worker.database();
-        try {
-            if (entry != null && entry.enter(database)) {
-                return null;
-            }
-        } catch (TryLater unavailable) {
-            return database.earlierVote(call).orElseThrow(() -> unavailable);
+        WorkTransaction transaction = database.newTransaction();
+        Optional<Failure> refusal = transaction.refusal().map(Refused::new).map(Failure::of);
+        if (refusal.isPresent()) {
+            return Replies.of(database.refuse("prepare", call, refusal.get()));
         }
-        return database.enter(call);
+        boolean isEntered;
+        try {
+            isEntered = entry != null && entry.enter(database);
+        } catch (TryLater unavailable) {
+            return Replies.of(database.earlierVote(call).orElseThrow(() -> unavailable));
+        }
+        if (isEntered || transaction.entersWithClaim()) {
+            return workAndPrepare(new Work(call, transaction, !isEntered));
+        }
+        return enterAndPrepare(call);
     }
 
-    private Reply prepare(Call call, Entries.Entry entry) throws Exception {
-        WorkTransaction transaction = worker.database().newTransaction();
-        Optional<Failure> refusal = transaction.refusal().map(Refused::new).map(Failure::of);
-        String known =
-                refusal.isPresent()
-                        ? worker.database().refuse("prepare", call, refusal.get())
-                        : enter(call, entry);
-        if (known != null) {
-            return Replies.of(known);
+    private Reply enterAndPrepare(Call call) throws Exception {
+        String known = worker.database().enter(call);
+        return known == null
+                ? workAndPrepare(new Work(call, worker.database().newTransaction(), false))
+                : Replies.of(known);
+    }
+
+    private Reply workAndPrepare(Work work) throws Exception {
+        Call call = work.call;
+        Attempt attempt = worker.run(call, work.transaction, true, work);
+        // Only the record compares epochs and payloads, so no vote may come without it.
+        if (work.needsRecord && attempt.stage() != Attempt.Stage.CONNECTING) {
+            worker.hooks().complete(attempt, Outcome.ABORTED);
+            return work.known == null ? enterAndPrepare(call) : Replies.of(work.known);
         }
-        Work work = new Work(call, transaction);
-        Attempt attempt = worker.run(call, transaction, true, work);
         if (attempt.failure().isPresent()) {
             Reply reply = worker.answerFailure(attempt);
             return attempt.stage() == Attempt.Stage.CONNECTING
@@ -122,7 +132,7 @@ public final class Protocol {
     }
 
     private Reply commitInOnePhase(Call call) throws Exception {
-        Work work = new Work(call, worker.database().newTransaction());
+        Work work = new Work(call, worker.database().newTransaction(), false);
         Attempt attempt = worker.run(call, work.transaction, false, work);
         Reply reply;
         if (attempt.failure().isPresent()) {
@@ -143,7 +153,8 @@ public final class Protocol {
 
     /** Commits or aborts a prepared transaction, whatever its state. */
     public Reply finish(Call call) throws Exception {
-        return Replies.of(worker.database().finish(call, () -> noteEnd(call)));
+        boolean isPart = worker.ownParts().has(call.key());
+        return Replies.of(worker.database().finish(call, isPart, () -> noteEnd(call)));
     }
 
     private void noteEnd(Call decision) {
@@ -181,19 +192,29 @@ public final class Protocol {
         private final WorkTransaction transaction;
         private String result; // JSON
         private JsonNode claimed;
+        private boolean needsRecord; // until a record lets the work begin
+        private String known; // the answer of that record, or null
 
-        Work(Call call, WorkTransaction transaction) {
+        Work(Call call, WorkTransaction transaction, boolean needsRecord) {
+            this.needsRecord = needsRecord;
             this.call = call;
             this.transaction = transaction;
         }
 
         @Override
         public boolean claim(Connection connection) throws SQLException {
-            claimed = transaction.claim(connection, call);
+            claimed = needsRecord ? enterAndClaim(connection) : transaction.claim(connection, call);
             if (claimed != null && claimed.has("refusal")) {
                 throw new Refused(claimed.get("refusal").asText());
             }
             return claimed != null;
+        }
+
+        private JsonNode enterAndClaim(Connection connection) throws SQLException {
+            Optional<WorkTransaction.Entered> entered = transaction.enterAndClaim(connection, call);
+            known = entered.map(WorkTransaction.Entered::answer).orElse(null);
+            needsRecord = entered.isEmpty() || known != null;
+            return needsRecord ? null : entered.get().claim();
         }
 
         /** Adds the use that is stored with the work. */

@@ -26,6 +26,9 @@ public interface WorkTransaction {
         UNKNOWN
     }
 
+    /** The results of a record and of the claim after it. Both may be null. */
+    record Entered(String answer, JsonNode claim) {}
+
     /** Returns why this transaction cannot be prepared. */
     Optional<String> refusal();
 
@@ -39,6 +42,11 @@ public interface WorkTransaction {
         return false;
     }
 
+    /** Returns true if the server has nothing to roll back, although the driver cannot tell. */
+    default boolean hasEnded() {
+        return false;
+    }
+
     /** Returns true if the work must not send this text. Any thread may call it. */
     default boolean isEndedBy(String sql) {
         return false;
@@ -49,6 +57,19 @@ public interface WorkTransaction {
      * with the work, or the `refusal` of an undo.
      */
     JsonNode claim(Connection connection, Call call) throws SQLException;
+
+    /** Returns true if {@link #enterAndClaim} is likely to record the call. It sends nothing. */
+    default boolean entersWithClaim() {
+        return false;
+    }
+
+    /**
+     * Does what {@link Dialect#enter} and {@link #claim} do, in one round trip. The result is empty
+     * if that is impossible on this connection.
+     */
+    default Optional<Entered> enterAndClaim(Connection connection, Call call) throws SQLException {
+        return Optional.empty();
+    }
 
     void prepare(Connection connection) throws SQLException;
 

@@ -73,6 +73,7 @@ public final class Postgres implements Dialect {
     private volatile boolean canJoin;
     private volatile Catalog catalog; // or null
     private volatile boolean mayReceive;
+    private volatile Boolean mayChain; // null before the first claim
     private volatile Boolean knowsBlockers; // null until it is asked after a refresh
 
     public Postgres(Database application, DecisionConnections decisions, int maxPrepares) {
@@ -141,6 +142,21 @@ public final class Postgres implements Dialect {
         return new PostgresTransaction(this, maxPrepares > 0);
     }
 
+    /** Returns true if no store has sent a statement before a claim, as far as is known. */
+    boolean expectsChain() {
+        return Boolean.TRUE.equals(mayChain);
+    }
+
+    /** Call it before a claim. A commit must not end what the store has set or written. */
+    boolean checkChain(Connection connection) throws SQLException {
+        boolean isPossible =
+                !Boolean.FALSE.equals(mayChain) && Pgjdbc.mayCommitAndChain(connection);
+        if (!isPossible || mayChain == null) {
+            mayChain = isPossible;
+        }
+        return isPossible;
+    }
+
     @Override
     public boolean isInstalled() {
         return info != null;
@@ -176,7 +192,7 @@ public final class Postgres implements Dialect {
         return "SELECT " + qualified(function) + "(" + parameters + ")";
     }
 
-    private String qualified(String name) {
+    String qualified(String name) {
         return (info == null ? "" : info.schema + ".") + "concordat_" + name;
     }
 
@@ -214,14 +230,7 @@ public final class Postgres implements Dialect {
     @Override
     public Optional<String> earlierVote(Call call) throws Exception {
         try {
-            return Optional.ofNullable(
-                    decide(
-                            "enter",
-                            call.xid(),
-                            call.branch(),
-                            call.body().toString(),
-                            call.payload().toString(),
-                            call.work()));
+            return Optional.ofNullable(decide("enter", enterValues(call, call.work())));
         } catch (SQLException | TryLater unavailable) {
             return Optional.empty();
         }
@@ -232,14 +241,14 @@ public final class Postgres implements Dialect {
         return enter("enter_reservation", call, releaseWhenBegun);
     }
 
-    private String enter(String function, Call call, Object lastArgument) throws Exception {
-        Object[] values = {
-            call.xid(),
-            call.branch(),
-            call.body().toString(),
-            call.payload().toString(),
-            lastArgument
+    static Object[] enterValues(Call call, Object last) {
+        return new Object[] {
+            call.xid(), call.branch(), call.body().toString(), call.payload().toString(), last
         };
+    }
+
+    private String enter(String function, Call call, Object lastArgument) throws Exception {
+        Object[] values = enterValues(call, lastArgument);
         return (String) application.useBeforeWork(connection -> call(connection, function, values));
     }
 
@@ -342,7 +351,7 @@ public final class Postgres implements Dialect {
     }
 
     @Override
-    public String finish(Call call, Runnable onEnded) throws Exception {
+    public String finish(Call call, boolean isPart, Runnable onEnded) throws Exception {
         boolean commits = call.operation().equals("commit");
         if (endPrepared(call, commits)) {
             onEnded.run();

@@ -17,6 +17,18 @@ import java.util.function.Supplier;
 final class PostgresReal implements RealTransaction {
     private static final String HAS_NOT_WRITTEN =
             "pg_catalog.pg_current_xact_id_if_assigned() IS NULL";
+
+    /** A claim writes, so the id of a function's transaction proves nothing. Its locks do. */
+    private static final String FUNCTION_HAS_NOT_WRITTEN =
+            HAS_NOT_WRITTEN
+                    + """
+                     OR NOT EXISTS (
+                        SELECT FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_class c ON c.oid = l.relation
+                         WHERE l.pid = pg_catalog.pg_backend_pid() AND l.mode <> 'AccessShareLock'
+                           AND c.relkind NOT IN ('i', 'I', 'S', 't')
+                           AND c.relname NOT IN ('concordat_branch', 'concordat_outcome', 'concordat_use'))
+                    """;
+
     private static final String CHANGED_ROWS =
             "SELECT coalesce(sum(n_tup_ins + n_tup_upd + n_tup_del), 0)::bigint FROM pg_catalog.pg_stat_xact_user_tables";
     private static final String DIVISION_BY_ZERO = "22012";
@@ -79,7 +91,8 @@ final class PostgresReal implements RealTransaction {
 
     @Override
     public boolean hasWritten() throws SQLException {
-        return !(Boolean) Database.query(connection, "SELECT " + HAS_NOT_WRITTEN);
+        String condition = part.get() == null ? FUNCTION_HAS_NOT_WRITTEN : HAS_NOT_WRITTEN;
+        return !(Boolean) Database.query(connection, "SELECT " + condition);
     }
 
     @Override

@@ -15,7 +15,11 @@ import concordat.internal.shared.PartFailure;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** A transaction on PostgreSQL. Each claim returns the SQL that ends its work. */
 final class PostgresTransaction implements WorkTransaction {
@@ -23,12 +27,14 @@ final class PostgresTransaction implements WorkTransaction {
 
     private final Postgres database;
     private final boolean mayPrepare;
+    private final boolean hasIdentity;
     private String ending;
     private JsonNode opened; // null unless this is a part
 
     PostgresTransaction(Postgres database, boolean mayPrepare) {
         this.database = database;
         this.mayPrepare = mayPrepare;
+        this.hasIdentity = database.hasIdentity();
     }
 
     @Override
@@ -41,14 +47,51 @@ final class PostgresTransaction implements WorkTransaction {
 
     @Override
     public JsonNode claim(Connection connection, Call call) throws SQLException {
-        if (database.hasIdentity() && (call.body().has("use") || call.body().has("undoes"))) {
-            String body = call.body().toString();
-            return readClaim(
-                    database.call(connection, "claim_call", call.xid(), call.branch(), body));
+        database.checkChain(connection);
+        return claimIn(Database.query(connection, claimSql(call), claimValues(call)), call);
+    }
+
+    @Override
+    public boolean entersWithClaim() {
+        return database.expectsChain();
+    }
+
+    @Override
+    public Optional<Entered> enterAndClaim(Connection connection, Call call) throws SQLException {
+        if (!database.checkChain(connection)) {
+            return Optional.empty();
         }
-        return claimBy(connection, "claim", call.xid(), call.branch(), !call.isPrepare())
-                ? Json.object()
-                : null;
+        // A null has no type. pgjdbc would ask for it, and then wait for each statement's result.
+        String work = Objects.requireNonNullElse(call.work(), "");
+        String enter = database.qualified("enter") + "(?, ?, ?, ?, nullif(?, ''))";
+        String sql = "SELECT " + enter + "; COMMIT AND CHAIN; " + claimSql(call);
+        Object[] values =
+                Stream.of(Postgres.enterValues(call, work), claimValues(call))
+                        .flatMap(Arrays::stream)
+                        .toArray();
+        List<Object> results = Database.queryAll(connection, sql, values);
+        return Optional.of(new Entered((String) results.get(0), claimIn(results.get(1), call)));
+    }
+
+    private boolean passesBody(Call call) {
+        return hasIdentity && (call.body().has("use") || call.body().has("undoes"));
+    }
+
+    private String claimSql(Call call) {
+        return database.select(passesBody(call) ? "claim_call" : "claim", 3);
+    }
+
+    private Object[] claimValues(Call call) {
+        Object last = passesBody(call) ? call.body().toString() : !call.isPrepare();
+        return new Object[] {call.xid(), call.branch(), last};
+    }
+
+    private JsonNode claimIn(Object result, Call call) {
+        if (passesBody(call)) {
+            return readClaim(result);
+        }
+        ending = (String) result;
+        return ending == null ? null : Json.object();
     }
 
     private boolean claimBy(Connection connection, String function, Object... values)
