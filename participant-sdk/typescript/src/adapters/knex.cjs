@@ -3,6 +3,7 @@ const { corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
 const { currentContext, outsideBranch } = require("../shared/context.cjs");
+const { copyWith } = require("../shared/copies.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock, markBlocks } = require("../shared/lending/blocks.cjs");
 const { hookOf, hookReturn, hookTaking } = require("../shared/lending/pools.cjs");
@@ -109,7 +110,11 @@ class KnexStore extends DriverStore {
     const { asConnection, openBeside } = driverOf(this.#knex);
     const native = connectionPool?.Client ? connectionPool : corePool(connectionPool);
     if (native) return openBeside(native);
-    return asConnection(await (connectionPool?.creator ?? client.getPoolSettings(pool).create)());
+    // A provider of settings keeps its state in the client, so that client is not copied.
+    const connectionSettings = copyWith(client.connectionSettings ?? {}, { multipleStatements: true });
+    const own =
+      this.dialect === "mysql" && !client.connectionConfigProvider ? copyWith(client, { connectionSettings }) : client;
+    return asConnection(await (connectionPool?.creator ?? own.getPoolSettings(pool).create)());
   }
 
   check() {

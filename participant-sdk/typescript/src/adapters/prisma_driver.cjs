@@ -6,6 +6,7 @@ const { hookMariadbPool } = require("../mysql/mysql_lending.cjs");
 const { PG, hookPgPool } = require("../postgres/pg_driver.cjs");
 const { AsyncLocalStorage } = require("../shared/builtins.cjs");
 const { currentContext } = require("../shared/context.cjs");
+const { copyWith } = require("../shared/copies.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
@@ -121,7 +122,7 @@ async function connectorLike(/** @type {any} */ pool, /** @type {PrivateHooks} *
   if (!hooks.inspect({ mariadbSession })) await hooks.demand();
   const { constructor: Session, opts } = mariadbSession;
   return async () => {
-    const session = new Session(opts);
+    const session = new Session(copyWith(opts, { multipleStatements: true }));
     await session.connect();
     return asConnection(new sample.constructor(session));
   };

@@ -213,7 +213,11 @@ class SequelizeStore extends DriverStore {
   async openConnection() {
     const { connectionManager } = this.#sequelize;
     const { config } = connectionManager;
-    const client = await connectionManager._connect(config.replication?.write ?? config);
+    const settings = config.replication?.write ?? config;
+    const dialectOptions = { ...settings.dialectOptions, multipleStatements: true };
+    const client = await connectionManager._connect(
+      this.dialect === "mysql" ? { ...settings, dialectOptions } : settings,
+    );
     client.queryType = "write"; // with replication, Sequelize's listener for errors reads it
     return driverOf(this.#sequelize).asConnection(client);
   }

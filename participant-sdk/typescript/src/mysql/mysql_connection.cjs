@@ -1,9 +1,12 @@
 // The library's statements on a connection of the driver mysql2 or mariadb.
 const { promisify } = require("../shared/builtins.cjs");
+const { copyWith } = require("../shared/copies.cjs");
 const { ignore } = require("../shared/waiting.cjs");
 
 /** @import { Lease } from "../shared/stores/driver_store.cjs" */
 /** @import { Connection, Value } from "../index.cjs" */
+
+const MULTI_STATEMENTS = 1 << 16; // a capability of the protocol
 
 /** Undoes the application's options for results. */
 const PLAIN_ROWS = {
@@ -45,6 +48,7 @@ const queryValue = async (client, sql, values) => (await queryRows(client, sql, 
 
 /** For decisions. An idle connection of mysql2 does not keep the process alive. @implements {Connection} */
 class MysqlConnection {
+  takesSeveralStatements = false;
   #isBroken = false;
   #client;
 
@@ -55,10 +59,20 @@ class MysqlConnection {
     for (const event of ["error", "end"]) client.on(event, () => (this.#isBroken = true));
   }
 
+  /** @template T @param {Promise<T>} sent */
+  #keepAlive(sent) {
+    this.#client.stream?.ref?.();
+    return sent.finally(() => this.#client.stream?.unref?.());
+  }
+
   /** @param {string} sql @param {Value[]} [values] */
   rows(sql, values) {
-    this.#client.stream?.ref?.();
-    return queryRows(this.#client, sql, values).finally(() => this.#client.stream?.unref?.());
+    return this.#keepAlive(queryRows(this.#client, sql, values));
+  }
+
+  /** Sends the statements in one message. An error skips the rest. @param {string[]} statements */
+  async script(...statements) {
+    await this.#keepAlive(send(this.#client, "query", [{ ...PLAIN_ROWS, sql: statements.join("; ") }]));
   }
 
   /** @param {string} sql @param {Value[]} values */
@@ -76,6 +90,10 @@ async function asConnection(client, owner = client) {
   const connection = new MysqlConnection(client, async () => void (await owner.end(ignore)?.catch?.(ignore)));
   try {
     await connection.rows("SET autocommit = 1");
+    connection.takesSeveralStatements = await connection.script("DO 0", "DO 0").then(
+      () => true,
+      () => false,
+    );
     return connection;
   } catch (error) {
     await connection.close();
@@ -98,7 +116,8 @@ const leaseFrom = async (pool) => leaseOf(await promisify(pool.getConnection).ca
 /** Opens a connection as the pool would, but outside it. @param {any} pool of mysql2 */
 async function openBeside(pool) {
   const settings = pool.config.connectionConfig;
-  const connectionConfig = Object.create(Object.getPrototypeOf(settings), Object.getOwnPropertyDescriptors(settings));
+  const clientFlags = settings.clientFlags | MULTI_STATEMENTS;
+  const connectionConfig = copyWith(settings, { multipleStatements: true, clientFlags });
   const own = new pool.constructor({ config: { ...pool.config, connectionConfig, connectionLimit: 1, maxIdle: 1 } });
   const { client } = await leaseFrom(own);
   pool.emit("connection", client); // applications set the role or the database there

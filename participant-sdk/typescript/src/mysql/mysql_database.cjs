@@ -5,7 +5,7 @@ const { Unavailable, describe } = require("../shared/errors.cjs");
 const { explain, isPermanent, isReadOnly, serverError, showsLoss, unavailable } = require("../shared/failures.cjs");
 const { DecisionPool } = require("../shared/stores/decision_pool.cjs");
 const { PoolWaits } = require("../shared/stores/pool_waits.cjs");
-const { MysqlWork } = require("./mysql_work.cjs");
+const { MysqlWork, xaId } = require("./mysql_work.cjs");
 const { revisionsOf } = require("./revisions.cjs");
 
 /** @import { Blockers } from "../participant/blockers.cjs" */
@@ -22,6 +22,7 @@ const { revisionsOf } = require("./revisions.cjs");
 
 const MOST_CALLS = 8;
 const WITH_HEARD = ["ready", "answer", "serve", "in_doubt", "propose", "tally"];
+const FAILS_IF_READ_ONLY = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
 const INSTALL = "run concordat schema apply --database URL, or on a new database the migrations";
 const PROBLEMS = new Map([
   [1046, "the URL names no database: add its name as the path"],
@@ -221,9 +222,32 @@ class MysqlDatabase {
     return this.call("answer", [operation, xid, branch, body, work, refusal?.reason ?? null, refusal?.errno ?? null]);
   }
 
-  /** @param {"commit" | "abort"} decision @param {Entry} entry */
-  finishPrepared(decision, { xid, branch, body }) {
+  /**
+   * @param {"commit" | "abort"} decision
+   * @param {Entry} entry
+   * @param {boolean} isPart the branch is known to be joined work, whose XA id only the procedure finds
+   * @returns {Promise<{ isEnded: boolean, answer?: string }>}
+   */
+  async finishPrepared(decision, { xid, branch, body }, isPart) {
+    if (decision === "commit" && !isPart && (await this.#commitAtOnce(xid, branch))) return { isEnded: true };
     return this.#decide("answer", [decision, xid, branch, body, null, null, null]);
+  }
+
+  /**
+   * Returns false if the procedure must end the branch. MySQL runs XA COMMIT on a read-only server, whose successor may
+   * never get it. The second check covers a commit that has waited meanwhile.
+   * @param {string} xid
+   * @param {number} branch
+   */
+  async #commitAtOnce(xid, branch) {
+    const info = this.#info;
+    if (!info?.xa) return false;
+    const commit = async (/** @type {MysqlConnection} */ connection) => {
+      if (!connection.takesSeveralStatements) return false;
+      await connection.script(FAILS_IF_READ_ONLY, `XA COMMIT ${xaId(xid, info.tag, branch)}`, FAILS_IF_READ_ONLY);
+      return true;
+    };
+    return this.#decisions.use(commit).catch((error) => (error instanceof Unavailable ? Promise.reject(error) : false));
   }
 
   /**

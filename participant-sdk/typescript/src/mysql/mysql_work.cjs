@@ -20,6 +20,12 @@ const succeedsUnless = (errno, task) =>
     (error) => (serverError(error)?.errno === errno ? false : Promise.reject(error)),
   );
 
+/** @param {string} xid @param {string} tag @param {number} branch */
+function xaId(xid, tag, branch) {
+  if (!XID.test(xid) || !Number.isInteger(branch)) throw new TypeError("the xid or the branch is invalid");
+  return `'${xid}','${tag}:${branch}',1`;
+}
+
 class MysqlWork {
   /** The result of claim(). @type {Claim | null} */
   claimed = null;
@@ -49,9 +55,9 @@ class MysqlWork {
   async #begin(xid, branch) {
     const { xa, tag } = this.#readiness;
     if (!xa) return true;
-    if (!XID.test(xid) || !Number.isInteger(branch)) throw new TypeError("the xid or the branch is invalid");
+    const id = xaId(xid, tag, branch);
     await this.#transaction.leaveLocal();
-    return succeedsUnless(DUPLICATE_XID, this.#transaction.startXa([`XA START '${xid}','${tag}:${branch}',1`]));
+    return succeedsUnless(DUPLICATE_XID, this.#transaction.startXa([`XA START ${id}`]));
   }
 
   /** @param {Entry} entry */
@@ -112,3 +118,4 @@ class MysqlWork {
 }
 
 exports.MysqlWork = MysqlWork;
+exports.xaId = xaId;

@@ -30,8 +30,8 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
  */
 const storeCode = new AsyncLocalStorage();
 
-/** Makes the store roll back a transaction that is empty. */
-class NothingToCommit extends Error {}
+/** Makes the store roll back a transaction that is empty. Each prepare throws one, so it captures no stack. */
+const nothingToCommit = (message = "") => Object.assign(Object.create(Error.prototype), { message, stack: message });
 
 /** Stands in for a store of two methods. @param {Store<any>} store @param {any} tx @returns {TransactionControl} */
 const plainControl = (store, tx) => ({ query: (sql, values) => store.query(sql, values, tx), close: async () => {} });
@@ -103,12 +103,10 @@ class Attempt {
     const transact = async () =>
       this.#database.store.transaction((tx) => {
         begun.resolve();
-        if (isAbandoned) return Promise.reject(new NothingToCommit());
+        if (isAbandoned) return Promise.reject(nothingToCommit());
         return (body = storeCode.run(undefined, () => this.#body(tx)));
       });
-    const transaction = storeCode.run(this, () =>
-      this.#plan.scope ? within({ opensPart: true }, transact) : transact(),
-    );
+    const transaction = storeCode.run(this, () => within({ putsOffBegin: true }, transact));
     isAbandoned = !(await this.#database.waits.wait(Promise.race([begun.promise, transaction])));
     if (isAbandoned) throw new Unavailable("the pool has no free connection");
     await transaction.finally(() => body.catch(ignore));
@@ -129,7 +127,7 @@ class Attempt {
       throw error;
     }
     // A rollback keeps an ORM from treating prepared work as committed.
-    if (this.stage !== "ending") throw new NothingToCommit(`the branch is ${this.stage}`);
+    if (this.stage !== "ending") throw nothingToCommit(`the branch is ${this.stage}`);
   }
 
   /** @param {any} tx @param {TransactionControl} control */

@@ -37,6 +37,11 @@ class PreparedBranches {
     return this.#branches.has(nameOf(id));
   }
 
+  /** @param {BranchId} id */
+  hasPart(id) {
+    return Number.isFinite(this.#branches.get(nameOf(id))?.since);
+  }
+
   /** @param {string} xid */
   hasBranchOf(xid) {
     return this.#counts.has(xid);

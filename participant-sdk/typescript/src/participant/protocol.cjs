@@ -243,7 +243,8 @@ class Protocol {
    */
   async finish(operation, { xid, branch, body }) {
     const call = { operation, xid, branch, body: { use: body?.use } };
-    const { isEnded, answer: given } = await this.database.finishPrepared(operation, this.entry(call));
+    const isPart = this.prepared.hasPart(call);
+    const { isEnded, answer: given } = await this.database.finishPrepared(operation, this.entry(call), isPart);
     if (isEnded) this.metrics.count("outcomes", operation === "commit" ? "committed" : "aborted");
     const isCertain = isEnded && operation === "commit" && !(await this.database.needsConfirmation());
     const answer = given ?? (isCertain ? committed() : await this.recorded(call));

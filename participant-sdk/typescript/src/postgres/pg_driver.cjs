@@ -46,6 +46,12 @@ async function leaseFrom(pool) {
   return { client, release: (isUnusable) => client.release(isUnusable) };
 }
 
+/** Gathers what is written until the next tick into one system call. @param {any} stream */
+function writeTogether(stream) {
+  stream?.cork?.();
+  process.nextTick(() => stream?.uncork?.());
+}
+
 /** Wraps a connected client. While it is idle, it does not keep the process alive. @param {any} client */
 function asConnection(client) {
   let [isBroken, unanswered] = [false, 0];
@@ -54,7 +60,7 @@ function asConnection(client) {
   /** @type {Connection} */
   const connection = {
     query(sql, values) {
-      unanswered += 1;
+      if ((unanswered += 1) === 1 && client.pipeline === true) writeTogether(stream());
       stream()?.ref?.();
       return queryValue(client, sql, values).finally(() => (unanswered -= 1) === 0 && stream()?.unref?.());
     },

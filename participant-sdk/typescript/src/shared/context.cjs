@@ -19,7 +19,7 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
  * @property {Lender} [lendsBatches] serves the batches that extensions of Prisma begin
  * @property {"plain" | "locking"} [library] the statements are the library's own
  * @property {Watch | undefined} [watch] for connections from any pool
- * @property {boolean} [opensPart] the store's transaction begins with the library's first statement
+ * @property {boolean} [putsOffBegin] the store's transaction begins with the library's first statement
  */
 
 /** @type {import("node:async_hooks").AsyncLocalStorage<Context | undefined>} */

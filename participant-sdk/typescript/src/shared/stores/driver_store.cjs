@@ -41,7 +41,7 @@ class Control {
   beforeCommit = async () => {};
   afterRelease = ignore;
   giveUp = () => void this.guard.doom(new Error("the work must neither release nor close its connection"));
-  #opensPart = currentContext()?.opensPart === true;
+  #putsOffBegin = currentContext()?.putsOffBegin === true;
 
   /** @param {ConstructorParameters<typeof Guard>[0]} endingOf @param {(guard: Guard) => Lender} makeLender */
   constructor(endingOf, makeLender) {
@@ -51,9 +51,9 @@ class Control {
     this.ormHooks = this.lender.root.hooks;
   }
 
-  /** A part begins its transaction itself, which saves round trips. @param {string} sql of the ORM */
+  /** A branch begins its transaction with its claim, which saves round trips. @param {string} sql of the ORM */
   putsOff(sql) {
-    return this.#opensPart && !this.isBegun && PLAIN_BEGIN.test(sql);
+    return this.#putsOffBegin && !this.isBegun && PLAIN_BEGIN.test(sql);
   }
 
   /** @param {() => boolean} [isExempt] */
