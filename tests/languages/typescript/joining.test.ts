@@ -38,7 +38,7 @@ import { APPLICATIONS } from "./scene_stores.js";
 const [coordinators, serviceUrl, secretFile] = [[await nobody()], undefined, undefined];
 const store = new PgStore(pool);
 const db = ambient(store, pool);
-const service = new Participants(store, { coordinators, url: serviceUrl, secretFile, strict: true });
+const service = new Participants(store, { coordinators, url: serviceUrl, secretFile, batches: true, strict: true });
 const joining = service.joining("orders");
 const joinedFetch = wrapFetch(fetch, { strict: true });
 after(() => service.stop());
