@@ -68,6 +68,9 @@ func (p *Participants[Tx]) takesWork() bool {
 // roomOfPool keeps a connection for decisions, and then one for a blocker. The spare place comes last, because its
 // call may wait for a row. On MySQL no blocker passes without it.
 func (p *Participants[Tx]) roomOfPool() participant.Room {
+	if p.options.MaxPrepares == 1 { // the service may rely on one function at a time
+		return participant.Room{}
+	}
 	room, connections := participant.AmpleRoom, connectionsOf(p.protocol.store)
 	if connections == 0 || p.mysqlDecisions != nil {
 		return room

@@ -29,7 +29,7 @@ type Options struct {
 	// TLS configures connections to coordinators and participants with https:// URLs.
 	TLS *tls.Config
 	// MaxPrepares limits the functions that run at the same time. The default is 8. The limit is at most the size of
-	// the pool less 2. A transaction for whose rows these functions wait may exceed it.
+	// the pool less 2. A transaction for whose rows these functions wait may exceed a limit above 1.
 	MaxPrepares int
 	// MaxQueued limits the calls that wait for one of these places. They wait until no place has come free for 500 ms,
 	// and at most 5 s. Further calls wait up to 30 ms. The default is 64. A negative value means 0.

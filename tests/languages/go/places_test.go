@@ -173,3 +173,23 @@ func TestAnOlderDatabaseIsNotAskedForBlockers(t *testing.T) {
 	}))
 	equal(t, step(), http.StatusOK)
 }
+
+func TestNoCallPassesASinglePlace(t *testing.T) {
+	db, holder := database(t), rand.Text()
+	service := newService(concordat.SQL(db), concordat.Options{MaxPrepares: 1, MaxQueued: -1})
+	send := func(operation, xid, branch string) int {
+		response := httptest.NewRecorder()
+		body := strings.NewReader(`{"operation": "` + operation + `", "epoch": 1, "payload": "` + xid + `"}`)
+		service.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/"+xid+"/"+branch+"/"+operation, body))
+		return response.Code
+	}
+	service.On("p", concordat.Work(func(_ context.Context, _ *sql.Tx, xid string) error {
+		if xid != holder {
+			equal(t, send("commit-one-phase", holder, "1"), http.StatusServiceUnavailable)
+		}
+		return nil
+	}))
+	defer send("abort", holder, "0")
+	equal(t, send("prepare", holder, "0"), http.StatusOK)
+	equal(t, send("commit-one-phase", rand.Text(), "0"), http.StatusOK)
+}
