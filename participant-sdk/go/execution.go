@@ -71,13 +71,14 @@ func (p *protocol[Tx]) execute(ctx context.Context, branch *ActiveBranch, plan p
 	if err == nil || err == errPrepared {
 		return e.hooks, nil
 	}
+	key := participant.BranchKey{XID: branch.XID, Branch: branch.Number}
 	if plan.confirm != nil && !e.isConfirmed {
+		p.tracker.Start(key, e.hooks, shared.Aborted) // the function may have had effects outside the database
 		return participant.Hooks{}, unconfirmed{err}
 	}
 	if err == errClaimed || e.isEffectUnknown(err) {
 		return participant.Hooks{}, err
 	}
-	key := participant.BranchKey{XID: branch.XID, Branch: branch.Number}
 	if !isDeliberate(err) || errors.Is(err, errTransactionEnded) || errors.Is(err, errRowsOpen) {
 		participant.LogFailure(ctx, p.options.Log, "the work has failed", key, err)
 	}

@@ -113,9 +113,10 @@ func TestAFunctionWithoutItsClaimHasNoEffect(t *testing.T) {
 		},
 	}
 	for name, escape := range escapes {
+		var uncleaned atomic.Int32
 		calls := onPgx(t, openPgx(t, ""), func(ctx context.Context, tx pgx.Tx, id string) error {
-			hook := func(context.Context) error { t.Error(name, "has a hook"); return nil }
-			concordat.CurrentBranch(ctx).AfterAbort(hook)
+			uncleaned.Add(1)
+			concordat.CurrentBranch(ctx).AfterAbort(func(context.Context) error { uncleaned.Add(-1); return nil })
 			return escape(ctx, tx, id)
 		})
 		aborted, outdated := rand.Text(), rand.Text()
@@ -125,6 +126,7 @@ func TestAFunctionWithoutItsClaimHasNoEffect(t *testing.T) {
 		equal(t, calls.send("prepare", outdated, 1), any(409.0))
 		equal(t, placed(t, db), nil)
 		equal(t, calls.log.count("concordat"), 0)
+		eventually(t, name+": each run has had its abort hook", func() bool { return uncleaned.Load() == 0 })
 	}
 }
 
@@ -144,6 +146,15 @@ func TestAnInvalidFirstStatementFailsAsItDoesAlone(t *testing.T) {
 		equal(t, []any{calls.send("prepare", rand.Text(), 1), calls.log.count("42601")}, []any{"no", 1})
 		equal(t, runs <= 1 || mode == "simple_protocol", true) // there the server parses all statements first
 	}
+}
+
+func TestAFunctionGoesOnAfterItsFirstScanHasFailed(t *testing.T) {
+	database(t)
+	calls, xid := onPgx(t, openPgx(t, ""), func(ctx context.Context, tx pgx.Tx, id string) error {
+		contains(t, tx.QueryRow(ctx, "SELECT nullif($1::int, 1)", 1).Scan(new(int)), "NULL")
+		return insertPgx(ctx, tx, id)
+	}), rand.Text()
+	equal(t, []any{calls.send("prepare", xid, 1), calls.send("abort", xid, 1)}, []any{"yes", "aborted"})
 }
 
 func TestSavepointsAndLargeObjectsEndWithTheFunction(t *testing.T) {

@@ -60,6 +60,15 @@ func sendBatch(ctx context.Context, conn reflect.Value, statements []Statement) 
 	return pgxBatch{results, results.Interface().(io.Closer)}
 }
 
+// Close frees the connection. After the error of a row, pgx 5.7 does that only in a second call.
+func (b pgxBatch) Close() error {
+	err := b.Closer.Close()
+	if err != nil {
+		_ = b.Closer.Close()
+	}
+	return err
+}
+
 // textOfLast reads the results of so many statements.
 func (b pgxBatch) textOfLast(count int) (string, error) {
 	exec := b.results.MethodByName("Exec")
