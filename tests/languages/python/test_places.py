@@ -145,6 +145,17 @@ def test_a_stop_refuses_waiting_calls_and_waits_for_those_that_have_passed(proce
     assert process.idle == 1
 
 
+@pytest.mark.parametrize(("count", "rights"), [(1, [None, None]), (2, [Right.SPARE, Right.PASS])])
+def test_no_call_passes_a_single_place(url, count, rights):
+    branches = orders_on(url, max_prepares=count)._runtime.branches
+    places, branches._holders["holder"] = branches._places, 1
+    places._answer = Answer(blocking=frozenset({"blocker"}))
+    tickets = [places.request(xid) for xid in (*["first"] * count, "holder", "blocker")]
+    assert [one.right for one in tickets[count:]] == rights
+    for one in reversed(tickets):
+        places.leave(one)
+
+
 def test_only_the_same_prepare_gets_the_answer_of_the_first(url):
     def admit(capability="4f2a", **members):
         return admissions.admit(

@@ -46,6 +46,7 @@ class OpenBranches:
             holds=self._holders.__contains__,
             is_closed=lambda: self.is_stopping,
             on_idle=self._notify,
+            lets_pass=max_working > 1,  # a service with one place may rely on one function at a time
         )
         self._tickets: list[places.Ticket] = []  # of work that has named no transaction
 

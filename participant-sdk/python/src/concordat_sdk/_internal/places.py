@@ -64,6 +64,7 @@ class Places:
         holds: Callable[[str], bool],
         is_closed: Callable[[], bool],
         on_idle: Callable[[], None],
+        lets_pass: bool = True,
     ) -> None:
         self.working = 0
         self._scheduler = scheduler
@@ -72,6 +73,7 @@ class Places:
         self._holds = holds
         self._is_closed = is_closed
         self._on_idle = on_idle
+        self._lets_pass = lets_pass
         self._lock = threading.RLock()  # a signal handler may call stop()
         self._free = count
         self._has_spare = True
@@ -138,6 +140,8 @@ class Places:
         if self._free > 0:
             self._free -= 1
             ticket.right = Right.PLACE
+        elif not self._lets_pass:
+            return False
         elif ticket.xid in self._answer.blocking:
             ticket.right = Right.PASS
         elif self._has_spare and (self._holds(ticket.xid) or ticket.xid in self._answer.prepared):
