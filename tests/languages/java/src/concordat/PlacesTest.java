@@ -14,10 +14,11 @@ import java.util.stream.Stream;
 
 /** The rules of docs/internals/places.md that the scenes do not show. */
 class PlacesTest {
-    /** Returns one place that is taken, without a queue. */
+    /** Returns two places that are taken, without a queue. */
     private static Places full(Blockers.Answer answer) {
-        Places places = new Places(1, 0, xid -> false, new Blockers(() -> answer));
+        Places places = new Places(2, 0, xid -> false, new Blockers(() -> answer));
         assertThat(places.takeForCall("first")).isEqualTo(Place.ORDINARY);
+        assertThat(places.takeForCall("second")).isEqualTo(Place.ORDINARY);
         return places;
     }
 
@@ -47,9 +48,18 @@ class PlacesTest {
     }
 
     @Test
+    void noCallPassesASinglePlace() {
+        Blockers blockers = new Blockers(() -> new Blockers.Answer(Set.of("holder"), true));
+        Places places = new Places(1, 0, xid -> true, blockers);
+        assertThat(places.takeForCall("first")).isEqualTo(Place.ORDINARY);
+        assertThat(places.takeForCall("holder")).isNull();
+    }
+
+    @Test
     void aStopWaitsForACallThatHasPassed() throws InterruptedException {
         Places places = full(new Blockers.Answer(Set.of("holder"), true));
         repeat(places, "holder");
+        places.release(Place.ORDINARY);
         places.release(Place.ORDINARY);
         long deadline = System.nanoTime() + 20_000_000;
         places.awaitIdle(deadline);

@@ -42,6 +42,7 @@ public final class Places {
     }
 
     private final int maxQueued;
+    private final boolean letsPass; // a service with one place may rely on one function at a time
     private final Predicate<String> isPreparedHere;
     private final Blockers blockers;
 
@@ -62,6 +63,7 @@ public final class Places {
     /** `isPreparedHere` takes an xid, and must not wait. */
     public Places(int count, int maxQueued, Predicate<String> isPreparedHere, Blockers blockers) {
         this.free = count;
+        this.letsPass = count > 1;
         this.maxQueued = maxQueued;
         this.isPreparedHere = isPreparedHere;
         this.blockers = blockers;
@@ -131,6 +133,8 @@ public final class Places {
         if (free > 0) {
             free--;
             place = Place.ORDINARY;
+        } else if (!letsPass) {
+            return null;
         } else if (latest.isExact() && latest.xids().contains(xid)) {
             place = Place.NOT_NEEDED;
         } else if (!isSpareTaken && (latest.xids().contains(xid) || isPreparedHere.test(xid))) {
