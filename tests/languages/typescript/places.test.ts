@@ -7,11 +7,11 @@ const load = createRequire(createRequire(import.meta.url).resolve("concordat-sdk
 const { Places } = load("./participant/places.cjs");
 const { SharedCommits } = load("./postgres/shared_commits.cjs");
 
-/** Returns one place that is taken, without a queue. */
+/** Returns two places that are taken, without a queue. */
 async function full(xids: string[], isExact: boolean) {
   const blockers = async () => ({ xids, isExact });
-  const places = new Places(1, 0, () => false, blockers);
-  assert.equal(await places.takeForCall("first"), "ordinary");
+  const places = new Places(2, 0, () => false, blockers);
+  for (const xid of ["first", "second"]) assert.equal(await places.takeForCall(xid), "ordinary");
   return places;
 }
 
@@ -35,6 +35,13 @@ test("transactions that are only prepared share the spare place", async () => {
   assert.equal(await places.takeForCall("two"), undefined);
   places.release("spare");
   assert.equal(await places.takeForPart("two"), "spare");
+});
+
+test("no call passes a single place", async () => {
+  const blockers = async () => ({ xids: ["holder"], isExact: true });
+  const places = new Places(1, 0, () => true, blockers);
+  assert.equal(await places.takeForCall("first"), "ordinary");
+  assert.equal(await places.takeForCall("holder"), undefined);
 });
 
 test("commits leave four to a connection, and each has its own result", async () => {

@@ -29,6 +29,7 @@ class Places {
   /** Runs while calls wait. @type {NodeJS.Timeout | undefined} */
   #timer;
   #free;
+  #letsPass;
   #maxQueued;
   #isPreparedHere;
   #blockers;
@@ -41,6 +42,7 @@ class Places {
    */
   constructor(count, maxQueued, isPreparedHere, blockers) {
     this.#free = count;
+    this.#letsPass = count > 1; // a service with one place may rely on one function at a time
     this.#maxQueued = maxQueued;
     this.#isPreparedHere = isPreparedHere;
     this.#blockers = blockers;
@@ -92,6 +94,7 @@ class Places {
   /** @param {string} xid */
   #placeFor(xid) {
     if (this.#free > 0) return "ordinary";
+    if (!this.#letsPass) return undefined;
     const isListed = this.#latest.xids.includes(xid);
     if (isListed && this.#latest.isExact) return "not needed";
     return !this.#isSpareTaken && (isListed || this.#isPreparedHere(xid)) ? "spare" : undefined;
