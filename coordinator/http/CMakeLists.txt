@@ -34,6 +34,7 @@ concordat_add_library(
             calls/call_groups.cpp
             calls/call_payloads.cpp
             calls/call_requests.cpp
+            calls/call_troubles.cpp
             calls/circuit_breaker.cpp
             calls/header_fields.cpp
             calls/http_requests.cpp

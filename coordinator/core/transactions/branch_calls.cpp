@@ -57,6 +57,13 @@ CallKind call_kind_of(const VolatileBranch& branch) {
     return branch.begins ? CallKind::ordinary : CallKind::urgent;
 }
 
+/// Its last prepare left before the transaction held rows there. The service would let it pass now.
+bool has_become_holder(const VolatileBranch& branch) {
+    return branch.operation == Operation::prepare && !branch.heard_nothing &&
+           !branch.may_hold_rows && branch.kind == CallKind::ordinary &&
+           call_kind_of(branch) == CallKind::holding;
+}
+
 /// A pause of zero is how a batch says that the prepare still runs.
 bool may_leave_prepared(const CallResult& result) {
     const auto* voted = std::get_if<CallResult::Voted>(&result.answer);
@@ -289,7 +296,8 @@ VolatileBranch* BranchCalls::answered(const CallResult& result) {
     return &branch;
 }
 
-/// The transaction's queued work at that service now goes first.
+/// The transaction's queued work at that service now goes first, and so does a prepare that the
+/// service has put off.
 void BranchCalls::note_rows(VolatileBranch& branch, const CallResult& result) {
     if (branch.may_hold_rows || !may_leave_prepared(result)) {
         return;
@@ -299,6 +307,8 @@ void BranchCalls::note_rows(VolatileBranch& branch, const CallResult& result) {
         if (other.queued && !other.is_parked && call_kind_of(other) != other.kind) {
             scheduler_.cancel(other);
             scheduler_.enqueue(other, call_kind_of(other));
+        } else if (other.retry != 0 && other.busy_tries > 0 && has_become_holder(other)) {
+            again_now(other);
         }
     }
 }
@@ -393,6 +403,9 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
         // Not before the participant wants it, and not all callers at that same moment.
         branch.busy_tries += branch.heard_nothing ? 0 : 1;
         delay = std::min(*retry_after, max_retry_after) + jitter_.up_to(options_.retry_initial);
+        if (has_become_holder(branch)) {
+            delay = Duration::zero();
+        }
     }
     again_after(branch, std::move(detail), delay);
 }

@@ -4,6 +4,7 @@
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"
+#include "coordinator/http/calls/call_troubles.hpp"
 #include "coordinator/http/calls/http_requests.hpp"
 #include "coordinator/http/plain/answer_body.hpp"
 #include "coordinator/http/plain/answers.hpp"
@@ -23,8 +24,6 @@ namespace {
 constexpr std::size_t max_known_targets = 4096;
 /// Each is a dozen lines of metrics; the others are counted together.
 constexpr std::size_t max_counted_participants = 256;
-/// Who puts a decision off for so long is not merely busy.
-constexpr std::chrono::seconds long_delay{1};
 constexpr const char* batch_header = "Concordat-Batch";
 constexpr const char* prepares_header = "Concordat-Batch-Prepares";
 
@@ -62,51 +61,6 @@ transport::ClientOptions client_options(const CallerOptions& options, bool keeps
 bool passes_breaker(const core::ParticipantCall* call) {
     const std::uint32_t attempt = call->key.attempt;
     return attempt >= core::first_resolution_attempt && attempt <= core::database_probe_attempt;
-}
-
-/// What the participant did wrong, if it did.
-std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
-                                             const transport::Client::Result& answer) {
-    using Error = transport::TransportError;
-    ParticipantTrouble trouble;
-    trouble.xid = one.key.xid.value();
-    if (!answer) {
-        trouble.kind = name(answer.error().kind);
-        trouble.detail = answer.error().detail;
-        return answer.error().kind == Error::Kind::stopped ? std::nullopt : std::optional(trouble);
-    }
-    if (const auto* unknown = std::get_if<core::CallResult::Unknown>(&one.answer)) {
-        trouble.kind = "status_" + std::to_string(answer->status);
-        trouble.detail = unknown->detail;
-        return trouble;
-    }
-    if (answer->status == 401) {
-        trouble.kind = "status_401";
-        trouble.detail = "the participant does not accept this node's secret or certificate";
-        return trouble;
-    }
-    if (const auto* decided = std::get_if<core::CallResult::Decided>(&one.answer);
-        decided != nullptr && !decided->result) {
-        trouble.kind = "unusable_result";
-        trouble.detail = decided->result.error();
-        return trouble;
-    }
-    if (one.key.operation != core::Operation::commit &&
-        one.key.operation != core::Operation::abort) {
-        return std::nullopt;
-    }
-    if (const auto* refused = std::get_if<core::CallResult::Refused>(&one.answer)) {
-        trouble.kind = "refused_decision";
-        trouble.detail = refused->reason;
-        return trouble;
-    }
-    const auto* later = std::get_if<core::CallResult::Later>(&one.answer);
-    if (later != nullptr && later->retry_after.value_or(core::Duration::zero()) >= long_delay) {
-        trouble.kind = "postponed_decision";
-        trouble.detail = later->detail;
-        return trouble;
-    }
-    return std::nullopt;
 }
 
 void mask_secrets_in(CallAnswer& answer, const plain::SecretWatch& secrets,

@@ -1,0 +1,58 @@
+#include "coordinator/http/calls/call_troubles.hpp"
+
+#include <chrono>
+#include <string>
+
+namespace concordat::http {
+namespace {
+
+/// A participant that puts a decision off for so long is not merely busy.
+constexpr std::chrono::seconds long_delay{1};
+
+} // namespace
+
+std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
+                                             const transport::Client::Result& answer) {
+    using Error = transport::TransportError;
+    ParticipantTrouble trouble;
+    trouble.xid = one.key.xid.value();
+    if (!answer) {
+        trouble.kind = name(answer.error().kind);
+        trouble.detail = answer.error().detail;
+        return answer.error().kind == Error::Kind::stopped ? std::nullopt : std::optional(trouble);
+    }
+    if (const auto* unknown = std::get_if<core::CallResult::Unknown>(&one.answer)) {
+        trouble.kind = "status_" + std::to_string(answer->status);
+        trouble.detail = unknown->detail;
+        return trouble;
+    }
+    if (answer->status == 401) {
+        trouble.kind = "status_401";
+        trouble.detail = "the participant does not accept this node's secret or certificate";
+        return trouble;
+    }
+    if (const auto* decided = std::get_if<core::CallResult::Decided>(&one.answer);
+        decided != nullptr && !decided->result) {
+        trouble.kind = "unusable_result";
+        trouble.detail = decided->result.error();
+        return trouble;
+    }
+    if (one.key.operation != core::Operation::commit &&
+        one.key.operation != core::Operation::abort) {
+        return std::nullopt;
+    }
+    if (const auto* refused = std::get_if<core::CallResult::Refused>(&one.answer)) {
+        trouble.kind = "refused_decision";
+        trouble.detail = refused->reason;
+        return trouble;
+    }
+    const auto* later = std::get_if<core::CallResult::Later>(&one.answer);
+    if (later != nullptr && later->retry_after.value_or(core::Duration::zero()) >= long_delay) {
+        trouble.kind = "postponed_decision";
+        trouble.detail = later->detail;
+        return trouble;
+    }
+    return std::nullopt;
+}
+
+} // namespace concordat::http

@@ -1,0 +1,17 @@
+#pragma once
+
+// Which answers of a participant the node's log reports.
+
+#include "coordinator/core/participant_calls.hpp"
+#include "coordinator/http/calls/trouble_record.hpp"
+#include "participant-sdk/base/transport/client.hpp"
+
+#include <optional>
+
+namespace concordat::http {
+
+/// What the participant did wrong, if it did.
+[[nodiscard]] std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
+                                                           const transport::Client::Result& answer);
+
+} // namespace concordat::http
