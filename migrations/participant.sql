@@ -3436,7 +3436,8 @@ DECLARE
 BEGIN
     PERFORM concordat_promise_durably();
     IF has_left THEN
-        reason := 'SQLSTATE 25000: the work has ended its transaction: it must neither commit nor roll back';
+        reason := 'SQLSTATE 25000: the work has ended its transaction: it must neither commit nor roll back, '
+                  'nor send CLOSE ALL';
     END IF;
     -- Only an abort may store one of the marks. Coordinators read control characters as spaces.
     IF regexp_replace(reason, '[[:cntrl:]]', ' ', 'g') ~ '^(settled|undone$|the transaction was aborted$)'
