@@ -59,8 +59,8 @@ class AsyncpgStore:
             if entry and (answer := await _run(connection, *entry)):
                 yield Begun(connection, answer, None)
             else:
-                async with connection.transaction():
-                    yield Begun(connection, None, await _run(connection, *claim))
+                async with _LazyTransaction(connection):
+                    yield Begun(connection, None, await _run(connection, *claim), rolls_back_lazily=True)
 
     async def query(self, sql: str, values: Sequence[Value], tx: asyncpg.Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""
@@ -141,6 +141,24 @@ class _Borrowing:
 
     async def __aexit__(self, *error: object) -> None:
         await self._acquiring.__aexit__(*error)
+
+
+class _LazyTransaction:
+    """Sends no ROLLBACK after PREPARE TRANSACTION, if it finds where asyncpg remembers the open transaction."""
+
+    def __init__(self, connection: asyncpg.Connection) -> None:
+        self._connection = connection
+        self._transaction = connection.transaction()
+
+    async def __aenter__(self) -> None:
+        await self._transaction.__aenter__()
+
+    async def __aexit__(self, kind: object, *error: object) -> None:
+        real: Any = getattr(self._connection, "_con", None)
+        if kind and getattr(real, "_top_xact", None) is self._transaction and not real.is_in_transaction():
+            real._top_xact = None
+        else:
+            await self._transaction.__aexit__(kind, *error)
 
 
 class _DecisionConnection:
