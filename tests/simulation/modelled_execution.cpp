@@ -152,11 +152,9 @@ ModelledPostgres::OneResult ModelledPostgres::execute_branch(Backend& backend,
     case Shape::accept_first:
         return accept_first(backend, statement);
     case Shape::is_prepared:
-        return truth(prepared_.contains(statement.text(0)));
     case Shape::list_prepared:
-        return list_prepared(statement);
     case Shape::list_blockers:
-        return list_blockers();
+        return read_prepared(statement);
     case Shape::forget_branches:
     case Shape::forget_outcomes:
         return forget(backend, statement);
@@ -427,7 +425,13 @@ std::vector<std::string> ModelledPostgres::blocking_gids() const {
     return gids;
 }
 
-ModelledPostgres::OneResult ModelledPostgres::list_blockers() const {
+ModelledPostgres::OneResult ModelledPostgres::read_prepared(const Statement& statement) const {
+    if (statement.shape == Shape::is_prepared) {
+        return truth(prepared_.contains(statement.text(0)));
+    }
+    if (statement.shape == Shape::list_prepared) {
+        return list_prepared(statement);
+    }
     Rows::Table table;
     for (std::string& gid : blocking_gids()) {
         table.push_back({std::move(gid)});

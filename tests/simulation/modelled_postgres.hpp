@@ -214,7 +214,7 @@ private:
                                            const Statement& statement);
     [[nodiscard]] OneResult read_outcome(const Backend& backend, const Statement& statement) const;
     [[nodiscard]] OneResult list_prepared(const Statement& statement) const;
-    [[nodiscard]] OneResult list_blockers() const;
+    [[nodiscard]] OneResult read_prepared(const Statement& statement) const;
     [[nodiscard]] OneResult forget(Backend& backend, const Statement& statement);
     [[nodiscard]] OneResult book(Backend& backend, const Statement& statement);
 

@@ -20,10 +20,11 @@ constexpr std::size_t most_waiting = 8; ///< for a place; beyond, all workers ar
 constexpr std::size_t accounts = 5;
 constexpr std::uint64_t looks_between_forgetting = 8;
 
-RecoveryOptions recovery_options() {
+/// During a sale, recovery must not stand in for a decision that cannot leave its node.
+RecoveryOptions recovery_options(bool has_sale) {
     RecoveryOptions options;
     options.interval = std::chrono::milliseconds{600};
-    options.grace = std::chrono::milliseconds{500};
+    options.grace = std::chrono::milliseconds{has_sale ? 5'000 : 500};
     options.call_timeout = std::chrono::milliseconds{400};
     options.coordinators = {"http://node0"}; // a balancer in front of the current members
     return options;
@@ -106,7 +107,7 @@ Replica::Replica(ReplicaHost& host)
       outbound_(std::make_unique<FiberOutbound>(host, process_)),
       database_check_(*resource_, [this] { return now(); }),
       delivery_(*resource_, counters_, [this](const Alarm& alarm) { host_.alarm(alarm); }),
-      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(),
+      recovery_(*resource_, delivery_, *outbound_, counters_, recovery_options(host.has_sale()),
                 [this](const Alarm& alarm) { host_.alarm(alarm); }),
       places_(host.has_sale() ? 2 : 6, resource_->holds_locks()) {}
 

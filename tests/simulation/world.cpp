@@ -44,7 +44,7 @@ World::World(std::uint64_t seed, Bug bug, TraceSink sink, Length length)
     }
 }
 
-Figures World::run(Course course) {
+void World::follow(Course course) {
     switch (course) {
     case Course::trouble:
         go_through_trouble();
@@ -103,6 +103,10 @@ Figures World::run(Course course) {
         hold_a_flash_sale();
         break;
     }
+}
+
+Figures World::run(Course course) {
+    follow(course);
     return {.fingerprint = timeline_.fingerprint(),
             .simulated = timeline_.now(),
             .committed = ledger_.committed(),

@@ -141,6 +141,7 @@ private:
     void send(const std::string& to, std::function<void(Participant&)> action) override;
     void tell_applied(const core::Command& command);
 
+    void follow(Course course);
     void go_through_trouble();
     void go_without_trouble();
     void lose_a_majority();

@@ -64,6 +64,7 @@ HISTORIES = [
         "histories",
         WRONG_BOOKS,
         (expression(USES, "!branch.may_roll_back", "false"),),
+        others_ignored=True,
     ),
     Mutant(
         "digests_not_compared",

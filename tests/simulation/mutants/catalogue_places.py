@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mutant import Mutant, expression
+from mutant import Mutant, expression, statement
 
 CALLS = "coordinator/core/transactions/branch_calls.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
@@ -24,7 +24,7 @@ HOT_ROWS: list[Mutant] = [
         "the repetition of a lost vote waits at the node behind the prepares that wait for it",
         "sale",
         STANDSTILL,
-        (expression(CALLS, "CallKind::holding", "CallKind::urgent"),),
+        (statement(CALLS, "return CallKind::holding;", "return CallKind::urgent;"),),
     ),
     Mutant(
         "blockers_need_the_spare_place",
