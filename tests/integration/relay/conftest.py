@@ -118,7 +118,9 @@ class Outbox:
 
     def set_inbox_functions(self, direction):
         """After "down", a consumer works as 0.5.0 did."""
-        self.execute((MIGRATIONS / f"000027_inbox.{direction}.sql").read_text(encoding="utf-8"))
+        scripts = [path for path in MIGRATIONS.glob(f"*.{direction}.sql") if path.name >= "000027"]
+        for script in sorted(scripts, reverse=direction == "down"):
+            self.execute(script.read_text(encoding="utf-8"))
 
     def records(self, *topics):
         return records(self.kafka.bootstrap, *(f"outbox.event.{topic}" for topic in topics))
