@@ -33,7 +33,7 @@ CARDS = {
 HOOKED = {"do": {"path": "/do", "answers": {"202": "wait"}, "body": {"hook": {"$": "/hook"}}}}
 POLL = {"path": "{/headers/location}", "at": "/state", "done": ["ready"], "wait": ["running"]}
 FILMS = {"do": {"path": "/do", "repeats": True, "answers": {"202": "wait"}, "poll": POLL, "result": {"$": "/body/url"}}}
-TICKETS = {"do": {"path": "/do", "repeats": True}, "undo": {"path": "/undo", "repeats": True, "seals": True}}
+TICKETS = {"do": {"path": "/do", "repeats": True}, "undo": {"path": "/undo", "seals": True, **REPEATS}}
 JOINED = {"callers": ["shop", "orders"], "endpoint": "POST /debit"}
 
 
