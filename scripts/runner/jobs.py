@@ -226,7 +226,6 @@ JOBS = (
         ctest(SANITIZED, "fuzz"),
         targets=Targets(BUILD_SANITIZED, ("concordat_layer_fuzz",)),
         seeded=True,
-        background=True,
     ),
     Job(
         "upgrades",
