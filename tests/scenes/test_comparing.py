@@ -174,6 +174,7 @@ def test_a_setting_that_is_reset_stays_out_of_the_pool(play_both, node, peer):
             assert answer.status == (500 if ending else 200), answer.text
             show = run.block(["read", "SELECT concat('<', current_setting('app.leak', true), '>')"])
             assert {store.post("/handler", do=[show]).member("value") for _ in range(stage.POOL)} == {"<>"}
+            node.abort(xid)
 
 
 @pytest.mark.parametrize("is_last", [True, False])
