@@ -31,6 +31,8 @@ def request_for(store, operation, xid, *actions, branch=0, headers=None):
     body = {"operation": operation, "epoch": 1, "attempt": 1, "participant": store.participant}
     if operation == "commit-one-phase":
         store.group.in_one_phase.add(xid)
+    if operation == "prepare":
+        body |= {"protocol": "2pc", "capability": "4f2a", "coordinators": [store.group.url], "participants": []}
     body["payload"] = {"do": actions}
     return {"path": f"/v1/branches/{xid}/{branch}/{operation}", "headers": headers or {}, "body": json.dumps(body)}
 
@@ -60,7 +62,8 @@ def answers_to(store, *requests, headers=None):
 def test_answers_offer_batches(play):
     @play
     def _(store):
-        assert store.work("commit-one-phase", new_id()).headers.get("concordat-batch") == "requests"
+        headers = store.work("commit-one-phase", new_id()).headers
+        assert (headers.get("concordat-batch"), headers.get("concordat-batch-prepares")) == ("requests", "1")
 
 
 def test_each_step_of_a_batch_has_its_own_answer_and_effect(play):
@@ -78,6 +81,59 @@ def test_each_step_of_a_batch_has_its_own_answer_and_effect(play):
         )
         assert [one.get("outcome", one["status"]) for one in answers] == ["committed", "aborted", 404, 404, 400]
         assert (answers[1]["reason"], store.items(xid)) == ('a "no" \\ ü', [f"{xid}-kept"])
+
+
+def test_each_prepare_of_a_batch_has_its_own_vote_and_effect(play):
+    def scene(store):
+        xid = new_id()
+        store.end("abort", xid, branch=2)
+        works = [[["insert", f"{xid}-{branch}"]] for branch in range(5)]
+        works[1].append(["refuse", "sold out"])
+        prepares = [request_for(store, "prepare", xid, *work, branch=branch) for branch, work in enumerate(works)]
+        for _ in range(2):
+            assert [one["vote"] for one in answers_to(store, *prepares)] == ["yes", "no", "no", "yes", "yes"]
+        assert store.items(xid) == []
+        store.end("commit", xid, branch=3)
+        commits = [request_for(store, "commit", xid, branch=branch) for branch in (0, 3, 1, 4)]
+        assert [one["status"] for one in answers_to(store, *commits)] == [200, 200, 409, 200]
+        assert store.items(xid) == [f"{xid}-0", f"{xid}-3", f"{xid}-4"]
+
+    play(scene, lambda store: store.prepares)
+
+
+@pytest.mark.sample("databases")
+def test_a_batch_tells_the_vote_that_its_other_prepare_waits_for(play):
+    """On a machine that stands still the second one meets its lock time-out, and the scene begins again."""
+
+    def has_answered_early(store):
+        item, xids = new_id(), [new_id(), new_id()]
+        store.sql(f"INSERT INTO item (id) VALUES ('{item}')")
+        take = ["sql", f"UPDATE item SET quantity = quantity + 1 WHERE id = '{item}'"]
+        prepares = [request_for(store, "prepare", xid, take) for xid in xids]
+        answers = send(store, prepares).member("answers")
+        winner = int(answers[0].get("vote") != "yes")
+        store.end("abort", xids[winner])
+        repeated = answers_to(store, prepares[1 - winner])[0]
+        store.end("abort", xids[1 - winner])
+        early = {"status": 503, "retry_after_ms": 0, "reason": "still running"}
+        return (answers[winner].get("vote"), answers[1 - winner], repeated["vote"]) == ("yes", early, "yes")
+
+    def scene(store):
+        assert any(has_answered_early(store) for _ in range(3))
+
+    play(scene, lambda store: store.prepares)
+
+
+@pytest.mark.sample("databases")
+def test_a_batch_waits_for_work_that_is_only_slow(cast):
+    """The stores take turns, because the library waits for half a second at most."""
+
+    def has_waited(store):
+        slow = request_for(store, "commit-one-phase", new_id(), ["sql", "SELECT 1 FROM pg_sleep(0.15)"])
+        return send(store, [INVALID, slow]).member("answers")[1].get("outcome") == "committed"
+
+    libraries = [store for store in cast if store.kind == "postgresql" and not store.name.startswith("cpp/")]
+    assert [store.name for store in libraries if not any(has_waited(store) for _ in range(5))] == []
 
 
 @pytest.mark.sample("databases")
