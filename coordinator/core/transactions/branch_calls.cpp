@@ -15,6 +15,10 @@ namespace {
 /// earlier one is never taken for a current one. A million attempts of one branch last 60 days.
 constexpr std::uint32_t generation_shift = 20;
 constexpr std::uint32_t attempt_mask = (1U << generation_shift) - 1;
+/// A prepare that has lost its vote, or is still running, may keep rows from others. So its first
+/// pauses are shorter.
+constexpr std::uint32_t hasty_tries = 3;
+constexpr int haste = 10;
 /// Higher attempt numbers belong to resolutions and probes.
 constexpr std::uint32_t most_generations = 2047;
 /// Of participants that come and go: all unfinished transactions are looked at each time.
@@ -406,6 +410,9 @@ void BranchCalls::again_later(VolatileBranch& branch, std::string detail,
         if (has_become_holder(branch)) {
             delay = Duration::zero();
         }
+    } else if (branch.operation == Operation::prepare && branch.may_hold_rows &&
+               earlier_tries < hasty_tries) {
+        delay /= haste;
     }
     again_after(branch, std::move(detail), delay);
 }
