@@ -32,6 +32,7 @@ concordat_add_library(
             calls/allowed_networks.cpp
             calls/call_answers.cpp
             calls/call_groups.cpp
+            calls/gathering.cpp
             calls/call_payloads.cpp
             calls/call_requests.cpp
             calls/call_troubles.cpp

@@ -12,16 +12,6 @@
 namespace concordat::http {
 namespace {
 
-/// Earlier versions of participants refuse a whole batch that has a seal. In a library of 0.5.0,
-/// a prepare that outlasts its batch would hold its locks without a vote. At another replica its
-/// repetition needs a place, and the prepares that wait for these locks can take all places.
-bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
-    const core::Operation operation = call.key.operation;
-    return operation == core::Operation::seal || call.plain || call.ballot ||
-           has_metadata_headers(call) ||
-           (form == BatchForm::requests && operation == core::Operation::prepare);
-}
-
 /// Only calls of one side share a batch. In a batch of operations, a header tells of all whether
 /// they belong to sagas. In a batch of requests, decisions would end while steps are still
 /// queued, and the participant would take that for a wait on a lock.
@@ -30,6 +20,16 @@ bool side_of(const core::ParticipantCall& call, BatchForm form) {
 }
 
 } // namespace
+
+// Earlier versions of participants refuse a whole batch that has a seal. In a library of 0.5.0,
+// a prepare that outlasts its batch would hold its locks without a vote. At another replica its
+// repetition needs a place, and the prepares that wait for these locks can take all places.
+bool travels_alone(const core::ParticipantCall& call, BatchForm form) {
+    const core::Operation operation = call.key.operation;
+    return operation == core::Operation::seal || call.plain || call.ballot ||
+           has_metadata_headers(call) ||
+           (form == BatchForm::requests && operation == core::Operation::prepare);
+}
 
 std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls) {
     using Receiver =

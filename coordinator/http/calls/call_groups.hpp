@@ -31,6 +31,9 @@ struct CallGroup {
 /// Participants at one place travel apart: each has a secret of its own. Calls keep their order.
 [[nodiscard]] std::vector<CallGroup> by_participant(std::vector<core::ParticipantCall> calls);
 
+/// The call cannot be part of a batch.
+[[nodiscard]] bool travels_alone(const core::ParticipantCall& call, BatchForm form);
+
 /// Puts the calls in front that cannot be part of a batch, and counts them. `is_contended`: so are
 /// those that may wait for a lock.
 [[nodiscard]] std::size_t sort_for_batches(CallGroup& group, BatchForm form, bool is_contended);

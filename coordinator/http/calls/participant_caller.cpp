@@ -224,15 +224,31 @@ ParticipantCaller::target_of(const core::ParticipantDefinition& participant) {
     return target;
 }
 
-void ParticipantCaller::send_group(CallGroup group) {
-    const CallSpan calls = group.calls;
-    const TargetPtr target = target_of(*calls.front()->target);
+void ParticipantCaller::gather(const TargetPtr& target, CallGroup& group, BatchForm form) {
+    if (const auto wait = target->gathering.hold(group.calls, form, Gathering::Clock::now())) {
+        transport::IoThreads::run_after(*wait, [weak = weak_from_this(), target] {
+            if (const auto self = weak.lock()) {
+                for (CallGroup& held : by_participant(target->gathering.release())) {
+                    self->send_group(std::move(held), false);
+                }
+            }
+        });
+    }
+}
+
+void ParticipantCaller::send_group(CallGroup group, bool may_gather) {
+    const TargetPtr target = target_of(*group.calls.front()->target);
     if (!target) {
-        fail(calls, "the participant's base_url cannot be used", false);
+        fail(group.calls, "the participant's base_url cannot be used", false);
         return;
     }
     const BatchForm form = target->batch_form.load(std::memory_order_relaxed);
     const auto now = BatchPause::Clock::now();
+    if (may_gather && (form == BatchForm::requests || form == BatchForm::requests_with_prepares) &&
+        !target->prepares_alone.is_on(now) && !target->all_alone.is_on(now)) {
+        gather(target, group, form);
+    }
+    const CallSpan calls = group.calls;
     const std::size_t alone =
         form == BatchForm::none || target->all_alone.is_on(now)
             ? calls.size()
@@ -360,7 +376,11 @@ void ParticipantCaller::send_as_it_is(const TargetPtr& target, transport::Outbou
                                       Asked asked) {
     requests_.fetch_add(1, std::memory_order_relaxed);
     const bool is_sent_once = asked.function && !asked.function->repeats && !request.idempotent;
-    const bool is_ending = !asked.function && std::ranges::none_of(asked.keys, may_wait);
+    asked.work = static_cast<std::size_t>(std::ranges::count_if(asked.keys, may_wait));
+    if (asked.work > 0) {
+        target->gathering.note_sent(asked.work);
+    }
+    const bool is_ending = !asked.function && asked.work == 0;
     transport::Client& kept = is_ending ? ending_client_ : client_;
     transport::Client& client = is_sent_once ? single_use_client_ : kept;
     client.send(target->url.origin, std::move(request),
@@ -421,6 +441,9 @@ ParticipantCaller::read_results(const Target& target, Asked& asked,
 
 void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
                                transport::Client::Result result) {
+    if (asked.work > 0) {
+        target->gathering.note_answered(asked.work, CircuitBreaker::Clock::now() - asked.called);
+    }
     std::vector<core::CallResult> results = read_results(*target, asked, result);
     for (std::size_t i = 0; i < results.size(); ++i) {
         results[i].has_response = result.has_value();
@@ -515,6 +538,7 @@ void ParticipantCaller::note_waiting(Target& target, const std::vector<core::Cal
     });
     if (had_to_wait) {
         target.prepares_alone.begin(BatchPause::Clock::now());
+        target.gathering.note_waiting(Gathering::Clock::now());
     }
 }
 

@@ -19,6 +19,7 @@
 #include "coordinator/http/calls/batch_pause.hpp"
 #include "coordinator/http/calls/call_groups.hpp"
 #include "coordinator/http/calls/circuit_breaker.hpp"
+#include "coordinator/http/calls/gathering.hpp"
 #include "coordinator/http/calls/trouble_record.hpp"
 #include "coordinator/http/plain/function.hpp"
 #include "coordinator/http/plain/secret_watch.hpp"
@@ -117,6 +118,7 @@ private:
         CircuitBreaker breaker;
         TroubleRecord troubles;
         std::atomic<BatchForm> batch_form{BatchForm::none};
+        Gathering gathering;
         BatchPause prepares_alone;
         BatchPause all_alone;
         BatchPause without_uses; ///< see refuses_newer_members()
@@ -130,6 +132,7 @@ private:
         std::vector<tracing::Span> spans; ///< of the operations
         bool batch = false;
         bool is_ballot = false;
+        std::size_t work = 0; ///< the keys that may wait for a lock
         core::DatabaseId database{};
         std::unique_ptr<const plain::Function> function{}; ///< of a plain service
         std::shared_ptr<const core::PlainInput> plain{};
@@ -137,7 +140,8 @@ private:
     };
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
-    void send_group(CallGroup group);
+    void send_group(CallGroup group, bool may_gather = true);
+    void gather(const TargetPtr& target, CallGroup& group, BatchForm form);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);
     [[nodiscard]] std::vector<core::CallResult>

@@ -2,6 +2,7 @@
 
 #include "participant-sdk/base/transport/io_loop.hpp"
 
+#include <boost/asio/steady_timer.hpp>
 #include <pthread.h>
 
 #include <algorithm>
@@ -206,6 +207,17 @@ void IoThreads::post(Task task) {
 bool IoThreads::run_after_arrivals(Task task) {
     const detail::IoLoop* const loop = detail::IoLoop::current();
     return loop != nullptr && loop->mailbox()->post(std::move(task));
+}
+
+bool IoThreads::run_after(std::chrono::steady_clock::duration time, Task task) {
+    detail::IoLoop* const loop = detail::IoLoop::current();
+    if (loop == nullptr) {
+        return false;
+    }
+    const auto timer = std::make_shared<boost::asio::steady_timer>(loop->context(), time);
+    timer->async_wait(
+        [timer, later = std::move(task)](const boost::system::error_code&) mutable { later(); });
+    return true;
 }
 
 detail::IoLoop& IoThreads::loop(std::size_t index) noexcept {

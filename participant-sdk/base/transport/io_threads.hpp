@@ -9,6 +9,7 @@
 // joins its threads. Errors: an exception that escapes a posted function stops the process.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -51,6 +52,8 @@ public:
     // On any thread like these: runs the task here, after whatever has arrived by now, so that one
     // call can serve all of it. False elsewhere, and nothing is done.
     static bool run_after_arrivals(Task task);
+    // The same, after that time.
+    static bool run_after(std::chrono::steady_clock::duration time, Task task);
 
     // While one exists, what its thread posts to loops waits for its end, when each is woken once:
     // a thread that is woken at the first task often interrupts the one that has more.

@@ -4,6 +4,7 @@ concordat_add_test(
             admission_test.cpp
             allowed_networks_test.cpp
             batch_pause_test.cpp
+            gathering_test.cpp
             api_test.cpp
             call_answers_test.cpp
             circuit_breaker_test.cpp

@@ -388,6 +388,31 @@ TEST_F(ParticipantCallerTest, puts_no_prepare_into_a_batch_of_requests) {
     EXPECT_EQ(asked_.size(), 4U);
 }
 
+// Nothing else happens after the last calls, so only the timer can release them.
+TEST_F(ParticipantCallerTest, gathers_the_work_for_a_busy_library) {
+    answer_ = [](const transport::Request& request) {
+        transport::Response response = yes(false);
+        response.headers.add("Concordat-Batch", "requests");
+        response.headers.add("Concordat-Batch-Prepares", "1");
+        if (request.target.ends_with("/batch")) {
+            const std::size_t count = nlohmann::json::parse(request.body).at("requests").size();
+            const std::vector answers(count, nlohmann::json::parse(response.body));
+            response.body = nlohmann::json{{"answers", answers}}.dump();
+        }
+        return response;
+    };
+    make_caller({});
+    caller_->call({call("x-0")});
+    static_cast<void>(wait_for(1));
+    threads_.post([this] { // so the thread sends all of them before it reads an answer
+        caller_->call(std::vector(Gathering::busy_calls, call("x-1")));
+        caller_->call({call("x-2")});
+        caller_->call({call("x-3")});
+    });
+    static_cast<void>(wait_for(Gathering::busy_calls + 2));
+    EXPECT_EQ(caller_->figures().requests, 3U);
+}
+
 // The answer to a commit would wait for work that is still queued at the participant.
 TEST_F(ParticipantCallerTest, keeps_decisions_apart_from_work_in_batches_of_requests) {
     answer_ = [](const transport::Request&) {
