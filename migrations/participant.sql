@@ -3486,6 +3486,9 @@ LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     prefix text := concordat_gid_prefix() || ':';
 BEGIN
+    IF NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) THEN -- the work is only slow; the query below costs ten times more
+        RETURN '[]';
+    END IF;
     RETURN (WITH locks AS MATERIALIZED (
                 SELECT granted, virtualtransaction AS holder, transactionid,
                        (locktype, database, relation, page, tuple, transactionid, classid, objid, objsubid)::text AS target
@@ -3560,28 +3563,31 @@ CREATE OR REPLACE FUNCTION concordat_enter_all(calls text) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     ignored text := set_config('synchronous_commit', 'off', true); -- PREPARE TRANSACTION flushes this as well
-    has_identity boolean := concordat_has_identity();
-    entered jsonb := '[]';
+    has_identity boolean;
+    entered bigint[] := '{}';
     fresh   record;
 BEGIN
     FOR fresh IN WITH listed AS (
-        SELECT DISTINCT ON (1, 2) one ->> 0 AS xid, (one ->> 1)::integer AS branch, (one ->> 2)::jsonb AS call,
-               concordat_digest(one ->> 3) AS digest, one ->> 4 AS work, number
+        SELECT DISTINCT ON (1, 2) (one ->> 0) COLLATE "C" AS xid, (one ->> 1)::integer AS branch, one ->> 2 AS told,
+               (one ->> 2)::jsonb AS call, concordat_digest(one ->> 3) AS digest, one ->> 4 AS work, number
           FROM jsonb_array_elements(calls::jsonb) WITH ORDINALITY AS given (one, number)
          ORDER BY 1, 2, number
     ), added AS (
-        -- All replicas insert in one order, so they cannot deadlock.
+        -- All replicas insert in one order, so they cannot deadlock. Appending to the text costs less than printing jsonb.
         INSERT INTO concordat_branch (xid, branch, epoch, context, payload)
-        SELECT xid, branch, (call ->> 'epoch')::bigint, call || jsonb_build_object('digest', digest), coalesce(work, digest)
+        SELECT xid, branch, (call ->> 'epoch')::bigint,
+               left(rtrim(told, E' \t\r\n'), -1) || coalesce(', "digest": "' || digest || '"}', '}'), coalesce(work, digest)
           FROM listed
         ON CONFLICT DO NOTHING RETURNING xid, branch
     )
     SELECT xid, branch, call ->> 'use' AS use, number FROM listed JOIN added USING (xid, branch) LOOP
-        IF fresh.use IS NULL OR NOT has_identity OR concordat_begin_use(fresh.xid, fresh.branch, fresh.use) THEN
-            entered := entered || to_jsonb(fresh.number - 1);
+        IF fresh.use IS NOT NULL THEN
+            has_identity := coalesce(has_identity, concordat_has_identity());
+            CONTINUE WHEN has_identity AND NOT concordat_begin_use(fresh.xid, fresh.branch, fresh.use);
         END IF;
+        entered := entered || (fresh.number - 1);
     END LOOP;
-    RETURN entered;
+    RETURN to_jsonb(entered);
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_claim(the_xid text, the_branch integer, in_one_phase boolean DEFAULT false) RETURNS text

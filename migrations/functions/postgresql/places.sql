@@ -7,6 +7,9 @@ LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
     prefix text := concordat_gid_prefix() || ':';
 BEGIN
+    IF NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) THEN -- the work is only slow; the query below costs ten times more
+        RETURN '[]';
+    END IF;
     RETURN (WITH locks AS MATERIALIZED (
                 SELECT granted, virtualtransaction AS holder, transactionid,
                        (locktype, database, relation, page, tuple, transactionid, classid, objid, objsubid)::text AS target
