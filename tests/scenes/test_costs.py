@@ -38,7 +38,7 @@ ROUND_TRIPS = {
     "python/psycopg": (4, 4),
     "python/sqlalchemy": (6, 5),
     "python/django": (6, 5),
-    "python/asyncpg": (7, 6),
+    "python/asyncpg": (5, 5),
     "python/sqlalchemy-async": (8, 6),
     "python/pymysql-mysql": (6, 6),
     "python/sqlalchemy-async-mysql": (6, 7),

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
+import functools
+import weakref
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import Any
@@ -10,9 +11,10 @@ from typing import Any
 import asyncpg  # type: ignore[import-untyped]
 
 from concordat_sdk._internal.asyncpg_lending import Handle, unwatch, watch_pool
+from concordat_sdk._internal.asyncpg_sessions import Borrowing, Session
 from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
-from concordat_sdk._internal.shortcuts import Begun, Select
+from concordat_sdk._internal.shortcuts import Claim, Select
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost, numbered
@@ -51,16 +53,9 @@ class AsyncpgStore:
         async with self._borrow() as connection, connection.transaction():
             yield connection
 
-    @asynccontextmanager
-    async def _concordat_begin(self, entry: Select | None, claim: Select) -> AsyncIterator[Begun]:
-        """Borrows once for the record and the work, because the pool resets each connection that returns."""
+    def _concordat_begin(self, entry: Select | None, claim: Claim) -> Session:
         raise_if(_HOOKS.problem(Pool=asyncpg.Pool))
-        async with self._borrow() as connection:
-            if entry and (answer := await _run(connection, *entry)):
-                yield Begun(connection, answer, None)
-            else:
-                async with _LazyTransaction(connection):
-                    yield Begun(connection, None, await _run(connection, *claim), rolls_back_lazily=True)
+        return Session(self._pool, self._pool_timeout, entry, claim)
 
     async def query(self, sql: str, values: Sequence[Value], tx: asyncpg.Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""
@@ -86,13 +81,7 @@ class AsyncpgStore:
         """Yields a proxy of the connection that stops working with the function."""
         gate = Gate(tx.is_in_transaction, lambda: _is_closed(tx))
         inner = _branch._state._inner
-
-        @asynccontextmanager
-        async def block(admits_guests: bool) -> AsyncIterator[Handle]:
-            borrower = new_block(inner, admits_guests)
-            async with borrower.transaction():
-                yield Handle(tx, borrower)
-
+        block = functools.partial(_block, tx, weakref.ref(inner))  # a cycle would wait for the garbage collector
         inner.database = self._pool
         watch_pool(inner.database)
         unwatch(tx)
@@ -124,41 +113,8 @@ class AsyncpgStore:
         """Returns the size of the pool."""
         return self._pool.get_max_size() if hasattr(self._pool, "get_max_size") else None
 
-    def _borrow(self) -> _Borrowing:
-        return _Borrowing(self._pool.acquire(), self._pool_timeout)
-
-
-class _Borrowing:
-    """Limits the wait for a connection. The time-out of `acquire` would cost a task, and also limit the reset."""
-
-    def __init__(self, acquiring: Any, seconds: float) -> None:
-        self._acquiring = acquiring
-        self._seconds = seconds
-
-    async def __aenter__(self) -> asyncpg.Connection:
-        async with asyncio.timeout(self._seconds):
-            return await self._acquiring.__aenter__()
-
-    async def __aexit__(self, *error: object) -> None:
-        await self._acquiring.__aexit__(*error)
-
-
-class _LazyTransaction:
-    """Sends no ROLLBACK after PREPARE TRANSACTION, if it finds where asyncpg remembers the open transaction."""
-
-    def __init__(self, connection: asyncpg.Connection) -> None:
-        self._connection = connection
-        self._transaction = connection.transaction()
-
-    async def __aenter__(self) -> None:
-        await self._transaction.__aenter__()
-
-    async def __aexit__(self, kind: object, *error: object) -> None:
-        real: Any = getattr(self._connection, "_con", None)
-        if kind and getattr(real, "_top_xact", None) is self._transaction and not real.is_in_transaction():
-            real._top_xact = None
-        else:
-            await self._transaction.__aexit__(kind, *error)
+    def _borrow(self) -> Borrowing:
+        return Borrowing(self._pool, self._pool_timeout)
 
 
 class _DecisionConnection:
@@ -170,6 +126,13 @@ class _DecisionConnection:
 
     async def close(self) -> None:
         await self._connection.close(timeout=1)
+
+
+@asynccontextmanager
+async def _block(tx: asyncpg.Connection, inner: Callable[[], Any], admits_guests: bool) -> AsyncIterator[Handle]:
+    borrower = new_block(inner(), admits_guests)
+    async with borrower.transaction():
+        yield Handle(tx, borrower)
 
 
 def _is_closed(connection: asyncpg.Connection) -> bool:

@@ -190,6 +190,11 @@ class BranchState:
         if inner is not None and inner.is_lent:
             await inner.close()
 
+    def _forget_function(self) -> None:
+        """Frees what only a running function needs. Its cycles would wait for the garbage collector."""
+        self._work.inner = None
+        vars(self).pop("_inner", None)
+
     def require_open(self) -> None:
         """Raises WorkEnded after the function."""
         if not self._is_open:

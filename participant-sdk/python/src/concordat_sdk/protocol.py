@@ -158,6 +158,7 @@ class Protocol:
         try:
             await work.run()
         finally:
+            work.state._forget_function()
             if work.stage is Stage.PREPARED:
                 self._branches.keep(work.state)
             elif work.stage is Stage.COMMITTED:

@@ -18,7 +18,7 @@ from concordat_sdk._internal.hooks import Hooks, raise_if
 from concordat_sdk._internal.inner.borrower import Borrower, new_block
 from concordat_sdk._internal.inner.proxies import Driven, ObservedCursor
 from concordat_sdk._internal.psycopg_lending import BORROWER, handle_of, unwatch, watch_pool
-from concordat_sdk._internal.shortcuts import Begun, Select
+from concordat_sdk._internal.shortcuts import Begun, Claim, Select
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate, Proxy, is_in_transaction
 from concordat_sdk.store import Value, is_connection_lost
@@ -58,17 +58,17 @@ class PsycopgStore:
             yield connection
 
     @contextmanager
-    def _concordat_begin(self, entry: Select | None, claim: Select) -> Iterator[Begun]:
+    def _concordat_begin(self, entry: Select | None, claim: Claim) -> Iterator[Begun]:
         raise_if(_hook_problem(self._pool))
         with self._connect() as connection:
             if psycopg_opening.can_open(connection):
-                with psycopg_opening.opened(connection, entry, claim) as begun:
+                with psycopg_opening.opened(connection, entry, claim.select) as begun:
                     yield begun
             elif entry and (answer := _run_with_autocommit(connection, *entry)):
                 yield Begun(connection, answer, None)
             else:
                 with _transaction(connection):
-                    yield Begun(connection, None, _run(connection, *claim))
+                    yield Begun(connection, None, _run(connection, *claim.select))
 
     def query(self, sql: str, values: Sequence[Value], tx: Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""

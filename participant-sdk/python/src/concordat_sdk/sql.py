@@ -16,7 +16,7 @@ from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.inner.postgres import PLAIN, Catalog, PostgresServer, literal
 from concordat_sdk._internal.inner.server import Server
 from concordat_sdk._internal.inner.transactions import InnerTransactions
-from concordat_sdk._internal.shortcuts import Begun, Select
+from concordat_sdk._internal.shortcuts import Begun, Claim, Forecasts, Select
 from concordat_sdk.calls import COMMITTED, Call, Reply, reply_of
 from concordat_sdk.connections import MAX_CONNECTIONS
 from concordat_sdk.database import INSTALL, Attempt, Database, SchemaInfo
@@ -80,6 +80,8 @@ class PostgresAttempt(Attempt):
     _real: PostgresServer
     _begin: Callable[..., AbstractAsyncContextManager[Begun]] | None = None  # the store's shortcut
     _begun: Begun | None = None
+    _forecasts: Forecasts
+    _claim_select: Select
     _enters = False
     _has_written = False  # by its claim
 
@@ -96,7 +98,8 @@ class PostgresAttempt(Attempt):
         if self._begin is None:
             return self.transaction()
         entry = self._select("enter", *_entry(call), call.work) if self._enters else None
-        return self._transaction_after(self._begin(entry, self._claim_of(call)))
+        select = self._claim_select = self._claim_of(call)
+        return self._transaction_after(self._begin(entry, Claim(select, self._forecasts.expected(select, call))))
 
     @contextlib.asynccontextmanager
     async def _transaction_after(self, beginning: AbstractAsyncContextManager[Begun]) -> AsyncIterator[Any]:
@@ -112,6 +115,8 @@ class PostgresAttempt(Attempt):
         if claimed is None:
             return False
         self._ending = self._read_claim(json.loads(claimed))["ending"] if self._needs_body(call) else claimed
+        if self._begun:
+            self._forecasts.note(self._claim_select, call, claimed)
         self._has_written = call.operation == "prepare" or self._use is not None
         return True
 
@@ -127,7 +132,7 @@ class PostgresAttempt(Attempt):
         """The ending begins an empty transaction, for a driver that sends ROLLBACK in any case."""
         is_lazy = self._begun.rolls_back_lazily if self._begun else self._store.optional("_rolls_back_lazily")
         self._ending = self._ending.removesuffix("; BEGIN") if is_lazy else self._ending
-        await self._end()
+        await (self._begun.prepare(self._ending) if self._begun and self._begun.prepare else self._end())
 
     async def leave(self, call: Call, result: str | None) -> None:
         """The call shares its message with the ending, so it can have no parameters."""
@@ -241,8 +246,12 @@ class Postgres(Database):
 
     async def attempt(self) -> Attempt:
         attempt = PostgresAttempt(self.store, await self.schema_info())
-        attempt._catalog, attempt._begin = self._catalog, self.store._shortcut()
+        attempt._catalog, attempt._forecasts, attempt._begin = self._catalog, self._forecasts, self.store._shortcut()
         return attempt
+
+    @functools.cached_property
+    def _forecasts(self) -> Forecasts:
+        return Forecasts()
 
     @functools.cached_property
     def _catalog(self) -> Catalog:

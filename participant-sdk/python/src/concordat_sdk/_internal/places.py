@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import enum
+import itertools
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -178,9 +179,12 @@ class Places:
         if self._is_closed():
             return self._refuse_all()
         granted = []
-        for ticket in list(self._waiting):
-            if not (self._free > 0 or self._has_spare or self._answer.blocking):
-                break
+        holds, named = self._holds, self._answer.blocking | self._answer.prepared
+        candidates = list(itertools.islice(self._waiting, self._free))
+        if self._has_spare or named:
+            others = itertools.islice(self._waiting, self._free, None)
+            candidates += [ticket for ticket in others if holds(ticket.xid) or ticket.xid in named]
+        for ticket in candidates:
             if self._grant(ticket):
                 self._remove(ticket)
                 granted.append(ticket)

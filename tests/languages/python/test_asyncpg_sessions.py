@@ -1,0 +1,106 @@
+"""asyncpg sends BEGIN with the claim, and the pool's reset with the ending. Neither may change what a branch does."""
+
+import asyncio
+import json
+import uuid
+
+import asyncpg
+import pytest
+from concordat_sdk import AsyncParticipants, current_branch
+from concordat_sdk.asyncpg import AsyncpgStore
+from support import prepared, rows
+
+pytestmark = pytest.mark.usefixtures("database")
+
+
+def run(url, work, scene, **options):
+    """Calls `scene(order, pool)`. The pool has one connection, and `order` prepares and commits a branch."""
+
+    async def main():
+        async with asyncpg.create_pool(url, min_size=1, max_size=1, **options) as pool:
+            service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), max_prepares=1)
+            service.on("orders")(work)
+
+            async def order():
+                xid = str(uuid.uuid4())
+                reply = await send(service, "prepare", xid)
+                await send(service, "commit" if reply.get("vote") == "yes" else "abort", xid)
+                return reply
+
+            return await scene(order, pool)
+
+    return asyncio.run(main())
+
+
+async def send(service, operation, xid):
+    body = json.dumps({"operation": operation, "epoch": 1, "participant": "orders", "payload": xid})
+    return json.loads((await service.serve("POST", f"/v1/branches/{xid}/0/{operation}", {}, body.encode())).body)
+
+
+async def insert(connection, xid):
+    await connection.execute("INSERT INTO orders VALUES ($1, 1)", xid)
+
+
+async def twice(order, _pool):
+    return [(await order()).get("vote") for _ in range(2)]
+
+
+def test_a_claim_that_differs_from_the_last_one_gets_its_own_ending(url, database):
+    queries = []
+
+    async def log_queries(connection):
+        connection.add_query_logger(lambda record: queries.append(record.query))
+
+    async def scene(order, pool):
+        votes = []
+        for level in ("on", "remote_apply"):
+            await pool._holders[0]._con.execute(f"SET synchronous_commit = {level}")
+            votes.append((await order())["vote"])
+        return votes
+
+    assert run(url, insert, scene, init=log_queries) == ["yes", "yes"]
+    assert ["remote_apply" in query for query in queries if "PREPARE TRANSACTION" in query] == [False, True]
+    assert (len(rows(database)), prepared(database)) == (2, [])
+
+
+def test_a_setting_of_the_work_does_not_stay_in_the_pool(url):
+    async def work(connection, xid):
+        await connection.execute("SET app.tenant = 'acme'")
+        await insert(connection, xid)
+
+    async def scene(order, pool):
+        tenant = "SELECT current_setting('app.tenant', true)"
+        seen = [*await twice(order, pool), await pool.fetchval(tenant)]
+        await pool.execute("SET app.tenant = 'other'")  # the pool must still reset by itself
+        return [*seen, await pool.fetchval(tenant)]
+
+    assert run(url, work, scene) == ["yes", "yes", "", ""]
+
+
+@pytest.mark.parametrize("has_subclass", [False, True])
+def test_the_reset_of_the_application_runs_after_each_prepare(url, has_subclass):
+    resets = []
+
+    async def reset(connection, **_options):
+        resets.append(connection.is_in_transaction())
+
+    subclass = type("Connection", (asyncpg.Connection,), {"reset": reset})
+    options = {"connection_class": subclass} if has_subclass else {"reset": reset}
+    assert (run(url, insert, twice, **options), resets) == (["yes", "yes"], [False, False])
+
+
+def test_a_cancelled_reset_is_no_refusal(url, database, monkeypatch):
+    """The branch is prepared by then, so its hooks must not hear of an abort."""
+    cancel = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(60)"
+    resets, heard = iter([cancel]), []
+    monkeypatch.setattr(asyncpg.Connection, "get_reset_query", lambda _self: next(resets, "RESET ALL"))
+
+    async def work(connection, xid):
+        current_branch().after_abort(lambda: heard.append("aborted"))
+        await insert(connection, xid)
+
+    async def scene(order, _pool):
+        return await order()
+
+    assert (run(url, work, scene)["status"], heard) == (500, [])
+    assert (rows(database), prepared(database)) == ([], [])
