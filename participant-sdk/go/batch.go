@@ -14,6 +14,7 @@ import (
 
 const (
 	maxBatched         = 256 // calls in one batch, and unfinished calls of all batches
+	workStackBytes     = 20 << 10
 	batchQuestionDelay = 50 * time.Millisecond
 	batchPatience      = 500 * time.Millisecond
 
@@ -85,10 +86,24 @@ func (p *Participants[Tx]) answerBatch(response http.ResponseWriter, request *ht
 		if answers[position] = stillRunning; c.err == nil && c.Operation == shared.Prepare {
 			answers[position] = stillPreparing
 		}
-		go func() { ended <- placedAnswer{position, p.answerBatched(c)} }()
+		go func() {
+			if c.err == nil && c.Operation != shared.Commit {
+				growStack(position)
+			}
+			ended <- placedAnswer{position, p.answerBatched(c)}
+		}()
 	}
 	p.collect(answers, ended)
 	return http.StatusOK, `{"answers": [` + strings.Join(answers, ", ") + `]}`
+}
+
+// growStack gives a new goroutine the stack that work needs. The runtime would double it several times, and copy all
+// frames each time.
+//
+//go:noinline
+func growStack(position int) byte {
+	var frame [workStackBytes]byte
+	return frame[position]
 }
 
 // readBatched counts the call as unfinished until answerBatched returns.
