@@ -24,7 +24,7 @@ from load_generator_runs import machine
 from mysql_server import MysqlServer
 from postgres import PostgresCluster
 from replicas import create_template, replicas
-from stack import Cluster, Program, call, free_ports, program, wait_until
+from stack import Cluster, Program, call, free_ports, program, register_participant, wait_until
 
 ROWS = 10_000  # for each branch, taken in turn: a transaction hardly ever waits for another one
 TITLES = {"cpp": "C++", "go": "Go", "java": "Java", "typescript": "TypeScript", "python": "Python"}
@@ -39,6 +39,7 @@ STORES = {
 }
 WARM_UP_SECONDS = {"java": 8, "typescript": 8}  # they compile while they run
 ALONE = "database alone"
+FLOOR = "-floor"  # follows the name of a language
 WITH_UVLOOP = "python-uvloop"
 UVLOOP_PACKAGES = ("uvloop==0.24.0", "httptools==0.9.0")
 
@@ -91,7 +92,8 @@ class Bench:
         if self.way == "joined":
             return self.joined(language, cluster)
         if self.kind == "postgresql" or language == "cpp":
-            service = self.inventory(language, cluster, self.new_database(language).url, *free_ports(1))
+            start = self.floor if language.endswith(FLOOR) else self.inventory
+            service = start(language, cluster, self.new_database(language).url, *free_ports(1))
             branches = ["inventory=" + json.dumps({"sku": f"{letter}{{row}}", "quantity": 1}) for letter in "ab"]
         else:
             store = self.scene_store(language, self.way, cluster)
@@ -147,6 +149,26 @@ class Bench:
         service.wait_for_url(branch)
         return service
 
+    def floor(self, name: str, cluster: Cluster, url: str, port: int) -> Program:
+        """Starts a service that sends only BEGIN, UPDATE, PREPARE TRANSACTION and COMMIT PREPARED."""
+        library, floors = Language(name.removesuffix(FLOOR)), HERE / "floors"
+        library.install()
+        if library.name == "go":
+            subprocess.run(["go", "build", "-C", library.folder, "-o", self.folder, floors / "floor.go"], check=True)
+        java = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xms128m", "-cp", "{build}/examples/lib/*")
+        library.told["floor"] = {
+            "go": [f"{self.folder}/floor"],
+            "java": [*java, f"{floors}/Floor.java"],
+            "typescript": ["env", "NODE_PATH={build}/work/node_modules", "node", f"{floors}/floor.cjs"],
+            "python": ["{python}", f"{floors}/floor.py"],
+        }[library.name]
+        service = library.service("floor", port, url, self.folder / f"{name}.log")
+        service.start()
+        self.stack.callback(service.kill)
+        service.wait_for_url(f"http://127.0.0.1:{port}/")
+        register_participant(cluster, "inventory", f"http://127.0.0.1:{port}")
+        return service
+
     def install_uvloop(self) -> Path:
         """They get a folder of their own, because uvicorn would also use them in the tests."""
         folder = self.folder / "uvloop"
@@ -189,7 +211,8 @@ def row(name: str, rounds: list[dict[str, Figures]]) -> str:
         return float(figures["cpu_ms_per_transaction"][0])
 
     has_cpp = "cpp" in rounds[0]
-    cells = [(TITLES | {WITH_UVLOOP: "Python, uvloop"}).get(name, name), f"{of_all(rate):,.0f}", ratio(rate, ".0%")]
+    titles = TITLES | {WITH_UVLOOP: "Python, uvloop"} | {one + FLOOR: f"{TITLES[one]}, floor" for one in TITLES}
+    cells = [titles.get(name, name), f"{of_all(rate):,.0f}", ratio(rate, ".0%")]
     if name == ALONE:
         return f"| {' | '.join(cells)} | | | | | |"
     cells += [
@@ -205,10 +228,12 @@ def compare(bench: Bench, chosen: argparse.Namespace) -> None:
     has_cpp = (bench.kind, bench.way) != ("mysql", "joined")
     loads = {ALONE: bench.alone()}
     has_uvloop = chosen.uvloop and bench.kind == "postgresql" and bench.way != "joined"
-    for name in ["cpp"] * has_cpp + chosen.languages + [WITH_UVLOOP] * has_uvloop:
+    has_floors = chosen.floors and (bench.kind, bench.way) == ("postgresql", "submitted")
+    floors = [name + FLOOR for name in chosen.languages] * has_floors
+    for name in ["cpp"] * has_cpp + chosen.languages + [WITH_UVLOOP] * has_uvloop + floors:
         loads[name] = bench.library(name, has_batches=name == "cpp" or not chosen.no_batches)
     for name, load in loads.items():
-        load(max(chosen.clients), WARM_UP_SECONDS.get(name, 1.5))
+        load(max(chosen.clients), WARM_UP_SECONDS.get(name.removesuffix(FLOOR), 1.5))
     for clients in chosen.clients:
         rounds = [{name: load(clients, chosen.seconds) for name, load in loads.items()} for _ in range(chosen.rounds)]
         print(f"\n{bench.kind}, {bench.way}, {clients} clients")
@@ -229,6 +254,7 @@ def main() -> None:
     parser.add_argument(
         "--uvloop", action="store_true", help="also measure Python's inventory with uvloop and httptools"
     )
+    parser.add_argument("--floors", action="store_true", help="also measure each language without its library")
     chosen = parser.parse_args()
     print(f"machine: {machine()}", flush=True)
     for kind in chosen.databases:
