@@ -183,11 +183,44 @@ BEGIN
         || CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END;
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    missing text;
+    owners  text;
+    problem text;
+BEGIN
+    SELECT string_agg(DISTINCT wanted, ', ') || ' ON ' || string_agg(DISTINCT name, ', ') INTO missing
+      FROM unnest(ARRAY['concordat_outcome', 'concordat_branch', 'concordat_alarm']) name, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) wanted
+     WHERE NOT has_table_privilege(name, wanted);
+    SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(a dropped role)'), ', ') INTO owners FROM pg_prepared_xacts
+     WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':') AND owner IS DISTINCT FROM current_user
+       AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user);
+    problem := CASE
+        WHEN current_setting('transaction_read_only') = 'on' THEN 'the database takes no writes'
+        WHEN current_setting('transaction_isolation') <> 'read committed' THEN
+            format('Concordat''s own calls need READ COMMITTED: ALTER ROLE %I SET default_transaction_isolation = ''read committed''; '
+                   'the work itself may run at any level', session_user)
+        WHEN missing IS NOT NULL THEN format('the role %I lacks rights: as the owner of the tables, GRANT %s TO %1$I', current_user, missing)
+        WHEN current_setting('max_prepared_transactions')::integer < prepares THEN
+            format('max_prepared_transactions is %s and must be at least %s for every replica of the service: ALTER SYSTEM SET '
+                   'max_prepared_transactions = 200, and restart the server', current_setting('max_prepared_transactions'), prepares)
+        WHEN owners IS NOT NULL THEN
+            format('prepared branches belong to %s, and no other role can finish them: GRANT %1$s TO %2$I; ALTER ROLE %2$I SET role = %1$s',
+                   owners, session_user)
+        END;
+    RETURN jsonb_build_object('version', 2, 'schema', quote_ident(current_schema()), 'prefix', concordat_gid_prefix(),
+                              'confirm', current_setting('synchronous_standby_names') <> '', 'problem', problem,
+                              'identity', concordat_has_identity());
+END $$;
+
 DROP FUNCTION concordat_blockers;
 
 DROP FUNCTION concordat_is_new_step;
 
 DROP FUNCTION concordat_refuse_claim;
+
+DROP FUNCTION concordat_claim_statements;
 
 IF to_regclass('concordat_schema_version') IS NOT NULL THEN
     DELETE FROM concordat_schema_version WHERE version = revision;

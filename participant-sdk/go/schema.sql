@@ -3635,6 +3635,24 @@ BEGIN
     RAISE object_in_use USING MESSAGE = 'another delivery of this branch is at work, or has finished it';
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_claim_statements() RETURNS text[]
+LANGUAGE sql STABLE AS $$
+    SELECT ARRAY[
+        format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT %I.concordat_refuse_commit()', current_schema()),
+        format($claim$INSERT INTO %1$I.concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer,
+            CASE WHEN pg_try_advisory_xact_lock(hashtextextended(%1$I.concordat_gid($1, $2), 0))
+                  AND NOT EXISTS (SELECT FROM %1$I.concordat_branch b WHERE (b.xid, b.branch) = ($1, $2) AND b.reserved)
+                 THEN 'committed' END)
+            RETURNING concat('SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE ',
+                CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END,
+                '; SET LOCAL synchronous_commit = ',
+                CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on' WHEN 'local' THEN 'on'
+                     ELSE current_setting('synchronous_commit') END,
+                '; CLOSE concordat_guard; PREPARE TRANSACTION ', quote_literal(%1$I.concordat_gid($1, $2)),
+                CASE current_setting('lock_timeout') WHEN '0' THEN left(set_config('lock_timeout', '5s', true), 0) END)$claim$,
+            current_schema())]
+$$;
+
 CREATE OR REPLACE FUNCTION concordat_guard_work(the_xid text, the_branch integer) RETURNS text
 LANGUAGE plpgsql AS $$
 DECLARE -- an assignment costs far less than PERFORM
@@ -3649,6 +3667,37 @@ BEGIN
         || CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END;
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
+DECLARE
+    missing text;
+    owners  text;
+    problem text;
+BEGIN
+    SELECT string_agg(DISTINCT wanted, ', ') || ' ON ' || string_agg(DISTINCT name, ', ') INTO missing
+      FROM unnest(ARRAY['concordat_outcome', 'concordat_branch', 'concordat_alarm']) name, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) wanted
+     WHERE NOT has_table_privilege(name, wanted);
+    SELECT string_agg(DISTINCT coalesce(quote_ident(owner), '(a dropped role)'), ', ') INTO owners FROM pg_prepared_xacts
+     WHERE database = current_database() AND starts_with(gid, concordat_gid_prefix() || ':') AND owner IS DISTINCT FROM current_user
+       AND NOT (SELECT rolsuper FROM pg_roles WHERE rolname = current_user);
+    problem := CASE
+        WHEN current_setting('transaction_read_only') = 'on' THEN 'the database takes no writes'
+        WHEN current_setting('transaction_isolation') <> 'read committed' THEN
+            format('Concordat''s own calls need READ COMMITTED: ALTER ROLE %I SET default_transaction_isolation = ''read committed''; '
+                   'the work itself may run at any level', session_user)
+        WHEN missing IS NOT NULL THEN format('the role %I lacks rights: as the owner of the tables, GRANT %s TO %1$I', current_user, missing)
+        WHEN current_setting('max_prepared_transactions')::integer < prepares THEN
+            format('max_prepared_transactions is %s and must be at least %s for every replica of the service: ALTER SYSTEM SET '
+                   'max_prepared_transactions = 200, and restart the server', current_setting('max_prepared_transactions'), prepares)
+        WHEN owners IS NOT NULL THEN
+            format('prepared branches belong to %s, and no other role can finish them: GRANT %1$s TO %2$I; ALTER ROLE %2$I SET role = %1$s',
+                   owners, session_user)
+        END;
+    RETURN jsonb_build_object('version', 2, 'schema', quote_ident(current_schema()), 'prefix', concordat_gid_prefix(),
+                              'confirm', current_setting('synchronous_standby_names') <> '', 'problem', problem,
+                              'identity', concordat_has_identity(), 'claim', concordat_claim_statements());
+END $$;
+
 DECLARE
     statement text;
 BEGIN
@@ -3658,7 +3707,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_next_context concordat_open_part concordat_part_key concordat_receive concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_settings_in concordat_stored_use concordat_use_of concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_claim_statements concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_next_context concordat_open_part concordat_part_key concordat_receive concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_settings_in concordat_stored_use concordat_use_of concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;

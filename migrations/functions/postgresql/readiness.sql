@@ -4,7 +4,7 @@
 -- null, or says what is wrong and what mends it. `prepares` is the number of branches that the replica prepares at a
 -- time; 0 for a service that only does steps of sagas. `confirm`: there is a synchronous standby, and PostgreSQL
 -- reports success when COMMIT PREPARED's wait for it is cancelled; so call concordat_answer() as well, which waits.
--- `identity`: the service may call the functions of identity.sql.
+-- `identity`: the service may call the functions of identity.sql. `claim`: see concordat_claim_statements().
 CREATE OR REPLACE FUNCTION concordat_ready(prepares integer DEFAULT 1) RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT AS $$
 DECLARE
@@ -33,5 +33,5 @@ BEGIN
         END;
     RETURN jsonb_build_object('version', 2, 'schema', quote_ident(current_schema()), 'prefix', concordat_gid_prefix(),
                               'confirm', current_setting('synchronous_standby_names') <> '', 'problem', problem,
-                              'identity', concordat_has_identity());
+                              'identity', concordat_has_identity(), 'claim', concordat_claim_statements());
 END $$;
