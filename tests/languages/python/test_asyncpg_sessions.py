@@ -91,7 +91,7 @@ def test_the_reset_of_the_application_runs_after_each_prepare(url, has_subclass)
 
 def test_a_cancelled_reset_is_no_refusal(url, database, monkeypatch):
     """The branch is prepared by then, so its hooks must not hear of an abort."""
-    cancel = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(60)"
+    cancel = "SELECT pg_cancel_backend(pg_backend_pid()) FROM generate_series(1, 1000)"
     resets, heard = iter([cancel]), []
     monkeypatch.setattr(asyncpg.Connection, "get_reset_query", lambda _self: next(resets, "RESET ALL"))
 

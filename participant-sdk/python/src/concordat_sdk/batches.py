@@ -53,7 +53,8 @@ class Batches:
         self._busy = busy
         self._ask: Callable[[], Any] | None = None
         self._running: set[Any] = set()  # a loop keeps only weak references to its tasks
-        self._room = threading.Semaphore(MAX_CALLS)  # it is only tried, so it never blocks
+        self._lock = threading.Lock()
+        self._room = MAX_CALLS
 
     @classmethod
     def _of_service(
@@ -78,7 +79,7 @@ class Batches:
         for position, call in enumerate(calls):
             if isinstance(call, Reply):
                 progress.end(position, call)
-            elif self._room.acquire(blocking=False):
+            elif self._take_room():
                 accepted[position] = call
             else:
                 progress.end(position, self._busy())
@@ -89,9 +90,16 @@ class Batches:
         bodies = [(ended.get(position) or _unfinished(call)).body for position, call in enumerate(calls)]
         return Reply(200, f'{{"answers": [{", ".join(bodies)}]}}')
 
+    def _take_room(self) -> bool:
+        with self._lock:
+            has_room = self._room > 0
+            self._room -= has_room
+        return has_room
+
     def _end(self, progress: _Progress, position: int, future: Any) -> None:
         self._running.discard(future)
-        self._room.release()
+        with self._lock:
+            self._room += 1
         has_failed = future.cancelled() or future.exception() is not None
         progress.end(position, INTERRUPTED if has_failed else future.result())
 

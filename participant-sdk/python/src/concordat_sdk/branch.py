@@ -164,6 +164,7 @@ class BranchState:
         self.handle: Any = None
         self.database = database
         self._is_open = False
+        self._ended_key: tuple[str, int] | None = None
         self._work = WorkState(database._doubts)
         self._inner: InnerTransactions  # for the store's guard
 
@@ -194,6 +195,12 @@ class BranchState:
         """Frees what only a running function needs. Its cycles would wait for the garbage collector."""
         self._work.inner = None
         vars(self).pop("_inner", None)
+        self._ended_key = self._key
+        del self.branch
+
+    @property
+    def _key(self) -> tuple[str, int]:
+        return self._ended_key or (self.branch.xid, self.branch.branch)
 
     def require_open(self) -> None:
         """Raises WorkEnded after the function."""

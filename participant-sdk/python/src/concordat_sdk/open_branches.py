@@ -69,7 +69,7 @@ class OpenBranches:
 
     def keep(self, state: BranchState) -> None:
         """Keeps a prepared branch until `settle` names its outcome."""
-        key = (state.branch.xid, state.branch.branch)
+        key = state._key
         self.settle(*key, "aborted")  # the work ran again, so an earlier prepare was rolled back
         with self._lock:
             self._prepared[key] = state
@@ -123,7 +123,7 @@ class OpenBranches:
 
     def start_hooks(self, state: BranchState, outcome: str) -> None:
         """Runs the hooks for this outcome in the background, in their order."""
-        hooks, name = state.hooks[outcome], f"{state.branch.xid}/{state.branch.branch}"
+        hooks, name = state.hooks[outcome], "{}/{}".format(*state._key)
         if hooks and len(self._hook_jobs) >= MAX_KEPT:
             log.error("%s: its hooks are dropped, because too many others have not finished", name)
         elif hooks:

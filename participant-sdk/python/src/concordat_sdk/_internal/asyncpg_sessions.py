@@ -86,7 +86,7 @@ class Session:
 
     def _is_plain(self) -> bool:
         unwatch(self._connection)
-        real = getattr(self._connection, "_con", None)
+        real: Any = getattr(self._connection, "_con", None)
         return (
             getattr(type(self._pool), ORIGINAL, type(self._pool)) is asyncpg.Pool
             and type(real) is asyncpg.Connection

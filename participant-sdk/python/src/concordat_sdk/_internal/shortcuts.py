@@ -35,7 +35,7 @@ class Begun(NamedTuple):
 
 
 class Forecasts:
-    """Derives the result of a claim from the last one of its kind. A store may use it only if the server confirms it."""
+    """Derives the result of a claim from the last one of its kind. It counts only if the server confirms it."""
 
     def __init__(self) -> None:
         self._last: dict[tuple[str, str], tuple[str, str, str]] = {}
