@@ -17,7 +17,7 @@ def take(item):
 
 
 class HotRow:
-    """A row that branch 0 of `holder` has locked. As a context it fills all places with prepares that wait for the row."""
+    """A row that branch 0 of `holder` has locked. As a context it fills all places with prepares that wait for it."""
 
     def __init__(self, store, at_another_replica):
         self.store, self.holder, self.waiters = store, new_id(), [new_id() for _ in range(WAITERS)]

@@ -73,7 +73,7 @@ class Shop:
         return float(self.order(clients, *branches)["per_second"])
 
     def cause_a_conflict(self) -> None:
-        """After that the node prepares branches one after the other. A row that the transaction needs twice is enough."""
+        """After that the node prepares branches one after the other. It is enough to need a row twice."""
         branch = {"participant": "inventory", "payload": {"sku": "a1", "quantity": 1}}
         call("POST", f"{self.node}/v1/transactions", {"branches": [branch, branch]}, 60)
 

@@ -159,7 +159,7 @@ class Bench:
         library.told["floor"] = {
             "go": [f"{self.folder}/floor"],
             "java": [*java, f"{floors}/Floor.java"],
-            "typescript": ["env", "NODE_PATH={build}/work/node_modules", "node", f"{floors}/floor.cjs"],
+            "typescript": ["env", "NODE_PATH={build}/node_modules", "node", f"{floors}/floor.cjs"],
             "python": ["{python}", f"{floors}/floor.py"],
         }[library.name]
         service = library.service("floor", port, url, self.folder / f"{name}.log")

@@ -26,7 +26,9 @@ async def answer(pool: Any, path: str, body: str | bytes) -> str:
 
 
 async def main() -> None:
-    pool = await asyncpg.create_pool(os.environ["DATABASE_URL"], min_size=16, max_size=16, reset=lambda _: asyncio.sleep(0))
+    pool = await asyncpg.create_pool(
+        os.environ["DATABASE_URL"], min_size=16, max_size=16, reset=lambda _: asyncio.sleep(0)
+    )
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
         body, has_more, text = b"", True, "{}"
