@@ -10,10 +10,11 @@ void Gathering::note_sent(std::size_t calls) {
     in_flight_ += calls;
 }
 
-void Gathering::note_answered(std::size_t calls, Duration took) {
+bool Gathering::note_answered(std::size_t calls, Duration took) {
     const std::lock_guard lock(mutex_);
     in_flight_ -= calls;
     last_answer_ = took;
+    return in_flight_ < busy_calls && !held_.empty();
 }
 
 void Gathering::note_waiting(Clock::time_point now) {

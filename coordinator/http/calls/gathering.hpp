@@ -33,7 +33,8 @@ public:
 
     /// Both count only calls of work.
     void note_sent(std::size_t calls);
-    void note_answered(std::size_t calls, Duration took);
+    /// True if the caller should `release` now, because the participant is no longer busy.
+    bool note_answered(std::size_t calls, Duration took);
     void note_waiting(Clock::time_point now);
     /// Takes the new work out of `calls`, if the participant is busy. The first calls that it takes
     /// return the time after which the caller must `release`.

@@ -228,11 +228,15 @@ void ParticipantCaller::gather(const TargetPtr& target, CallGroup& group, BatchF
     if (const auto wait = target->gathering.hold(group.calls, form, Gathering::Clock::now())) {
         transport::IoThreads::run_after(*wait, [weak = weak_from_this(), target] {
             if (const auto self = weak.lock()) {
-                for (CallGroup& held : by_participant(target->gathering.release())) {
-                    self->send_group(std::move(held), false);
-                }
+                self->send_gathered(*target);
             }
         });
+    }
+}
+
+void ParticipantCaller::send_gathered(Target& target) {
+    for (CallGroup& held : by_participant(target.gathering.release())) {
+        send_group(std::move(held), false);
     }
 }
 
@@ -441,8 +445,9 @@ ParticipantCaller::read_results(const Target& target, Asked& asked,
 
 void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
                                transport::Client::Result result) {
-    if (asked.work > 0) {
-        target->gathering.note_answered(asked.work, CircuitBreaker::Clock::now() - asked.called);
+    if (asked.work > 0 &&
+        target->gathering.note_answered(asked.work, CircuitBreaker::Clock::now() - asked.called)) {
+        send_gathered(*target);
     }
     std::vector<core::CallResult> results = read_results(*target, asked, result);
     for (std::size_t i = 0; i < results.size(); ++i) {

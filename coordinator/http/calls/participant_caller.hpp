@@ -141,6 +141,7 @@ private:
 
     TargetPtr target_of(const core::ParticipantDefinition& participant);
     void send_group(CallGroup group, bool may_gather = true);
+    void send_gathered(Target& target);
     void gather(const TargetPtr& target, CallGroup& group, BatchForm form);
     /// The header of that name; empty without a secret.
     [[nodiscard]] std::string authorization_for(const std::string& participant);

@@ -48,6 +48,14 @@ TEST_F(GatheringTest, names_one_wait_for_all_that_it_holds) {
     EXPECT_EQ(offer(Operation::prepare), 10ms);
 }
 
+TEST_F(GatheringTest, ends_the_wait_when_the_participant_has_room) {
+    make_busy(40ms);
+    gathering_.note_sent(1);
+    EXPECT_TRUE(offer(Operation::prepare));
+    EXPECT_FALSE(gathering_.note_answered(1, 40ms));
+    EXPECT_TRUE(gathering_.note_answered(1, 40ms));
+}
+
 TEST_F(GatheringTest, limits_the_wait_after_a_slow_answer) {
     make_busy(5s);
     EXPECT_EQ(offer(Operation::prepare), Gathering::longest);
