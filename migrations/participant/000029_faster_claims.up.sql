@@ -235,17 +235,17 @@ LANGUAGE sql STABLE AS $$
     SELECT ARRAY[
         format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD FOR SELECT %I.concordat_refuse_commit()', current_schema()),
         format($claim$INSERT INTO %1$I.concordat_outcome (xid, branch, outcome) VALUES ($1::text, $2::integer,
-            CASE WHEN pg_try_advisory_xact_lock(hashtextextended(%1$I.concordat_gid($1, $2), 0))
+            CASE WHEN pg_try_advisory_xact_lock(hashtextextended(%2$s, 0))
                   AND NOT EXISTS (SELECT FROM %1$I.concordat_branch b WHERE (b.xid, b.branch) = ($1, $2) AND b.reserved)
                  THEN 'committed' END)
             RETURNING concat('SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL ROLE ',
                 CASE current_setting('role') WHEN 'none' THEN 'NONE' ELSE quote_ident(current_setting('role')) END,
                 '; SET LOCAL synchronous_commit = ',
-                CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on' WHEN 'local' THEN 'on'
-                     ELSE current_setting('synchronous_commit') END,
-                '; CLOSE concordat_guard; PREPARE TRANSACTION ', quote_literal(%1$I.concordat_gid($1, $2)),
+                quote_literal(CASE current_setting('synchronous_commit') WHEN 'off' THEN 'on' WHEN 'local' THEN 'on'
+                                   ELSE current_setting('synchronous_commit') END),
+                '; CLOSE concordat_guard; PREPARE TRANSACTION ', quote_literal(%2$s), '; BEGIN',
                 CASE current_setting('lock_timeout') WHEN '0' THEN left(set_config('lock_timeout', '5s', true), 0) END)$claim$,
-            current_schema())]
+            current_schema(), format($gid$%I.concordat_gid_prefix() || ':' || $1 || ':' || $2::text$gid$, current_schema()))]
 $$;
 
 CREATE OR REPLACE FUNCTION concordat_guard_work(the_xid text, the_branch integer) RETURNS text

@@ -65,10 +65,12 @@ def test_the_plain_statements_claim_what_the_function_claims(calls, database):
         other.rollback()
     with pytest.raises(psycopg.errors.InvalidTransactionTermination), calls.connection.transaction():
         claim("committing")
-    calls.connection.execute("BEGIN; SET LOCAL synchronous_commit = off")
-    ending = claim("new")
-    assert ("synchronous_commit = on" in ending, calls.one("SHOW lock_timeout")) == (True, "5s")
-    calls.connection.execute(f"INSERT INTO item VALUES ('a', 1); {ending}")
+    calls.connection.execute("SET synchronous_commit = off")
+    calls.connection.execute("BEGIN")
+    ending = calls.call("claim", "new", 0)
+    calls.connection.execute("ROLLBACK; BEGIN; SET LOCAL search_path = pg_catalog")
+    assert (claim("new"), calls.one("SHOW lock_timeout")) == (ending, "5s")
+    calls.connection.execute(f"INSERT INTO public.item VALUES ('a', 1); {ending}; ROLLBACK")
     assert (json.loads(calls.finish("commit", "new", 0))["outcome"], database.count()) == ("committed", 1)
 
 
