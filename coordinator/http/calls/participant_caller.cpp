@@ -445,23 +445,23 @@ ParticipantCaller::read_results(const Target& target, Asked& asked,
 
 void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
                                transport::Client::Result result) {
-    if (asked.work > 0 &&
-        target->gathering.note_answered(asked.work, CircuitBreaker::Clock::now() - asked.called)) {
-        send_gathered(*target);
-    }
     std::vector<core::CallResult> results = read_results(*target, asked, result);
     for (std::size_t i = 0; i < results.size(); ++i) {
         results[i].has_response = result.has_value();
         end_span(asked.spans[i], results[i]);
     }
-    if (asked.database == core::impossible_database) { // its refusal is no trouble
-        deliver(std::move(results));
-        return;
-    }
     // Calls for the database that does answer there must not be held back.
     const bool is_stranger = core::is_from_stranger(results.front());
     if (asked.batch && !is_stranger) {
         note_waiting(*target, results);
+    }
+    if (asked.work > 0 &&
+        target->gathering.note_answered(asked.work, CircuitBreaker::Clock::now() - asked.called)) {
+        send_gathered(*target);
+    }
+    if (asked.database == core::impossible_database) { // its refusal is no trouble
+        deliver(std::move(results));
+        return;
     }
     if (result && refuses_newer_members(*result)) {
         target->without_uses.begin(BatchPause::Clock::now());
