@@ -21,9 +21,9 @@ def run(url, work, scene, **options):
             service = AsyncParticipants(AsyncpgStore(pool, pool_timeout=60), max_prepares=1)
             service.on("orders")(work)
 
-            async def order():
+            async def order(**members):
                 xid = str(uuid.uuid4())
-                reply = await send(service, "prepare", xid)
+                reply = await send(service, "prepare", xid, **members)
                 await send(service, "commit" if reply.get("vote") == "yes" else "abort", xid)
                 return reply
 
@@ -32,8 +32,8 @@ def run(url, work, scene, **options):
     return asyncio.run(main())
 
 
-async def send(service, operation, xid):
-    body = json.dumps({"operation": operation, "epoch": 1, "participant": "orders", "payload": xid})
+async def send(service, operation, xid, **members):
+    body = json.dumps({"operation": operation, "epoch": 1, "participant": "orders", "payload": xid, **members})
     return json.loads((await service.serve("POST", f"/v1/branches/{xid}/0/{operation}", {}, body.encode())).body)
 
 
@@ -59,7 +59,7 @@ def test_a_claim_that_differs_from_the_last_one_gets_its_own_ending(url, databas
         return votes
 
     assert run(url, insert, scene, init=log_queries) == ["yes", "yes"]
-    assert ["remote_apply" in query for query in queries if "PREPARE TRANSACTION" in query] == [False, True]
+    assert ["remote_apply" in query for query in queries if query.startswith("SET CONSTRAINTS")] == [False, True]
     assert (len(rows(database)), prepared(database)) == (2, [])
 
 
@@ -89,18 +89,46 @@ def test_the_reset_of_the_application_runs_after_each_prepare(url, has_subclass)
     assert (run(url, insert, twice, **options), resets) == (["yes", "yes"], [False, False])
 
 
-def test_a_cancelled_reset_is_no_refusal(url, database, monkeypatch):
-    """The branch is prepared by then, so its hooks must not hear of an abort."""
-    cancel = "SELECT pg_cancel_backend(pg_backend_pid()) FROM generate_series(1, 1000)"
-    resets, heard = iter([cancel]), []
+def test_claims_go_on_in_sessions_that_lose_their_statements(url, database):
+    """A pooler has the same effect."""
+
+    async def work(connection, xid):
+        await connection.execute(f"INSERT INTO orders VALUES ('{xid}', 1)")
+        for (name,) in await connection.fetch("SELECT name FROM pg_prepared_statements WHERE from_sql"):
+            dropped.append(await connection.execute(f"DEALLOCATE {name}"))
+
+    async def scene(order, pool):
+        return await twice(order, pool) + await twice(order, pool)
+
+    dropped = []
+    assert (run(url, work, scene), len(dropped), len(rows(database))) == (["yes"] * 4, 1, 4)
+
+
+@pytest.mark.parametrize("failing", ["SELECT 1 / 0", "SELECT pg_cancel_backend(pg_backend_pid())"])
+def test_a_failed_reset_is_no_refusal(url, database, monkeypatch, failing):
+    """The branch is prepared by then, so its hooks must hear of the commit."""
+    resets, heard = iter([f"{failing} FROM generate_series(1, 1000)"]), asyncio.Queue()
     monkeypatch.setattr(asyncpg.Connection, "get_reset_query", lambda _self: next(resets, "RESET ALL"))
 
     async def work(connection, xid):
-        current_branch().after_abort(lambda: heard.append("aborted"))
+        current_branch().after_outcome(heard.put_nowait)
         await insert(connection, xid)
 
     async def scene(order, _pool):
-        return await order()
+        return (await order()).get("vote"), await asyncio.wait_for(heard.get(), 60)
 
-    assert (run(url, work, scene)["status"], heard) == (500, [])
-    assert (rows(database), prepared(database)) == ([], [])
+    assert (run(url, work, scene), len(rows(database))) == (("yes", True), 1)
+
+
+def test_the_text_of_a_claim_has_no_capability(url):
+    queries, use = [], "00000000000000a1-00000000000000b2.1111111111111111.dddddddddddddddd"
+
+    async def log_queries(connection):
+        connection.add_query_logger(lambda record: queries.append(record.query))
+
+    async def scene(order, _pool):
+        return [(await order(use=use, capability="sesame"))["vote"] for _ in range(2)]
+
+    assert run(url, insert, scene, init=log_queries) == ["yes", "yes"]
+    (claim,) = (query for query in queries if query.startswith("BEGIN; SELECT"))
+    assert (b"sesame".hex() in claim, use.encode().hex() in claim) == (False, True)

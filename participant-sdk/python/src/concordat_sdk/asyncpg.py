@@ -10,6 +10,7 @@ from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.asyncpg_claims import Claims
 from concordat_sdk._internal.asyncpg_lending import Handle, unwatch, watch_pool
 from concordat_sdk._internal.asyncpg_sessions import Borrowing, Session
 from concordat_sdk._internal.hooks import Hooks, raise_if
@@ -34,6 +35,7 @@ class AsyncpgStore:
         self._pool_timeout = pool_timeout
         self._given = pool
         self._is_strict = False
+        self._claims = Claims()
 
     @property
     def _pool(self) -> Any:
@@ -55,7 +57,7 @@ class AsyncpgStore:
 
     def _concordat_begin(self, entry: Select | None, claim: Claim) -> Session:
         raise_if(_HOOKS.problem(Pool=asyncpg.Pool))
-        return Session(self._pool, self._pool_timeout, entry, claim)
+        return Session(self._pool, self._pool_timeout, self._claims, entry, claim)
 
     async def query(self, sql: str, values: Sequence[Value], tx: asyncpg.Connection | None) -> Any:
         """Runs SQL in `tx` or with autocommit, and returns the first value."""

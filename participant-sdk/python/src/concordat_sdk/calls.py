@@ -70,8 +70,17 @@ class Call:
     @property
     def context(self) -> str:
         """The body without the payload, as JSON text. An undo that must find its step also names that."""
-        step = {"undoes": self.undone_branch} if self.is_undo and "step_age" in self.body else {}
-        return json.dumps({name: value for name, value in self.body.items() if name != "payload"} | step)
+        return json.dumps({name: value for name, value in self.body.items() if name != "payload"} | self._step)
+
+    @property
+    def _claim_context(self) -> str:
+        """What a claim needs of the context. It may stand in the text of a statement, so it has no capability."""
+        needed = {name: self.body[name] for name in ("operation", "use", "step_age") if name in self.body}
+        return json.dumps(needed | self._step)
+
+    @property
+    def _step(self) -> dict[str, int | None]:
+        return {"undoes": self.undone_branch} if self.is_undo and "step_age" in self.body else {}
 
     @property
     def undone_branch(self) -> int | None:

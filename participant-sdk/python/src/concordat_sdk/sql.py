@@ -99,7 +99,8 @@ class PostgresAttempt(Attempt):
             return self.transaction()
         entry = self._select("enter", *_entry(call), call.work) if self._enters else None
         select = self._claim_select = self._claim_of(call)
-        return self._transaction_after(self._begin(entry, Claim(select, self._forecasts.expected(select, call))))
+        plain = self.info.claim if call.operation == "prepare" and not self._needs_body(call) else ()
+        return self._transaction_after(self._begin(entry, Claim(select, self._forecasts.expected(select, call), plain)))
 
     @contextlib.asynccontextmanager
     async def _transaction_after(self, beginning: AbstractAsyncContextManager[Begun]) -> AsyncIterator[Any]:
@@ -125,7 +126,7 @@ class PostgresAttempt(Attempt):
 
     def _claim_of(self, call: Call) -> Select:
         if self._needs_body(call):
-            return self._select("claim_call", call.xid, call.branch, call.context)
+            return self._select("claim_call", call.xid, call.branch, call._claim_context)
         return self._select("claim", call.xid, call.branch, call.operation != "prepare")
 
     async def prepare(self) -> None:
@@ -217,8 +218,8 @@ class Postgres(Database):
             return f"the database does not answer: {message(error)}"
         if ready["version"] < SCHEMA_VERSION and self.info is None:
             log.warning("Concordat's functions are old, so work can commit and no ballot starts: %s", INSTALL)
-        identity = ready.get("identity", False)
-        self.info = SchemaInfo(ready["version"], ready["schema"], ready["prefix"], ready["confirm"], refusal, identity)
+        newer = ready.get("identity", False), tuple(ready.get("claim", ()))
+        self.info = SchemaInfo(ready["version"], ready["schema"], ready["prefix"], ready["confirm"], refusal, *newer)
         self.awaits_repair = not self.is_current
         return ready["problem"]  # type: ignore[no-any-return]
 

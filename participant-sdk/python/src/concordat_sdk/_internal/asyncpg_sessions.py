@@ -7,8 +7,8 @@ from typing import Any
 
 import asyncpg  # type: ignore[import-untyped]
 
+from concordat_sdk._internal.asyncpg_claims import Claims
 from concordat_sdk._internal.asyncpg_lending import ORIGINAL, unwatch
-from concordat_sdk._internal.inner.postgres import literal
 from concordat_sdk._internal.shortcuts import Begun, Claim, Select
 from concordat_sdk.errors import EffectUnknown
 from concordat_sdk.store import numbered
@@ -36,9 +36,10 @@ class Session:
     connection may add to either, so it gets them separately.
     """
 
-    def __init__(self, pool: Any, seconds: float, entry: Select | None, claim: Claim) -> None:
+    def __init__(self, pool: Any, seconds: float, claims: Claims, entry: Select | None, claim: Claim) -> None:
         self._pool = pool
         self._borrowing = Borrowing(pool, seconds)
+        self._claims = claims
         self._entry = entry
         self._claim = claim
         self._connection: Any = None
@@ -66,7 +67,7 @@ class Session:
             await (self._release_as_it_is() if self._is_reset else self._borrowing.__aexit__(kind, *error))
 
     async def _begin(self) -> Begun:
-        connection, (select, expected) = self._connection, self._claim
+        connection, select = self._connection, self._claim.select
         if self._entry and (answer := await connection.fetchval(numbered(self._entry.sql), *self._entry.values)):
             return Begun(connection, answer, None)
         if not self._is_plain():
@@ -76,12 +77,7 @@ class Session:
             return Begun(connection, None, await connection.fetchval(numbered(select.sql), *select.values))
         self._real = connection._con
         self._real._top_xact = self._real.transaction()  # the function's blocks are savepoints, and its cursors work
-        # Of a message with several statements, asyncpg returns only the last tag. So the server compares the result.
-        if expected and await connection.execute(f"BEGIN; {_with_literals(select, expected)}") == "SELECT 1":
-            claimed = expected
-        else:
-            await connection.execute("ROLLBACK; BEGIN" if expected else "BEGIN")
-            claimed = await connection.fetchval(numbered(select.sql), *select.values)
+        claimed = await self._claims.begin(self._real, self._claim)
         return Begun(connection, None, claimed, rolls_back_lazily=True, prepare=self._prepare)
 
     def _is_plain(self) -> bool:
@@ -100,11 +96,20 @@ class Session:
             return
         try:
             await self._connection.execute(f"{ending}; {self._real.get_reset_query()}")
-        except asyncpg.QueryCanceledError as error:
-            if self._real.is_in_transaction():  # it has hit a statement before PREPARE TRANSACTION
+        except asyncpg.PostgresError:
+            if self._real.is_closed() or self._real.is_in_transaction() or not await self._is_prepared(ending):
                 raise
-            raise EffectUnknown("the ending was cancelled, and the branch may be prepared") from error
-        self._is_reset = True
+        else:
+            self._is_reset = True
+
+    async def _is_prepared(self, ending: str) -> bool:
+        """Tells whether an error was that of the reset. The pool then tries its own."""
+        name = ending.rpartition("PREPARE TRANSACTION ")[2]
+        try:
+            tag = await self._connection.execute(f"SELECT FROM pg_catalog.pg_prepared_xacts WHERE gid = {name}")
+        except Exception as error:
+            raise EffectUnknown("the ending has failed, and the branch may be prepared") from error
+        return bool(tag == "SELECT 1")
 
     async def _release_as_it_is(self) -> None:
         """Does what the pool's `release` does. Without a reset nothing waits, so it needs no task as a shield."""
@@ -117,9 +122,3 @@ class Session:
             await self._connection._holder.release(None)
         finally:
             real._reset_query = query
-
-
-def _with_literals(select: Select, expected: str) -> str:
-    *parts, end = select.sql.removeprefix("SELECT ").split("%s")
-    call = "".join(part + literal(value) for part, value in zip(parts, select.values, strict=True))
-    return f"SELECT WHERE {call}{end} = {literal(expected)}"

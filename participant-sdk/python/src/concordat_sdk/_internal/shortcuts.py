@@ -22,6 +22,7 @@ class Claim(NamedTuple):
 
     select: Select
     expected: str | None
+    plain: tuple[str, ...]  # the result of concordat_claim_statements(), if they can replace the statement
 
 
 class Begun(NamedTuple):
