@@ -186,22 +186,21 @@ std::vector<bool> BranchStore::accept_first(std::span<const BranchKey> keys) {
     if (!lease) {
         return accepted;
     }
-    Values columns(3, std::string());
+    std::string xids;
+    std::string branches;
+    std::string gids;
     for (const BranchKey& key : keys) {
-        add_element(*columns[0], key.xid.value());
-        add_element(*columns[1], std::to_string(key.branch));
-        add_element(*columns[2], gid(key));
+        add_element(xids, key.xid.value());
+        add_element(branches, std::to_string(key.branch));
+        add_element(gids, gid(key));
     }
-    for (auto& column : columns) {
-        *column += '}';
-    }
+    Values columns{xids + '}', branches + '}', gids + '}'};
     const Commands commands{
         {"BEGIN"},
         {"SET LOCAL enable_seqscan = off"}, // the plan may be made while the table is small
         {"UPDATE concordat_branch SET (accepted_round, accepted_proposer, accepted_value) = "
-         "(0, 0, 'committed') WHERE ctid = ANY (ARRAY(SELECT (SELECT b.ctid FROM concordat_branch "
-         "b "
-         "WHERE (b.xid, b.branch) = (k.xid, k.branch)) "
+         "(0, 0, 'committed') WHERE ctid = ANY (ARRAY(SELECT (SELECT b.ctid "
+         "FROM concordat_branch b WHERE (b.xid, b.branch) = (k.xid, k.branch)) "
          "FROM unnest($1::text[], $2::integer[], $3::text[]) k (xid, branch, gid) WHERE k.gid IN "
          "(SELECT gid FROM pg_prepared_xacts WHERE database = current_database()))) "
          "AND accepted_round IS NULL AND (promised_round, promised_proposer) = (0, 0) "

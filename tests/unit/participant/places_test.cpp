@@ -24,7 +24,7 @@ protected:
         return std::exchange(started, {});
     }
     static Blockers named(const char* xid, bool are_certain) {
-        return {{Xid::parse(xid).value()}, are_certain};
+        return {{Xid::parse(xid).value_or(Xid::random())}, are_certain};
     }
 
     Places places{2, true};
