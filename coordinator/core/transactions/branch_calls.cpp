@@ -165,6 +165,8 @@ void BranchCalls::enqueue(VolatileBranch& branch) {
     if (branch.tries > 0) {
         ++figures_.retries[static_cast<std::size_t>(branch.operation)];
     }
+    const SharedBytes& payload = branch.spec.payload;
+    branch.payload_bytes = payload ? static_cast<std::uint32_t>(payload->size()) : 0;
     scheduler_.enqueue(branch, call_kind_of(branch));
 }
 

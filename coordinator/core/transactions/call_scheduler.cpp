@@ -33,6 +33,14 @@ CallQueue& queue_of(const QueuedCall& call) noexcept {
     return call.is_throttled ? lane.throttled : lane.queues[std::to_underlying(call.kind)];
 }
 
+/// Each call in flight has a copy of its payload, and after an election all prepares are holders.
+std::uint64_t cap_of_holder(const CallLane& lane, const QueuedCall& call) noexcept {
+    constexpr std::uint64_t extra_bytes = 1U << 20;
+    const std::uint64_t cap = lane.max_concurrent_calls;
+    const std::uint64_t fitting = extra_bytes / std::max(call.payload_bytes, 1U);
+    return std::min(holding_factor * cap, cap + std::max<std::uint64_t>(fitting, 1));
+}
+
 /// Null when no call may leave.
 QueuedCall* next_of(const CallLane& lane) noexcept {
     constexpr std::uint32_t throttled_share = 16;
@@ -40,7 +48,7 @@ QueuedCall* next_of(const CallLane& lane) noexcept {
     if (ending.first != nullptr && lane.endings_in_flight < lane.max_concurrent_calls) {
         return ending.first;
     }
-    if (holding.first != nullptr && lane.in_flight < holding_factor * lane.max_concurrent_calls) {
+    if (holding.first != nullptr && lane.in_flight < cap_of_holder(lane, *holding.first)) {
         return holding.first;
     }
     if (lane.in_flight >= lane.max_concurrent_calls) {

@@ -42,6 +42,7 @@ struct QueuedCall {
     bool is_parked = false;      ///< see CallLane::parked
     std::uint16_t endings_in_flight = 0;
     std::uint16_t works_in_flight = 0;
+    std::uint32_t payload_bytes = 0;
     QueuedCall* previous = nullptr;
     QueuedCall* next = nullptr;
 };

@@ -98,6 +98,17 @@ TEST_F(CallScheduling, lets_holders_exceed_the_cap_up_to_four_times) {
     EXPECT_EQ(scheduler.take(), nullptr);
 }
 
+TEST_F(CallScheduling, lets_fewer_holders_with_large_payloads_exceed_the_cap) {
+    std::array<QueuedCall, 4> holders;
+    scheduler.set_limit(a, 1);
+    for (QueuedCall& holder : holders) {
+        holder.lane = calls[0].lane;
+        holder.payload_bytes = 512U << 10;
+        scheduler.enqueue(holder, CallKind::holding);
+        EXPECT_EQ(scheduler.take(), &holder == &holders.back() ? nullptr : &holder);
+    }
+}
+
 TEST_F(CallScheduling, prefers_urgent_calls) {
     scheduler.enqueue(calls[0], CallKind::ordinary);
     scheduler.enqueue(calls[1], CallKind::urgent);
