@@ -195,19 +195,20 @@ def test_unreachable_single_participant_aborts(api, cluster, xid):
 
 
 def test_concurrency_limit_is_kept(api, make_participant, xid):
-    """A participant never sees more calls at a time than its registration allows."""
+    """A participant never sees more work at a time than its registration allows. Decisions have a limit of their own."""
     limited, sane = make_participant(max_concurrent_calls=2), make_participant()
-    running, most = [0], [0]
+    running, most = {"prepare": 0, "commit": 0}, {"prepare": 0, "commit": 0}
     lock = threading.Lock()
     serve = limited._serve
 
     def counting(request):
+        kind = request.path.rpartition("/")[2]
         with lock:
-            running[0] += 1
-            most[0] = max(most[0], running[0])
+            running[kind] += 1
+            most[kind] = max(most[kind], running[kind])
         threading.Event().wait(0.02)
         with lock:
-            running[0] -= 1  # before the answer, which permits the next call
+            running[kind] -= 1  # before the answer, which permits the next call
         serve(request)
 
     limited._serve = counting
@@ -217,7 +218,7 @@ def test_concurrency_limit_is_kept(api, make_participant, xid):
         worker.start()
     for worker in workers:
         worker.join()
-    assert 1 <= most[0] <= 2
+    assert all(1 <= count <= 2 for count in most.values()), most
     assert len([one for one in limited.calls if one.operation == "prepare"]) == 12
 
 

@@ -87,7 +87,8 @@ def test_branches_of_a_batch_share_round_trips(heard: RoundTrips, shop: Shop) ->
     assert trips_with("INSERT INTO concordat_branch (")[0] == [
         "BEGIN", "SET LOCAL synchronous_commit = off", "INSERT INTO concordat_branch", "COMMIT"]
     wait_until(lambda: ask("pre-commit"), "all have accepted the decision of quorum 3PC")
-    assert trips_with("UPDATE concordat_branch") == [["BEGIN", *["UPDATE concordat_branch SET"] * len(goods), "COMMIT"]]
+    assert trips_with("UPDATE concordat_branch") == [
+        ["BEGIN", "SET LOCAL enable_seqscan = off", "UPDATE concordat_branch SET", "COMMIT"]]
     wait_until(lambda: ask("commit"), "all are committed")
     ended = sorted(len(trip) for trip in trips_with("COMMIT PREPARED")[:2])
     assert ended == [2, 4], trips_with("COMMIT PREPARED")

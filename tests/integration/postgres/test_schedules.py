@@ -136,7 +136,11 @@ OF_OTHER_TESTS = {
         ("inbox", "DO NOTHING;\n    IF FOUND THEN", "DO NOTHING;\n    IF true THEN")
     ],
     guarded_work.test_a_claim_with_autocommit_fails_before_the_work: [
-        ("prepare", "CURSOR WITH HOLD FOR", "CURSOR FOR")
+        (
+            "prepare",
+            "EXECUTE format('DECLARE concordat_guard NO SCROLL CURSOR WITH HOLD",
+            "EXECUTE format('DECLARE concordat_guard NO SCROLL CURSOR",
+        )
     ],
     guarded_work.test_outcomes_name_the_branches_that_have_ended: [("recovery", "WHERE p.gid IS NULL AND", "WHERE")],
     reservation_functions.test_no_other_call_refuses_a_reserved_branch: [
@@ -146,7 +150,7 @@ OF_OTHER_TESTS = {
         ("reservations", "<> 'read committed' THEN", "= '' THEN"),
     ],
     reservation_functions.test_a_reserved_branch_takes_no_other_work_and_has_no_outcome: [
-        ("prepare", "AND b.reserved)", "AND false)"),
+        ("prepare", "AND b.reserved)\n    ON", "AND false)\n    ON"),
     ],
 }
 OTHERS = [(test, guard) for test, guards in OF_OTHER_TESTS.items() for guard in guards]

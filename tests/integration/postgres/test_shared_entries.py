@@ -20,7 +20,8 @@ def enter_all(calls, *arguments):
 
 
 def record(calls, xid):
-    return calls.one("SELECT to_jsonb(b) - 'xid' - 'created_at' FROM concordat_branch b WHERE xid = %s", xid)
+    row = calls.one("SELECT to_jsonb(b) - 'xid' - 'created_at' FROM concordat_branch b WHERE xid = %s", xid)
+    return row | {"context": json.loads(row["context"] or "null")}
 
 
 @pytest.mark.parametrize("work", [None, "0d91347dbb9845f5"])
