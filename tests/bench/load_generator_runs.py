@@ -23,7 +23,7 @@ from statistics import median
 from unittest.mock import patch
 
 SOURCE = Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(SOURCE / "tests" / "harness"), str(SOURCE / "tests" / "fault")]
+sys.path[:0] = [str(SOURCE / "tests" / "harness"), str(SOURCE / "tests" / "fault"), str(SOURCE / "scripts")]
 
 from certificates import Certificates  # noqa: E402
 from clients import COMMITTING, submit  # noqa: E402
