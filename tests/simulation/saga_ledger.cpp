@@ -134,8 +134,11 @@ void SagaLedger::step_ended(const core::StepEnded& ended) {
         }
         return;
     case core::StepEnd::settled:
+        // The leader leaves a step to an earlier use only after an abort. In a committed saga the
+        // entry is an operator's, whatever evidence it carries.
         if (const Saga& saga = found->second;
             ended.evidence == core::Evidence::earlier_use && saga.uses > 1 &&
+            saga.decision != core::Outcome::committed &&
             (saga.was_committed || std::ranges::any_of(saga.steps, &Step::is_settled) ||
              exempt::repetition_after_restore.covers(!saga.has_ids))) {
             step.stays = step.has_alarm = true;
