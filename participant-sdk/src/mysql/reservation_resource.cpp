@@ -116,9 +116,8 @@ public:
           order_(order),
           phases_(phases),
           hooks_(hooks),
-          undo_(work.undo && phases == Phases::one && order.key.branch >= wire::first_undo_branch
-                    ? wire::decode_undo(order.payload)
-                    : std::nullopt) {}
+          undo_(phases == Phases::one ? store::undo_to_run(order, work.undo != nullptr)
+                                      : std::nullopt) {}
 
     /// Runs the work if the branch is fresh. Returns what is true of the branch afterwards.
     Found run() {
@@ -204,7 +203,8 @@ private:
                                       .payload = undo_ ? undo_->payload : order_.payload,
                                       .result = undo_ ? undo_->result : std::string_view(),
                                       .is_step = order_.is_step};
-        return run_work(session_, pool_, undo_ ? work_.undo : work_.reserve, wanted,
+        const MysqlWork undoing = store::undo_or_refusal(work_.undo);
+        return run_work(session_, pool_, undo_ ? undoing : work_.reserve, wanted,
                         {std::move(claim), end, hooks_});
     }
 
@@ -275,7 +275,7 @@ private:
     const PrepareOrder& order_;
     const Phases phases_;
     store::Hooks& hooks_;
-    const std::optional<wire::UndoOrder> undo_; ///< if `work_.undo` is to run
+    const std::optional<wire::UndoOrder> undo_; ///< if `reserve` does not get the order
 };
 
 class Reservations final : public MysqlReservationResource {

@@ -220,14 +220,13 @@ private:
             }
             return ending(branch, order, phases, std::move(result));
         };
-        const auto undo = undo_ && order.key.branch >= wire::first_undo_branch
-                              ? wire::decode_undo(order.payload)
-                              : std::nullopt;
+        const auto undo = store::undo_to_run(order, undo_ != nullptr);
         const store::WorkOrder wanted{.key = order.key,
                                       .payload = undo ? undo->payload : order.payload,
                                       .result = undo ? undo->result : std::string_view(),
                                       .is_step = order.is_step};
-        return run_work(branch.session(), pool_, undo ? undo_ : work_, wanted,
+        const MysqlWork undoing = store::undo_or_refusal(undo_);
+        return run_work(branch.session(), pool_, undo ? undoing : work_, wanted,
                         {std::move(claim), end, hooks});
     }
 

@@ -263,18 +263,15 @@ Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& c
     return worked;
 }
 
-BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors) {
-    return [work = std::move(work), undo = std::move(undo),
-            errors = std::move(errors)](Connection& connection, const PrepareOrder& order) {
-        constexpr PutOff rest = PutOff::waits_for_the_end;
+BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors, PutOff rest) {
+    return [work = std::move(work), undo = std::move(undo), errors = std::move(errors),
+            rest](Connection& connection, const PrepareOrder& order) {
         store::WorkOrder wanted{
             .key = order.key, .payload = order.payload, .is_step = order.is_step};
-        if (undo && order.key.branch >= wire::first_undo_branch) {
-            if (const auto step = wire::decode_undo(order.payload)) {
-                wanted.payload = step->payload;
-                wanted.result = step->result;
-                return run_work(undo, errors, connection, wanted, rest);
-            }
+        if (const auto step = store::undo_to_run(order, undo != nullptr)) {
+            wanted.payload = step->payload;
+            wanted.result = step->result;
+            return run_work(store::undo_or_refusal(undo), errors, connection, wanted, rest);
         }
         return run_work(work, errors, connection, wanted, rest);
     };

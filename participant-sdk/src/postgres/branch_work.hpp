@@ -32,18 +32,19 @@ using BranchWork = std::function<Worked(Connection& connection, const PrepareOrd
 using store::ErrorSink; ///< PostgresOptions::on_error
 using store::tell;
 
+/// What PostgresBranch::add() has put off and no later statement has taken along.
+enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
+
 /// `work` on sessions of libpq_sessions(); `undo`, which may be empty, for branches that undo a
 /// step of a saga.
-[[nodiscard]] BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors);
+[[nodiscard]] BranchWork on_libpq(PostgresWork work, PostgresWork undo, ErrorSink errors,
+                                  PutOff rest = PutOff::waits_for_the_end);
 
 /// PostgresOptions::after_commit on a session without a transaction. Throws nothing.
 using AfterCommit = std::function<void(Connection& connection)>;
 
 /// `act`, which may be empty, on sessions of libpq_sessions().
 [[nodiscard]] AfterCommit on_libpq(std::function<void(pqxx::connection_base&)> act);
-
-/// What PostgresBranch::add() has put off and no later statement has taken along.
-enum class PutOff : std::uint8_t { is_sent, waits_for_the_end };
 
 /// What the callback throws becomes a no, unless it means "later". `errors` gets all of its text,
 /// the reason what others may read.

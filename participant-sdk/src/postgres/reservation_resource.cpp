@@ -556,14 +556,16 @@ ReservationResource::open(PostgresOptions options, ReservationWork work) {
     if (auto checked = postgres::fit_to_database(options); !checked) {
         return std::unexpected(checked.error());
     }
-    const auto reserve = [function = std::move(work.reserve), errors = options.on_error](
-                             Connection& connection, const PrepareOrder& order) {
-        return postgres::run_work(
-            function, errors, connection,
-            {.key = order.key, .payload = order.payload, .is_step = order.is_step});
-    };
-    const auto second_phase = [&options](const PostgresSecondPhase& function) {
-        return std::bind_front(postgres::run_second_phase, function, options.on_error);
+    const auto reserve = postgres::on_libpq(std::move(work.reserve), work.undo, options.on_error,
+                                            postgres::PutOff::is_sent);
+    const auto second_phase = [&](const PostgresSecondPhase& function) {
+        const auto unless_undo = [function,
+                                  has_undo = work.undo != nullptr](PostgresBranch& branch) {
+            if (!has_undo || !store::undo_in(branch.key(), branch.payload())) {
+                function(branch);
+            }
+        };
+        return std::bind_front(postgres::run_second_phase, unless_undo, options.on_error);
     };
     return postgres::reserved_branches(
         options, postgres::libpq_sessions(options),

@@ -3,11 +3,14 @@
 // The service's function, as every store calls it: what it is given, and what its vote, or what it
 // throws, means.
 
+#include "participant-sdk/base/wire/participant_contract.hpp"
+
 #include <concordat/resource.hpp>
 #include <concordat/votes.hpp>
 
 #include <exception>
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -27,6 +30,22 @@ struct WorkOrder {
     std::string_view result{}; ///< an undo: what its step gave
     bool is_step = false;
 };
+
+/// The undo that a branch with this payload is, if any.
+[[nodiscard]] std::optional<wire::UndoOrder> undo_in(const BranchKey& key,
+                                                     std::string_view payload);
+/// undo_in(), for an order that goes to undo_or_refusal(). Nothing: the work gets the order.
+/// Released services may expect an undo there, so without set_strict() that is only logged, once.
+[[nodiscard]] std::optional<wire::UndoOrder> undo_to_run(const PrepareOrder& order, bool has_undo);
+
+/// The result refers to `undo`.
+template <class Work>
+[[nodiscard]] Work undo_or_refusal(const Work& undo) {
+    if (undo) {
+        return std::cref(undo);
+    }
+    return [](auto&) { return vote_no("this service has no undo"); };
+}
 
 /// Texts may differ, the values do not. Empty: the client sent none.
 [[nodiscard]] bool is_same_payload(std::string_view left, std::string_view right);

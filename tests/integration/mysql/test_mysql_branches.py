@@ -228,6 +228,15 @@ def test_a_step_keeps_its_result_until_it_is_undone(database):
     assert (database.count("a"), service.ask("seal", "a").outcome) == (0, "aborted")
 
 
+def test_without_an_undo_the_work_gets_it_with_one_warning_unless_the_service_is_strict(database):
+    undo = {"compensates": "step", "branch": 0, "payload": {}, "result": "7"}
+    for xid, is_strict, reason in (("a", False, ""), ("b", True, "this service has no undo")):
+        service = database.service(undo=False, strict=is_strict)
+        assert service.ask("commit-one-phase", xid, work(xid)).outcome == "committed"
+        assert [service.ask("commit-one-phase", xid, undo, branch=one).reason for one in (32768, 32832)] == [reason] * 2
+        assert (service.calls("work", xid), service.log_text().count("undo_missing")) == (1 if is_strict else 3, 1)
+
+
 def test_databases_of_one_server_do_not_share_branches(new_database):
     """A server has one list of XA ids. Long names of databases do not fit into them."""
     databases = [new_database(), new_database(new_name().ljust(64, "x")), new_database(new_name().ljust(64, "x"))]

@@ -91,6 +91,18 @@ def test_an_undo_that_is_reserved_first(database):
     assert act(service, "x", ADD).reason == "undone"
 
 
+@pytest.mark.parametrize("style", ["prepared", "reservation"])
+def test_a_strict_service_refuses_an_undo_until_it_has_the_function(database, style):
+    """The work would do the step once more. A reservation's undo is not confirmed."""
+    service = database.service(style=style, strict="true")
+    act(service, "x", ADD)
+    assert (undo(service, "x", ADD).reason, database.count()) == ("this service has no undo", 1)
+    service = database.service(style=style, strict="true", undo="true")
+    payload = {"compensates": "a", "branch": 0, "payload": {"steps": [REMOVE]}, "result": 7, "confirm": [ADD]}
+    assert service.operation("commit-one-phase", "x", 32768 + 64, payload=payload).outcome == "committed"
+    assert (database.execute("SELECT * FROM item"), act(service, "x", ADD).reason) == ([("undone", 7)], "undone")
+
+
 def test_an_undo_that_fails_leaves_the_step(database):
     """It is asked again under another number, and then succeeds."""
     service = database.service(undo="true")

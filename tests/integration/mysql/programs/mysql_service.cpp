@@ -22,6 +22,7 @@
 #include <concordat/mysql.hpp>
 #include <concordat/mysql_outbox.hpp>
 #include <concordat/participant.hpp>
+#include <concordat/strict.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -158,12 +159,14 @@ concordat::MysqlWork function(const char* name, const char* member) {
 
 Opened open_resource(const Json& settings, const concordat::MysqlOptions& options,
                      const concordat::MysqlWork& work) {
+    const auto undo = settings.value("undo", true) ? concordat::MysqlWork(function("undo", "steps"))
+                                                   : concordat::MysqlWork();
     if (settings.at("style") == "xa") {
-        return concordat::MysqlResource::open(options, work, function("undo", "steps"));
+        return concordat::MysqlResource::open(options, work, undo);
     }
     concordat::MysqlReservationWork functions{.reserve = work,
                                               .release = function("release", "release"),
-                                              .undo = function("undo", "steps"),
+                                              .undo = undo,
                                               .release_when_begun =
                                                   settings.value("release_when_begun", false)};
     if (settings.value("confirms", true)) {
@@ -230,6 +233,7 @@ int main(int argc, char** argv) {
         return 2;
     }
     const Json settings = Json::parse(argv[1]);
+    concordat::set_strict(settings.value("strict", false));
     const concordat::MysqlOptions options{
         .url = settings.at("url").get<std::string>(),
         .password_file = settings.value("password_file", ""),

@@ -24,6 +24,7 @@
 #include <concordat/outbox.hpp>
 #include <concordat/participant.hpp>
 #include <concordat/postgres.hpp>
+#include <concordat/strict.hpp>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -195,6 +196,7 @@ struct Arguments {
     std::string prefix = "concordat";
     std::string release_when_begun; ///< "true", or nothing
     std::string undo;               ///< the same
+    std::string strict;             ///< the same
     std::uint16_t port = 0;
     std::int64_t interval_ms = 100'000;
     std::int64_t grace_ms = 100'000;
@@ -219,6 +221,7 @@ Arguments read_arguments(int argc, char** argv) {
     app.add_option("--prefix", arguments.prefix);
     app.add_option("--release-when-begun", arguments.release_when_begun);
     app.add_option("--undo", arguments.undo);
+    app.add_option("--strict", arguments.strict);
     app.add_option("--port", arguments.port);
     app.add_option("--interval-ms", arguments.interval_ms);
     app.add_option("--grace-ms", arguments.grace_ms);
@@ -265,7 +268,8 @@ open_resource(const Arguments& arguments) {
                           [](concordat::PostgresBranch& branch) {
                               run_steps(Json::parse(branch.payload()), "release", branch);
                           },
-                      .release_when_begun = !arguments.release_when_begun.empty()});
+                      .release_when_begun = !arguments.release_when_begun.empty(),
+                      .undo = arguments.undo.empty() ? concordat::PostgresWork() : undo});
     }
     return arguments.undo.empty() ? concordat::PostgresResource::open(options, work)
                                   : concordat::PostgresResource::open(options, work, undo);
@@ -292,6 +296,7 @@ int main(int argc, char** argv) {
             return 1;
         }
     }
+    concordat::set_strict(!arguments.strict.empty());
     auto resource = open_resource(arguments);
     if (!resource) {
         fmt::print(stderr, "{}\n", resource.error().detail);
