@@ -5400,6 +5400,62 @@ paths:
           $ref: '#/components/responses/NotACoordinator'
         '421':
           $ref: '#/components/responses/OtherDatabase'
+  /v1/branches/facts:
+    servers:
+    - url: '{base_url}'
+      description: A participant, as it is registered.
+      variables:
+        base_url:
+          default: http://127.0.0.1:8080
+    get:
+      operationId: participantFacts
+      tags:
+      - participant
+      summary: Raw facts about a service and its database
+      description: The leader judges from them which guarantees hold. The route ignores Concordat-Database, writes nothing,
+        does not queue behind work, and answers within 4 s. Libraries before 0.6.0 lack it.
+      security:
+      - {}
+      - participantSecret: []
+      responses:
+        '200':
+          description: The facts.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ParticipantFacts'
+              examples:
+                postgresql:
+                  value:
+                    status: 200
+                    service: {library: go, strict: true, has_secret: true, groups: 1}
+                    database:
+                      server: postgresql
+                      version: '15.8'
+                      name: shop
+                      ids: [4f2a0d91347dbb98]
+                      system: '7423120000000000001'
+                      timeline: 1
+                      problem: null
+                      settings: {fsync: 'on', full_page_writes: 'on', synchronous_standby_names: '*', archive_mode: 'on',
+                        max_prepared_transactions: '200'}
+                      unsafe_tables: [public.ledger]
+                      standbys: 1
+                      archiver: {has_command: true, is_failing: false, failed_wal: null}
+                      prepared:
+                        count: 3
+                        old:
+                        - {xid: t-1, branch: 0, participant: inventory, age_seconds: 70}
+                      alarms: {count: 2, kinds: [prepared_branch_lost]}
+                      outbox: {oldest_seconds: null, parked: 0, dead: 0, relays: 1}
+                without_the_migration:
+                  value:
+                    status: 200
+                    service: {library: python, strict: false, has_secret: false, groups: 1}
+                    problem: 'concordat_facts() is missing or not granted: run `concordat schema apply`, and GRANT EXECUTE to
+                      the service''s user'
+        '401':
+          $ref: '#/components/responses/NotACoordinator'
   /v1/branches/{xid}/{branch}:
     servers:
     - url: '{base_url}'
@@ -8897,6 +8953,141 @@ components:
             $ref: '#/components/schemas/BranchAnswer'
           maxItems: 256
           description: One for each operation, in their order.
+    ParticipantFacts:
+      type: object
+      description: It has database or problem. It has neither if the service's store lacks the SQL of participants.
+      required: [status, service]
+      properties:
+        status:
+          type: integer
+        service:
+          type: object
+          required: [library, strict, has_secret, groups]
+          properties:
+            library:
+              type: string
+              description: Today cpp, go, java, python or typescript; other libraries may send others.
+              x-known-values: [cpp, go, java, python, typescript]
+            strict:
+              type: boolean
+              description: The service has the option strict.
+            has_secret:
+              type: boolean
+              description: The service asks coordinators for a secret.
+            groups:
+              type: integer
+              description: The number of groups that the service takes part in.
+        database:
+          $ref: '#/components/schemas/DatabaseFacts'
+        problem:
+          type: string
+          description: Why the facts of the database could not be read, with the remedy.
+    DatabaseFacts:
+      type: object
+      description: The result of concordat_facts(). A member that the service's login may not read is null. Counts stop at 1000.
+      required: [server, version, name, ids, system, timeline, problem, settings, unsafe_tables, standbys, archiver, prepared,
+        alarms, outbox]
+      properties:
+        server:
+          type: string
+          description: Today postgresql, mysql or mariadb; later versions may send others.
+          x-known-values: [postgresql, mysql, mariadb]
+        version:
+          type: string
+        name:
+          type: string
+          description: The database's name.
+        ids:
+          type: [array, 'null']
+          description: The rows of concordat_identity.
+          items:
+            type: string
+        system:
+          type: [string, 'null']
+          description: PostgreSQL's system identifier.
+        timeline:
+          type: [integer, 'null']
+          description: PostgreSQL's timeline.
+        problem:
+          type: [string, 'null']
+          description: What the readiness check finds for a service that prepares nothing.
+        settings:
+          type: object
+          description: 'The server''s texts, or null for a setting that it lacks. PostgreSQL: fsync, full_page_writes,
+            synchronous_standby_names, archive_mode and max_prepared_transactions. MySQL and MariaDB:
+            innodb_flush_log_at_trx_commit, sync_binlog, log_bin, innodb_doublewrite, wsrep_on, and semi_sync for the status of
+            semi-synchronous replication. Their switches are ON or OFF.'
+          additionalProperties:
+            type: [string, 'null']
+        unsafe_tables:
+          type: [array, 'null']
+          description: Up to 10 unlogged tables, or tables that are neither InnoDB nor ignored by the service.
+          items:
+            type: string
+        standbys:
+          type: [integer, 'null']
+          description: Connected standbys that synchronous_standby_names lists, or semi-synchronous replicas.
+        archiver:
+          type: [object, 'null']
+          description: PostgreSQL's archiver.
+          properties:
+            has_command:
+              type: boolean
+              description: archive_mode is not off, and archive_command is set; or archive_library is set.
+            is_failing:
+              type: boolean
+              description: The last failure is later than the last success.
+            failed_wal:
+              type: [string, 'null']
+              description: The file of that failure.
+        prepared:
+          type: object
+          properties:
+            count:
+              type: [integer, 'null']
+              description: Prepared transactions of the whole server. Only PostgreSQL has it.
+            old:
+              type: [array, 'null']
+              description: Up to 20 of this database's prepared or reserved branches that are older than 60 s, oldest first.
+              items:
+                type: object
+                properties:
+                  xid:
+                    type: string
+                  branch:
+                    type: integer
+                  participant:
+                    type: [string, 'null']
+                  age_seconds:
+                    type: integer
+        alarms:
+          type: [object, 'null']
+          description: The rows of concordat_alarm.
+          properties:
+            count:
+              type: integer
+            kinds:
+              type: array
+              items:
+                type: string
+        outbox:
+          type: [object, 'null']
+          description: On PostgreSQL it needs SELECT on concordat_outbox, concordat_outbox_parked, concordat_outbox_dead and
+            concordat_outbox_lease.
+          properties:
+            oldest_seconds:
+              type: [integer, 'null']
+              description: The age of the oldest waiting row that is not behind a parked key, or null if there is none. Only
+                the first rows are read, so many parked rows can hide the others.
+            parked:
+              type: integer
+              description: Parked keys.
+            dead:
+              type: integer
+              description: Dead rows.
+            relays:
+              type: integer
+              description: Relays with a live lease.
     BranchStatus:
       type: object
       required:

@@ -84,6 +84,8 @@ struct ParticipantOptions {
     /// branches; several in a line each while it is replaced. Empty: whoever reaches the
     /// participant is obeyed.
     std::string secret_file{};
+    /// How many groups the participant takes part in, for `concordat check`. Service sets it.
+    std::size_t groups = 1;
 };
 
 /// Since start, except the gauges.

@@ -212,6 +212,9 @@ public:
     /// Asked while all workers stand still, if holds_locks(). The calls of these transactions then
     /// pass the queue. Empty after an error. A resource that wraps another passes both on.
     virtual Blockers blockers() { return {}; }
+    /// For `concordat check`: the JSON text of concordat_facts(), or empty if the store has no such
+    /// function. An error's reason names the remedy. A resource that wraps another passes it on.
+    virtual std::expected<std::string, NotDone> database_facts() { return {}; }
 };
 
 } // namespace concordat

@@ -26,6 +26,7 @@ concordat_add_library(
         branch_rows.cpp
         branch_work.cpp
         database.cpp
+        facts.cpp
         hooks.cpp
         identity.cpp
         outbox.cpp

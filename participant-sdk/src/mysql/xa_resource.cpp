@@ -3,6 +3,7 @@
 #include "participant-sdk/base/wire/participant_contract.hpp"
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/branch_work.hpp"
+#include "participant-sdk/src/mysql/facts.hpp"
 #include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
@@ -110,6 +111,10 @@ public:
 
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
         return identify(pool_, earlier);
+    }
+
+    std::expected<std::string, NotDone> database_facts() override {
+        return read_database_facts(pool_);
     }
 
     void wait_for_hooks() override { hooks_.wait(); }

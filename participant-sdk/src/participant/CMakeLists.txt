@@ -9,6 +9,7 @@ concordat_add_library(
         callers.cpp
         database_check.cpp
         delivery.cpp
+        facts.cpp
         metrics.cpp
         operations.cpp
         outbound.cpp

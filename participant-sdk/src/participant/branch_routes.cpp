@@ -25,6 +25,9 @@ std::optional<BranchRoute> branch_route(std::string_view path) {
     if (path == "/v1/branches:batch") {
         return BranchRoute{};
     }
+    if (path == "/v1/branches/facts") {
+        return BranchRoute{.kind = BranchRoute::Kind::facts, .key = {}, .method = "GET"};
+    }
     if (!path.starts_with(root) || path.size() == root.size() || path[root.size()] != '/') {
         return std::nullopt;
     }

@@ -13,14 +13,14 @@
 namespace concordat::participant {
 
 struct BranchRoute {
-    enum class Kind : std::uint8_t { operation, status, promise, accept, batch };
+    enum class Kind : std::uint8_t { operation, status, promise, accept, batch, facts };
     Kind kind = Kind::batch;
-    std::optional<BranchKey> key; ///< all but batch
+    std::optional<BranchKey> key; ///< all but batch and facts
     wire::Operation operation = wire::Operation::prepare;
     std::string_view method = "POST"; ///< the only one that is allowed
     /// Coordinators alone do it. Peers show the capability of the transaction.
     [[nodiscard]] bool is_order() const noexcept {
-        return kind == Kind::operation || kind == Kind::batch;
+        return kind == Kind::operation || kind == Kind::batch || kind == Kind::facts;
     }
 };
 

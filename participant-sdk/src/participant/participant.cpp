@@ -9,6 +9,7 @@
 #include "participant-sdk/src/participant/counters.hpp"
 #include "participant-sdk/src/participant/database_check.hpp"
 #include "participant-sdk/src/participant/delivery.hpp"
+#include "participant-sdk/src/participant/facts.hpp"
 #include "participant-sdk/src/participant/operations.hpp"
 #include "participant-sdk/src/participant/outbound.hpp"
 #include "participant-sdk/src/participant/reasons.hpp"
@@ -138,7 +139,9 @@ public:
             answer(std::move(*refusal));
             return;
         }
-        const std::string_view wanted = header_of(request, wire::database_header);
+        const std::string_view wanted = route->kind == BranchRoute::Kind::facts
+                                            ? std::string_view()
+                                            : header_of(request, wire::database_header);
         // In this order, because a read may end between the two.
         const bool may_read = !wanted.empty() && database_.is_worth_a_read(wanted);
         const auto refusal = database_.cached_refusal_of(wanted);
@@ -168,6 +171,12 @@ public:
         case BranchRoute::Kind::promise:
         case BranchRoute::Kind::accept:
             run_ballot(route, request, std::move(answer));
+            return;
+        case BranchRoute::Kind::facts:
+            if (!facts_.ask(
+                    [answer](std::string body) { answer(response_of(200, std::move(body))); })) {
+                answer(response_of(operations_.overloaded()));
+            }
             return;
         case BranchRoute::Kind::status:
             finish(answer, [this, answer, key = *route.key,
@@ -223,6 +232,7 @@ public:
             recovery_thread_.join();
         }
         id_reader_.stop();
+        facts_.stop();
         operations_.stop();
         resource_->wait_for_hooks();
     }
@@ -441,6 +451,7 @@ private:
     participant::Operations operations_;
     participant::DatabaseCheck database_{*resource_};
     participant::WorkerPool id_reader_{"database-id", 1, options_.max_queued};
+    participant::Facts facts_{*resource_, options_};
     std::jthread recovery_thread_;
 };
 

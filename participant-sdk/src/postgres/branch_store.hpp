@@ -146,6 +146,7 @@ public:
     [[nodiscard]] std::string problem();
 
     /// See Resource.
+    [[nodiscard]] std::expected<std::string, NotDone> database_facts();
     [[nodiscard]] std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier);
     /// Whether the database has the tables of ids and uses, as database_ids() has last seen it.
     /// Call it without a connection: the first call needs one.
@@ -209,6 +210,7 @@ public:
     }
     std::expected<std::size_t, NotDone> forget_finished() final { return store_.forget_finished(); }
     std::string problem() final { return store_.problem(); }
+    std::expected<std::string, NotDone> database_facts() final { return store_.database_facts(); }
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) final {
         return store_.database_ids(earlier);
     }

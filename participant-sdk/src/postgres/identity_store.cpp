@@ -1,5 +1,5 @@
-// BranchStore: the database's ids, and the first uses of its branches. The rows are those of
-// migrations/functions/postgresql/identity.sql.
+// BranchStore: the database's ids and facts, and the first uses of its branches. The rows are those
+// of migrations/functions/postgresql/identity.sql.
 
 #include "participant-sdk/src/postgres/branch_store.hpp"
 #include "participant-sdk/src/store/uses.hpp"
@@ -49,6 +49,21 @@ std::expected<DatabaseIds, NotDone> BranchStore::database_ids(const std::string&
         return std::unexpected(later("the database has no id yet, and takes no writes"));
     }
     return ids;
+}
+
+std::expected<std::string, NotDone> BranchStore::database_facts() {
+    constexpr std::string_view undefined_function = "42883";
+    const auto answer = ask("SELECT concordat_facts()");
+    if (answer) {
+        return std::string(answer->front().text(0, 0));
+    }
+    const std::string& state = answer.error().sqlstate;
+    if (state == undefined_function || state == sqlstate::insufficient_privilege) {
+        return std::unexpected(
+            later("concordat_facts() is missing or not granted: run `concordat schema apply`, and "
+                  "GRANT EXECUTE to the service's user"));
+    }
+    return std::unexpected(nothing_done(answer.error()));
 }
 
 std::expected<bool, NotDone> BranchStore::keeps_uses() {

@@ -148,6 +148,7 @@ std::expected<void, PostgresError> Service::Impl::start_recovery() {
         return std::unexpected(resource.error());
     }
     resource_ = *resource;
+    options.participant.groups = options_by_group().size();
     participant_.emplace(resource_, options.participant).start_recovery();
     return {};
 }

@@ -30,9 +30,9 @@ def revisions_in(cursor) -> dict[str, int]:
 
 def call_on(cursor, name: str, revisions: dict[str, int] | None = None, **values: object):
     """Calls a procedure, and sends what it asks for. A parameter without a value is NULL."""
-    statement = re.search(rf"^(CALL concordat_{name}_1\(.*\));$", PAGE, re.MULTILINE)[1]
+    statement = re.search(rf"^(CALL concordat_{name}_\d+\(.*\));$", PAGE, re.MULTILINE)[1]
     revisions = revisions_in(cursor) if revisions is None else revisions
-    statement = statement.replace("_1(", f"_{revisions.get(name, 1)}(")
+    statement = re.sub(r"_\d+\(", f"_{revisions.get(name, 1)}(", statement)
     for _ in range(8):
         cursor.execute(re.sub(r":\w+", "%s", statement), [values.get(one) for one in re.findall(r":(\w+)", statement)])
         text = cursor.fetchone()[0] or "null"

@@ -3,11 +3,12 @@
 import contextlib
 import functools
 
+import pymysql
 import pytest
 from mysql_branches import Database, work
 from mysql_outbox import Outbox
-from mysql_server import UNSYNCED, MysqlServer
-from page_participant import Participant
+from mysql_server import PASSWORD, UNSYNCED, MysqlServer
+from page_participant import Participant, call_on
 from stack import wait_until
 
 
@@ -157,3 +158,17 @@ def test_a_repeated_call_waits_for_the_replica(pair, library, operation, tmp_pat
         wait_until(lambda: first.done() and second.done() and is_answered(services[1]), "the call is answered")
     finally:
         database.stop_services()
+
+
+def test_the_facts_show_the_replica_to_a_user_without_global_rights(pair, tmp_path):
+    def facts():
+        login = {"host": "127.0.0.1", "port": pair.primary.port, "user": name, "password": PASSWORD}
+        with pymysql.connect(**login, database=name, autocommit=True) as session:
+            facts = call_on(session.cursor(), "facts", prepares=0, ignored_tables="[]")
+        return facts["settings"]["semi_sync"], facts["standbys"]
+
+    name = Database(pair.primary, "reservation", tmp_path).name
+    pair.primary.apply_schema(name)
+    pair.primary.create_user(name, "USAGE")
+    pair.primary.execute(None, f"GRANT SELECT, EXECUTE ON {name}.* TO {name}")
+    wait_until(lambda: facts() == ("ON", 1), "the replica is connected", explain=lambda: str(facts()))

@@ -106,6 +106,9 @@ public:
     std::string problem() override { return prepared_->problem(); }
     [[nodiscard]] bool holds_locks() const override { return prepared_->holds_locks(); }
     Blockers blockers() override { return prepared_->blockers(); }
+    std::expected<std::string, NotDone> database_facts() override {
+        return prepared_->database_facts();
+    }
 
 private:
     Resource& choose(const PrepareOrder& order) {
@@ -203,7 +206,9 @@ public:
                        {.workers = 4,
                         .recovery = {.interval = milliseconds(300),
                                      .grace = milliseconds(300),
-                                     .coordinators = scenes::coordinators_in(settings)}}),
+                                     .coordinators = scenes::coordinators_in(settings)},
+                        .secret_file = settings.value("secret_file", ""),
+                        .groups = settings.contains("groups") ? settings["groups"].size() : 1}),
           joined_(mysql_ ? nullptr
                          : std::make_unique<scenes::JoinedScenes>(
                                settings, prepared_, std::bind_front(&Store::act_joined, this))),

@@ -1,0 +1,112 @@
+-- The raw facts from which `concordat check` judges a database. openapi.yaml describes them as DatabaseFacts.
+--
+-- Nothing here changes a state. A member that the login may not read is null. Each query reads a bounded number of rows.
+
+-- The standbys that synchronous_standby_names lists. Without pg_read_all_stats a login sees only their names.
+CREATE OR REPLACE FUNCTION concordat_standbys() RETURNS integer
+LANGUAGE sql AS $$
+    WITH listed AS (
+        SELECT lower(coalesce(replace(parts[1], '""', '"'), parts[2])) AS name
+          FROM regexp_matches(
+                   regexp_replace(current_setting('synchronous_standby_names'), '^\s*((first|any)\s+)?[0-9]+\s*\(', '', 'i'),
+                   '"((?:[^"]|"")*)"|([^\s,()"]+)', 'g') AS parts)
+    SELECT count(*)::integer FROM pg_stat_replication r
+     WHERE coalesce(r.sync_state <> 'async' AND r.state = 'streaming', true)
+       AND EXISTS (SELECT FROM listed WHERE name IN ('*', lower(r.application_name)))
+       AND NOT EXISTS (SELECT FROM pg_replication_slots s WHERE s.active_pid = r.pid AND s.slot_type = 'logical')
+$$;
+
+-- Hosted servers withhold or lack some of these functions, each with an error of its own.
+CREATE OR REPLACE FUNCTION concordat_server_facts(
+    OUT system text, OUT timeline integer, OUT standbys integer, OUT archiver jsonb)
+LANGUAGE plpgsql AS $$
+BEGIN
+    BEGIN
+        system := (pg_control_system()).system_identifier;
+    EXCEPTION WHEN OTHERS THEN NULL;
+    END;
+    BEGIN
+        IF pg_is_in_recovery() THEN
+            timeline := (pg_control_checkpoint()).timeline_id;
+        ELSE -- after a promotion the last checkpoint has the old timeline for minutes
+            timeline := ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::integer;
+        END IF;
+    EXCEPTION WHEN OTHERS THEN NULL;
+    END;
+    BEGIN
+        standbys := concordat_standbys();
+    EXCEPTION WHEN OTHERS THEN NULL;
+    END;
+    BEGIN
+        SELECT jsonb_build_object('is_failing', is_failing, 'failed_wal', CASE WHEN is_failing THEN last_failed_wal END,
+                   'has_command', current_setting('archive_command') NOT IN ('', '(disabled)')
+                                  OR coalesce(current_setting('archive_library', true), '') <> '')
+          INTO archiver
+          FROM pg_stat_archiver, coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false) AS is_failing;
+    EXCEPTION WHEN OTHERS THEN NULL;
+    END;
+END $$;
+
+CREATE OR REPLACE FUNCTION concordat_old_branches() RETURNS jsonb
+LANGUAGE plpgsql AS $$
+DECLARE
+    prefix text := concordat_gid_prefix() || ':';
+    latest timestamptz := clock_timestamp() - interval '60 s';
+BEGIN
+    RETURN (SELECT coalesce(jsonb_agg(jsonb_build_object('xid', o.xid, 'branch', o.branch,
+                'participant', (SELECT b.context::jsonb -> 'participant' FROM concordat_branch b
+                                 WHERE (b.xid, b.branch) = (o.xid COLLATE "C", o.branch)),
+                'age_seconds', floor(extract(epoch FROM clock_timestamp() - o.since))::bigint) ORDER BY o.since), '[]')
+        FROM (SELECT parts[1] COLLATE "C" AS xid, parts[2]::integer AS branch, prepared AS since
+                FROM pg_prepared_xacts,
+                     regexp_match(substr(gid, length(prefix) + 1), '^([A-Za-z0-9._-]{1,64}):([0-9]{1,5})$') AS parts
+               WHERE database = current_database() AND starts_with(gid, prefix) AND parts IS NOT NULL AND prepared < latest
+              UNION ALL
+              (SELECT xid, branch, created_at FROM concordat_branch WHERE reserved AND created_at < latest ORDER BY created_at LIMIT 20)
+              ORDER BY since LIMIT 20) o);
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN NULL;
+END $$;
+
+-- It looks at the first 100 rows of each bucket. If all of them are behind parked keys, it misses the later ones.
+CREATE OR REPLACE FUNCTION concordat_outbox_facts() RETURNS jsonb
+LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN jsonb_build_object(
+        'oldest_seconds', (
+            SELECT floor(extract(epoch FROM clock_timestamp() - min(first.created_at)))::bigint
+              FROM generate_series(0, 63) AS b (bucket), LATERAL (
+                   SELECT o.created_at
+                     FROM (SELECT topic, key, created_at FROM concordat_outbox WHERE bucket = b.bucket ORDER BY id LIMIT 100) o
+                    WHERE NOT EXISTS (SELECT FROM concordat_outbox_parked p WHERE (p.topic, p.key) = (o.topic, o.key) OFFSET 0)
+                    LIMIT 1) first),
+        'parked', (SELECT count(*) FROM (SELECT FROM concordat_outbox_parked LIMIT 1000) listed),
+        'dead', (SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 1000) listed),
+        'relays', (SELECT count(DISTINCT owner) FROM concordat_outbox_lease WHERE expires_at > clock_timestamp()));
+EXCEPTION WHEN insufficient_privilege THEN
+    RETURN NULL;
+END $$;
+
+-- The member `database` of the answer to GET /v1/branches/facts.
+CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
+LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
+DECLARE
+    ids    jsonb;
+    alarms jsonb;
+BEGIN
+    IF has_table_privilege('concordat_identity', 'SELECT') THEN
+        ids := to_jsonb(ARRAY(SELECT id FROM concordat_identity ORDER BY id LIMIT 1000));
+    END IF;
+    IF has_table_privilege('concordat_alarm', 'SELECT') THEN
+        SELECT jsonb_build_object('count', count(*), 'kinds', coalesce(jsonb_agg(DISTINCT kind), '[]')) INTO alarms
+          FROM (SELECT kind FROM concordat_alarm LIMIT 1000) listed;
+    END IF;
+    RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
+        'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
+        'ids', ids, 'problem', concordat_ready(0)::jsonb -> 'problem', 'alarms', alarms, 'outbox', concordat_outbox_facts(),
+        'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
+            'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
+        'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
+                                WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1 LIMIT 10),
+        'prepared', jsonb_build_object('count', (SELECT count(*) FROM pg_prepared_xacts), 'old', concordat_old_branches()));
+END $$;
