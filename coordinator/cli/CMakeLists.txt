@@ -49,8 +49,11 @@ concordat_add_library(
             cuts/cut.cpp
             cuts/cut_commands.cpp
             cuts/databases.cpp
+            cuts/owners.cpp
             cuts/restore_point.cpp
+            cuts/sagas_file.cpp
             cuts/snapshot.cpp
+            cuts/wal_servers.cpp
             inbox/inbox_commands.cpp
             inbox/inbox_database.cpp
             inbox/inbox_on_mysql.cpp

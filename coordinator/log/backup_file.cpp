@@ -1,8 +1,10 @@
 #include "coordinator/log/backup_file.hpp"
 
 #include "participant-sdk/base/transport/sha256.hpp"
+#include "participant-sdk/base/wire/characters.hpp"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <fstream>
@@ -24,7 +26,21 @@ constexpr std::uint64_t claim_locks = 4;
 constexpr std::uint64_t claim_held = 6;
 constexpr std::uint64_t claimed_lock_name = 1;
 
+// Only this file writes and reads a restore point (docs/internals/log-format.md).
+constexpr std::uint64_t snapshot_point = 1000;
+constexpr std::uint64_t point_name = 1;
+constexpr std::uint64_t point_time = 2;
+constexpr std::uint64_t point_marks = 3;
+constexpr std::uint64_t point_without = 4;
+constexpr std::uint64_t mark_participants = 1;
+constexpr std::uint64_t mark_system = 2;
+constexpr std::uint64_t mark_timeline = 3;
+constexpr std::uint64_t mark_lsn = 4;
+constexpr std::uint64_t mark_wal_file = 5;
+
 constexpr std::string_view backup_magic = "CCDTSNP\n";
+constexpr std::size_t backup_header_bytes = 48;
+constexpr std::size_t backup_frame_bytes = 8;
 
 std::uint64_t little_endian_at(std::string_view bytes, std::size_t offset, std::size_t size) {
     std::uint64_t number = 0;
@@ -32,6 +48,26 @@ std::uint64_t little_endian_at(std::string_view bytes, std::size_t offset, std::
         number = (number << 8U) | static_cast<unsigned char>(bytes[offset + place - 1]);
     }
     return number;
+}
+
+void set_little_endian(std::string& bytes, std::size_t offset, std::size_t size,
+                       std::uint64_t number) {
+    for (std::size_t place = 0; place < size; ++place, number >>= 8U) {
+        bytes[offset + place] = static_cast<char>(number & 0xffU);
+    }
+}
+
+void add_varint(std::string& message, std::uint64_t number) {
+    for (; number >= 0x80U; number >>= 7U) {
+        message += static_cast<char>((number & 0x7fU) | 0x80U);
+    }
+    message += static_cast<char>(number);
+}
+
+void add_field(std::string& message, std::uint64_t field, std::string_view bytes) {
+    add_varint(message, (field << 3U) | 2U);
+    add_varint(message, bytes.size());
+    message += bytes;
 }
 
 std::optional<std::uint64_t> take_varint(std::string_view& bytes) {
@@ -86,6 +122,66 @@ void add_held_locks(std::string_view claim, std::unordered_set<std::string_view>
     });
 }
 
+std::string encode_point(const RestorePoint& point) {
+    std::string message;
+    add_field(message, point_name, point.name);
+    add_field(message, point_time, point.time);
+    for (const PointMark& mark : point.marks) {
+        std::string inner;
+        for (const std::string& participant : mark.participants) {
+            add_field(inner, mark_participants, participant);
+        }
+        add_field(inner, mark_system, mark.system);
+        add_varint(inner, mark_timeline << 3U);
+        add_varint(inner, mark.timeline);
+        add_field(inner, mark_lsn, mark.lsn);
+        add_field(inner, mark_wal_file, mark.wal_file);
+        add_field(message, point_marks, inner);
+    }
+    for (const std::string& participant : point.without) {
+        add_field(message, point_without, participant);
+    }
+    return message;
+}
+
+PointMark decode_mark(std::string_view message) {
+    PointMark mark;
+    for_each_field(message, [&](std::uint64_t field, std::uint64_t number, std::string_view text) {
+        if (field == mark_participants) {
+            mark.participants.emplace_back(text);
+        } else if (field == mark_system) {
+            mark.system = text;
+        } else if (field == mark_timeline) {
+            mark.timeline = number;
+        } else if (field == mark_lsn) {
+            mark.lsn = text;
+        } else if (field == mark_wal_file) {
+            mark.wal_file = text;
+        }
+    });
+    return mark;
+}
+
+RestorePoint decode_point(std::string_view message) {
+    RestorePoint point;
+    for_each_field(message, [&](std::uint64_t field, std::uint64_t, std::string_view bytes) {
+        if (field == point_name) {
+            point.name = bytes;
+        } else if (field == point_time) {
+            point.time = bytes;
+        } else if (field == point_marks) {
+            point.marks.push_back(decode_mark(bytes));
+        } else if (field == point_without) {
+            point.without.emplace_back(bytes);
+        }
+    });
+    return point;
+}
+
+std::string printable(std::string_view text) {
+    return concordat::wire::plain_text(text, std::string::npos);
+}
+
 bool count_content(std::string_view snapshot, BackupFacts& facts) {
     std::uint64_t transactions = 0;
     std::unordered_set<std::string_view> locks;
@@ -100,6 +196,8 @@ bool count_content(std::string_view snapshot, BackupFacts& facts) {
                 facts.group = number;
             } else if (field == snapshot_restored) {
                 facts.restored = number != 0;
+            } else if (field == snapshot_point) {
+                facts.point = decode_point(bytes);
             }
         });
     facts.unfinished = transactions - facts.finished;
@@ -128,12 +226,10 @@ std::string_view why_still_needed(const BackupFacts& former, const BackupFacts& 
 } // namespace
 
 std::expected<BackupFacts, std::string> check_backup(std::string_view bytes) {
-    constexpr std::size_t header_bytes = 48;
-    constexpr std::size_t frame_bytes = 8;
     if (!bytes.starts_with(backup_magic)) {
         return std::unexpected("it is no saved state");
     }
-    if (bytes.size() < header_bytes + frame_bytes + transport::sha256_bytes) {
+    if (bytes.size() < backup_header_bytes + backup_frame_bytes + transport::sha256_bytes) {
         return std::unexpected("it is cut off");
     }
     const std::string_view content = bytes.substr(0, bytes.size() - transport::sha256_bytes);
@@ -142,10 +238,11 @@ std::expected<BackupFacts, std::string> check_backup(std::string_view bytes) {
     }
     BackupFacts facts;
     facts.entry = little_endian_at(content, 16, 8);
-    const std::uint64_t frame = header_bytes + little_endian_at(content, 12, 4);
-    if (little_endian_at(content, 8, 4) != 1 || frame + frame_bytes > content.size() ||
-        !count_content(content.substr(frame + frame_bytes, little_endian_at(content, frame + 4, 4)),
-                       facts)) {
+    const std::uint64_t frame = backup_header_bytes + little_endian_at(content, 12, 4);
+    if (little_endian_at(content, 8, 4) != 1 || frame + backup_frame_bytes > content.size() ||
+        !count_content(
+            content.substr(frame + backup_frame_bytes, little_endian_at(content, frame + 4, 4)),
+            facts)) {
         return std::unexpected("this version does not know its format");
     }
     return facts;
@@ -171,6 +268,37 @@ std::string describe(const BackupFacts& facts) {
                                         : fmt::format("group {:016x}", facts.group),
                        facts.unfinished, facts.finished, counted(facts.participants, "participant"),
                        counted(facts.locks, "lock"));
+}
+
+std::vector<std::string> describe(const RestorePoint& point) {
+    std::vector<std::string> lines{fmt::format("restore point {} of {}", point.name, point.time)};
+    for (const PointMark& mark : point.marks) {
+        for (const std::string& participant : mark.participants) {
+            lines.push_back(
+                fmt::format("{} needs its WAL up to {} (system {}, timeline {}, LSN {})",
+                            participant, mark.wal_file, mark.system, mark.timeline, mark.lsn));
+        }
+    }
+    if (!point.without.empty()) {
+        lines.push_back(fmt::format("not in the point: {}", fmt::join(point.without, ", ")));
+    }
+    std::ranges::transform(lines, lines.begin(), printable);
+    return lines;
+}
+
+std::string with_point(std::string state, const RestorePoint& point) {
+    constexpr std::size_t data_length_offset = 40;
+    constexpr std::size_t alignment = 8;
+    const std::size_t frame = backup_header_bytes + little_endian_at(state, 12, 4);
+    const std::size_t message = frame + backup_frame_bytes;
+    state.resize(message + little_endian_at(state, frame + 4, 4));
+    add_field(state, snapshot_point, encode_point(point));
+    const std::size_t length = state.size() - message;
+    state.append((alignment - length % alignment) % alignment, '\0');
+    set_little_endian(state, frame + 4, 4, length);
+    set_little_endian(state, data_length_offset, 8, state.size() - frame);
+    state += transport::sha256(state);
+    return state;
 }
 
 std::expected<std::string, std::string> keep_former_backup(const std::filesystem::path& file,

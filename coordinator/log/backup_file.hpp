@@ -10,10 +10,28 @@
 #include <cstdint>
 #include <expected>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace concordat::log {
+
+/// Where a restore point is in the WAL of one PostgreSQL server.
+struct PointMark {
+    std::vector<std::string> participants{};
+    std::string system{}; ///< the system identifier, in decimal digits
+    std::uint64_t timeline = 0;
+    std::string lsn{};
+    std::string wal_file{};
+};
+
+struct RestorePoint {
+    std::string name{};
+    std::string time{}; ///< RFC 3339, by the clock of the command line
+    std::vector<PointMark> marks{};
+    std::vector<std::string> without{}; ///< participants that have no mark
+};
 
 struct BackupFacts {
     std::uint64_t entry = 0; ///< the last one that the state includes
@@ -22,7 +40,8 @@ struct BackupFacts {
     std::uint64_t unfinished = 0;
     std::uint64_t finished = 0;
     std::uint64_t participants = 0;
-    std::uint64_t locks = 0; ///< that are held
+    std::uint64_t locks = 0;             ///< that are held
+    std::optional<RestorePoint> point{}; ///< if `concordat restore-point` has written the file
 };
 
 /// Checks the digest of a whole file, and counts its content.
@@ -32,6 +51,12 @@ check_backup_file(const std::filesystem::path& file);
 
 /// "entry 17 of group 5e0c…: 2 unfinished and 9 finished transactions, 3 participants, 1 lock"
 [[nodiscard]] std::string describe(const BackupFacts& facts);
+
+/// Lines for people.
+[[nodiscard]] std::vector<std::string> describe(const RestorePoint& point);
+
+/// Adds the point to a state that check_backup() has accepted. Released versions skip it.
+[[nodiscard]] std::string with_point(std::string state, const RestorePoint& point);
 
 /// Call it before `next` replaces `file`. If the file may hold decisions that `next` lacks, it gets
 /// a second name in its folder. Returns a warning, or an empty text. After an error the caller must

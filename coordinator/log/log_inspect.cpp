@@ -83,6 +83,11 @@ DataDirectoryReport describe_data_directory(const std::filesystem::path& directo
         describe_snapshot(*files, directory, report);
         if (const auto facts = check_backup_file(directory)) {
             report.line("{}", describe(*facts));
+            if (const auto& point = facts->point) {
+                for (const std::string& line : describe(*point)) {
+                    report.line("{}", line);
+                }
+            }
         }
         return report.take();
     }

@@ -153,7 +153,7 @@ JOBS = (
     Job(
         "orders",
         Pytest(("integration/orders",), without=_SHOP_TESTS),
-        ("pytest", "postgres", "spans", "proxies", "networks", "http", "python"),
+        ("pytest", "postgres", "pgbackrest", "spans", "proxies", "networks", "http", "python"),
         programs(BUILD_PROGRAMS, *_EXAMPLES),
         after=("fetch-broker",),
         wants=(needs.namespaces,),

@@ -44,7 +44,8 @@ struct CutWork {
 };
 
 /// Returns a confirmed cut for which both parts of the work succeeded. After a transient failure it
-/// starts again with a new cut, so `during` must discard what earlier calls left.
+/// starts again with a new cut, so `during` must discard what earlier calls left. Each attempt
+/// reads `options` anew.
 [[nodiscard]] CutResult<Cut> take_cut(Session& session, const CutOptions& options,
                                       const CutWork& work);
 

@@ -111,6 +111,24 @@ void add_restore_point(CommandLine& line) {
     command.add_option("--without", point.without, "A participant that has no --database; repeat")
         ->take_all()
         ->allow_extra_args(false);
+    command
+        .add_option("--wait", point.wal.wait_seconds, "Seconds to wait until the WAL is archived")
+        ->check(CLI::Range(1, 86400))
+        ->capture_default_str();
+    command
+        .add_option("--slot", point.wal.slots,
+                    "PARTICIPANT=SLOT: wait for pg_receivewal at this slot, and not for the "
+                    "archiver; repeat")
+        ->take_all()
+        ->allow_extra_args(false);
+    command
+        .add_option("--unchecked", point.wal.unchecked,
+                    "A participant whose database needs no id, and whose server's WAL is not "
+                    "awaited; repeat")
+        ->take_all()
+        ->allow_extra_args(false);
+    command.add_flag("--strict", point.is_strict,
+                     "Fail instead of warning if a database's owner or archive cannot be checked");
     line.on(command,
             [arguments](Session& session) { return run_restore_point(session, *arguments); });
 }

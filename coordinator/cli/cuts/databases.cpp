@@ -16,15 +16,6 @@ constexpr const char* sql_standby = R"(
 SELECT 'it is a standby, which may lag behind the cut', 'Name the primary in --database'
  WHERE pg_is_in_recovery())";
 
-CutFailure database_failure(ExitCode code, const std::string& participant, std::string cause,
-                            std::string remedy = {}) {
-    cause.erase(cause.find_last_not_of('\n') + 1);
-    return {
-        code,
-        fmt::format("database of {}: {}", participant, wire::without_passwords(std::move(cause))),
-        std::move(remedy)};
-}
-
 /// Connection strings by participant. Errors do not quote an argument, which may hold a password.
 CutResult<std::map<std::string, std::string>>
 parse_databases(const std::vector<std::string>& arguments) {
@@ -101,7 +92,8 @@ CutResult<Databases::Rows> read_rows(const std::string& participant, PGconn* con
             return rows;
         }
         const ExecStatusType status = PQresultStatus(result.get());
-        if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK) {
+        if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK &&
+            status != PGRES_EMPTY_QUERY) {
             return std::unexpected(database_failure(ExitCode::refused, participant,
                                                     PQresultErrorMessage(result.get())));
         }
@@ -115,6 +107,15 @@ CutResult<Databases::Rows> read_rows(const std::string& participant, PGconn* con
 }
 
 } // namespace
+
+CutFailure database_failure(ExitCode code, const std::string& participant, std::string cause,
+                            std::string remedy) {
+    cause.erase(cause.find_last_not_of('\n') + 1);
+    return {
+        code,
+        fmt::format("database of {}: {}", participant, wire::without_passwords(std::move(cause))),
+        std::move(remedy)};
+}
 
 CutResult<Databases> Databases::connect(const std::vector<std::string>& arguments,
                                         double timeout_seconds) {
@@ -141,10 +142,17 @@ CutResult<Databases> Databases::connect(const std::vector<std::string>& argument
 
 CutResult<Databases::Results> Databases::query(const char* sql,
                                                const std::vector<std::string>& parameters) {
+    return query_at(participants(), sql, parameters);
+}
+
+CutResult<Databases::Results> Databases::query_at(const std::vector<std::string>& names,
+                                                  const char* sql,
+                                                  const std::vector<std::string>& parameters) {
     std::vector<const char*> values(parameters.size());
     std::ranges::transform(parameters, values.begin(),
                            [](const std::string& text) { return text.c_str(); });
-    for (const auto& [name, connection] : connections_) {
+    for (const std::string& name : names) {
+        const Connection& connection = connections_.at(name);
         const int sent =
             values.empty()
                 ? PQsendQuery(connection.get(), sql)
@@ -157,8 +165,8 @@ CutResult<Databases::Results> Databases::query(const char* sql,
     }
     const auto deadline = std::chrono::steady_clock::now() + timeout_;
     Results results;
-    for (const auto& [name, connection] : connections_) {
-        auto rows = read_rows(name, connection.get(), deadline);
+    for (const std::string& name : names) {
+        auto rows = read_rows(name, connections_.at(name).get(), deadline);
         if (!rows) {
             return std::unexpected(rows.error());
         }
@@ -188,6 +196,11 @@ std::vector<std::string> Databases::participants() const {
         names.push_back(name);
     }
     return names;
+}
+
+std::string Databases::address(const std::string& participant) const {
+    const PGconn* connection = connections_.at(participant).get();
+    return fmt::format("{}:{}", PQhost(connection), PQport(connection));
 }
 
 } // namespace concordat::cli

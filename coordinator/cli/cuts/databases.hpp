@@ -18,6 +18,10 @@
 
 namespace concordat::cli {
 
+/// "database of orders: …", without passwords.
+[[nodiscard]] CutFailure database_failure(ExitCode code, const std::string& participant,
+                                          std::string cause, std::string remedy = {});
+
 class Databases {
 public:
     using Rows = std::vector<std::vector<std::string>>;
@@ -31,9 +35,15 @@ public:
     /// Without parameters `sql` may hold several statements, and the rows of all are returned.
     [[nodiscard]] CutResult<Results> query(const char* sql,
                                            const std::vector<std::string>& parameters = {});
+    /// The same in the databases of these participants only.
+    [[nodiscard]] CutResult<Results> query_at(const std::vector<std::string>& names,
+                                              const char* sql,
+                                              const std::vector<std::string>& parameters = {});
     /// Runs a query whose rows are obstacles: a cause and a remedy each. Fails with the first one.
     [[nodiscard]] CutResult<> check(const char* sql);
     [[nodiscard]] std::vector<std::string> participants() const;
+    /// HOST:PORT of the participant's server.
+    [[nodiscard]] std::string address(const std::string& participant) const;
 
 private:
     using Connection = std::unique_ptr<PGconn, decltype(&PQfinish)>;

@@ -6,6 +6,7 @@
 #include "coordinator/log/backup_file.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
@@ -14,22 +15,15 @@
 #include <cctype>
 #include <cerrno>
 #include <cstring>
+#include <ctime>
 #include <filesystem>
+#include <set>
 
 namespace concordat::cli {
 namespace {
 
 /// PostgreSQL allows 63 bytes, and the cut's id needs the rest.
 constexpr std::size_t longest_point_name = 20;
-
-constexpr const char* sql_point_obstacles = R"sql(
-SELECT 'wal_level is minimal', 'Set wal_level = replica, and archive the WAL'
- WHERE current_setting('wal_level') = 'minimal'
-UNION ALL
-SELECT 'the role may not create restore points',
-       format('As a superuser, run: GRANT EXECUTE ON FUNCTION pg_create_restore_point, pg_switch_wal TO %I', current_user)
- WHERE NOT (has_function_privilege('pg_create_restore_point(text)', 'EXECUTE')
-            AND has_function_privilege('pg_switch_wal()', 'EXECUTE')))sql";
 
 CutFailure unwritable_state(const std::string& file) {
     return {ExitCode::refused, fmt::format("{} cannot be written: {}", file, std::strerror(errno)),
@@ -49,28 +43,17 @@ CutResult<> check_state_file(const std::string& file) {
     return {};
 }
 
-/// A forgotten database would otherwise show only on the day of the restore.
-CutResult<> check_coverage(Session& session, const Databases& databases,
-                           const RestorePointOptions& point) {
-    const auto answer = session.send({.target = "/v1/participants"});
-    if (!answer) {
-        return std::unexpected(
-            CutFailure{answer.error(), "the participants cannot be listed",
-                       "A restore point needs a working group, and the role operator"});
-    }
-    std::vector<std::string> unknown = databases.participants();
+/// Returns the participants that get no mark. A forgotten database would otherwise show only on the
+/// day of the restore.
+CutResult<std::vector<std::string>> check_coverage(const RegisteredParticipants& registered,
+                                                   const DatabaseIdentities& identities,
+                                                   const RestorePointOptions& point) {
+    std::vector<std::string> without;
     std::vector<std::string> missing;
-    for (const Json& item : items(parse(answer->body).value_or(Json::object()), "participants")) {
-        const std::string name = cell(item, "name");
-        if (std::erase(unknown, name) == 0 && std::ranges::count(point.without, name) == 0) {
-            missing.push_back(name);
+    for (const auto& [name, participant] : registered) {
+        if (!identities.contains(name)) {
+            (std::ranges::count(point.without, name) > 0 ? without : missing).push_back(name);
         }
-    }
-    if (!unknown.empty()) {
-        return std::unexpected(
-            CutFailure{ExitCode::not_found,
-                       fmt::format("no participant is named {}", fmt::join(unknown, ", ")),
-                       "Each --database needs a name from concordat participant list"});
     }
     if (!missing.empty()) {
         return std::unexpected(
@@ -79,7 +62,46 @@ CutResult<> check_coverage(Session& session, const Databases& databases,
                        "Add it, or accept with --without NAME that this participant cannot be "
                        "restored to the point"});
     }
-    return {};
+    return without;
+}
+
+struct PointScope {
+    std::vector<std::string> without;
+    std::set<std::string> unchecked; ///< participants, with and without the caller's consent
+};
+
+/// Checks that the databases are those of the group's participants, and that their WAL is kept.
+CutResult<PointScope> check_scope(Session& session, Databases& databases, const WalServers& servers,
+                                  const RestorePointOptions& point) {
+    const auto registered = list_registered(session);
+    if (!registered) {
+        return std::unexpected(registered.error());
+    }
+    const auto identities = read_identities(databases);
+    if (!identities) {
+        return std::unexpected(identities.error());
+    }
+    if (const auto checked = check_ids(*registered, *identities); !checked) {
+        return std::unexpected(checked.error());
+    }
+    auto without = check_coverage(*registered, *identities, point);
+    if (!without) {
+        return std::unexpected(without.error());
+    }
+    auto unchecked = check_owners(databases, *registered, *identities, point.wal.unchecked);
+    if (!unchecked) {
+        return std::unexpected(unchecked.error());
+    }
+    unchecked->merge(servers.unchecked());
+    PointScope scope{std::move(*without), {point.wal.unchecked.begin(), point.wal.unchecked.end()}};
+    for (const auto& [participant, failure] : *unchecked) {
+        if (point.is_strict) {
+            return std::unexpected(failure);
+        }
+        fmt::print(stderr, "concordat: warning: {}. {}\n", failure.cause, failure.remedy);
+        scope.unchecked.insert(participant);
+    }
+    return scope;
 }
 
 /// The leader's URL comes last, because it may be reachable only from the other nodes.
@@ -116,35 +138,15 @@ CutResult<std::string> fetch_cut_state(Session& session, const Cut& cut) {
                    .is_transient = true});
 }
 
-/// Flushes the marks, and hands their segments to the archiver.
-CutResult<> switch_wal(Databases& databases) {
-    const auto results = databases.query("SELECT current_setting('archive_mode'), pg_switch_wal()");
-    if (!results) {
-        return std::unexpected(results.error());
-    }
-    for (const auto& [participant, rows] : *results) {
-        if (rows.at(0).at(0) == "off") {
-            fmt::print(stderr,
-                       "concordat: warning: database of {}: archive_mode is off. The point is "
-                       "usable only if you keep the WAL in another way\n",
-                       participant);
-        }
-    }
-    return {};
-}
-
-CutResult<> persist_point(Session& session, Databases& databases, const Cut& cut,
-                          const std::string& file) {
-    const auto state = fetch_cut_state(session, cut);
-    if (!state) {
-        return std::unexpected(state.error());
-    }
-    if (auto switched = switch_wal(databases); !switched) {
-        return switched;
+CutResult<> store_point(const std::string& file, const std::string& state) {
+    if (auto checked = check_state_file(file); !checked) { // again, after the wait for the archives
+        return checked;
     }
     constexpr mode_t owner_only = 0600; // the state holds what services have sent
-    if (!write_whole_file(file, *state, owner_only)) {
-        return std::unexpected(unwritable_state(file));
+    if (!write_whole_file(file, state, owner_only)) {
+        CutFailure failure = unwritable_state(file);
+        ::unlink(file.c_str()); // it has its name if only the sync of its folder has failed
+        return std::unexpected(std::move(failure));
     }
     return {};
 }
@@ -154,19 +156,43 @@ std::string full_point_name(const RestorePointOptions& point, const Cut& cut) {
     return point.name + "-" + cut.id;
 }
 
-void print_point(const RestorePointOptions& point, const Cut& cut, const Databases::Results& marks,
-                 bool json) {
-    Json document{{"restore_point", full_point_name(point, cut)},
-                  {"state", point.state_file},
-                  {"held_ms", cut.held_ms},
-                  {"sagas", cut.sagas}};
-    for (const auto& [participant, rows] : marks) {
-        const std::string& segment = rows.at(0).at(0);
-        document["wal_files"][participant] = segment;
-        fmt::print(stderr, "concordat: {} needs its WAL up to {}\n", participant, segment);
+std::string utc_text(std::time_t time) {
+    std::tm parts{};
+    ::gmtime_r(&time, &parts);
+    return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", parts);
+}
+
+Json databases_of(const log::RestorePoint& point) {
+    Json databases = Json::array();
+    for (const log::PointMark& mark : point.marks) {
+        databases.push_back({{"participants", mark.participants},
+                             {"system", mark.system},
+                             {"timeline", mark.timeline},
+                             {"lsn", mark.lsn}});
     }
-    fmt::print("{}\n", json ? document.dump(-1, ' ', false, Json::error_handler_t::replace)
-                            : full_point_name(point, cut));
+    return databases;
+}
+
+void print_point(const log::RestorePoint& point, const Cut& cut, const std::string& file,
+                 const PointScope& scope, bool json) {
+    Json document{{"restore_point", point.name},
+                  {"at", point.time},
+                  {"state", file},
+                  {"held_ms", cut.held_ms},
+                  {"sagas", cut.sagas},
+                  {"databases", databases_of(point)},
+                  {"without", point.without},
+                  {"unchecked", scope.unchecked}};
+    for (const log::PointMark& mark : point.marks) {
+        for (const std::string& participant : mark.participants) {
+            document["wal_files"][participant] = mark.wal_file;
+        }
+    }
+    for (const std::string& line : log::describe(point)) {
+        fmt::print(stderr, "concordat: {}\n", line);
+    }
+    fmt::print("{}\n",
+               json ? document.dump(-1, ' ', false, Json::error_handler_t::replace) : point.name);
 }
 
 } // namespace
@@ -186,31 +212,45 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
     if (auto checked = check_state_file(point.state_file); !checked) {
         return checked;
     }
-    if (auto checked = databases.check(sql_point_obstacles); !checked) {
-        return checked;
+    auto servers = WalServers::inspect(databases, point.wal);
+    if (!servers) {
+        return std::unexpected(servers.error());
     }
-    if (auto checked = check_coverage(session, databases, point); !checked) {
-        return checked;
+    const auto scope = check_scope(session, databases, *servers, point);
+    if (!scope) {
+        return std::unexpected(scope.error());
     }
-    Databases::Results marks;
-    const auto mark = [&](const Cut& open) -> CutResult<> {
-        auto results = databases.query("SELECT pg_walfile_name(pg_create_restore_point($1))",
-                                       {full_point_name(point, open)});
-        if (!results) {
-            return std::unexpected(results.error());
+    std::time_t marked_at = 0;
+    const auto mark = [&](const Cut& open) {
+        marked_at = std::time(nullptr);
+        return servers->mark(full_point_name(point, open));
+    };
+    std::string state;
+    const auto fetch = [&](const Cut& confirmed) -> CutResult<> {
+        auto fetched = fetch_cut_state(session, confirmed);
+        if (!fetched) {
+            return std::unexpected(fetched.error());
         }
-        marks = std::move(*results);
+        state = std::move(*fetched);
         return {};
     };
-    const auto persist = [&](const Cut& confirmed) {
-        return persist_point(session, databases, confirmed, point.state_file);
-    };
     options.save = true;
-    const auto cut = take_cut(session, options, {.during = mark, .after = persist});
+    const auto cut = take_cut(session, options, {.during = mark, .after = fetch});
     if (!cut) {
         return std::unexpected(cut.error());
     }
-    print_point(point, *cut, marks, session.settings().json);
+    if (auto secured = servers->secure(); !secured) {
+        return secured;
+    }
+    const log::RestorePoint made{.name = full_point_name(point, *cut),
+                                 .time = utc_text(marked_at),
+                                 .marks = servers->marks(),
+                                 .without = scope->without};
+    if (auto stored = store_point(point.state_file, log::with_point(std::move(state), made));
+        !stored) {
+        return stored;
+    }
+    print_point(made, *cut, point.state_file, *scope, session.settings().json);
     return {};
 }
 

@@ -6,10 +6,10 @@
 // Unlike a snapshot, a restore point includes prepared branches. A transaction that a restored
 // group does not know is therefore finished after the recovery, and needs no check here.
 //
-// Threading: one thread. Errors: no point was printed. Marks of failed attempts stay in the WAL,
+// Threading: one thread. Errors: there is no state file. Marks of failed attempts stay in the WAL,
 // under names that no later point has.
 
-#include "coordinator/cli/cuts/databases.hpp"
+#include "coordinator/cli/cuts/wal_servers.hpp"
 
 #include <string>
 #include <vector>
@@ -20,12 +20,14 @@ struct RestorePointOptions {
     std::string name;                 ///< the cut's id is appended
     std::string state_file;           ///< must not exist
     std::vector<std::string> without; ///< participants that get no mark
+    WalOptions wal;
+    bool is_strict = false; ///< what cannot be checked is refused, and no warning
 };
 
 /// A check for CLI11: the complaint about a name, or an empty text.
 [[nodiscard]] std::string check_point_name(const std::string& name);
 
-/// Prints the full name of the point once the state is on disk and the WAL is switched.
+/// Prints the full name of the point once the state is on disk and the WAL is archived.
 [[nodiscard]] CutResult<> create_restore_point(Session& session, Databases& databases,
                                                CutOptions options,
                                                const RestorePointOptions& point);

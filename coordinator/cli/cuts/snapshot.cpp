@@ -1,17 +1,14 @@
 #include "coordinator/cli/cuts/snapshot.hpp"
 
 #include "coordinator/cli/child_command.hpp"
+#include "coordinator/cli/cuts/owners.hpp"
+#include "coordinator/cli/cuts/sagas_file.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cctype>
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <map>
 #include <set>
 #include <utility>
@@ -132,20 +129,113 @@ private:
     Databases::Results exported_;
 };
 
+/// Chooses the participants of the cut: all but those whose ids show that they use other databases.
+class CutScope {
+public:
+    /// Sets `options.participants`, now and in verify().
+    CutScope(Session& session, CutOptions& options) : session_(session), options_(options) {}
+
+    CutResult<> choose(Databases& databases) {
+        const auto registered = list_registered(session_);
+        if (!registered) {
+            return choose_without_registry(databases);
+        }
+        const auto identities = read_identities(databases);
+        if (!identities) {
+            return std::unexpected(identities.error());
+        }
+        if (auto checked = check_ids(*registered, *identities); !checked) {
+            return checked;
+        }
+        std::set<std::string> ids;
+        for (const auto& [name, identity] : *identities) {
+            if (!identity.shows_all_ids()) {
+                why_all_ = fmt::format("the database of {} shows no id", name);
+                why_all_ += identity.grant.empty() ? "" : " without " + identity.grant;
+                return {};
+            }
+            ids.insert(identity.ids.begin(), identity.ids.end());
+        }
+        for (const auto& [name, participant] : *registered) {
+            if (!participant.database.empty() && !ids.contains(participant.database)) {
+                elsewhere_.emplace(name, participant.database);
+            }
+        }
+        if (!elsewhere_.empty()) {
+            options_.participants = names_to_cut(*registered);
+        }
+        return {};
+    }
+
+    /// After the cut: a service may have registered or moved since the choice.
+    CutResult<> verify() {
+        if (options_.participants.empty()) {
+            return {};
+        }
+        const auto registered = list_registered(session_);
+        if (!registered) {
+            CutFailure failure = registered.error();
+            failure.is_transient = true;
+            return std::unexpected(std::move(failure));
+        }
+        const auto before = std::exchange(options_.participants, names_to_cut(*registered));
+        if (!std::ranges::includes(before, options_.participants)) {
+            return std::unexpected(
+                CutFailure{.code = ExitCode::conflict,
+                           .cause = "a participant has registered during the cut",
+                           .remedy = "Raise --attempts",
+                           .is_transient = true});
+        }
+        return {};
+    }
+
+    /// A failure may name a participant that the caller has not named.
+    [[nodiscard]] CutFailure explained(CutFailure failure) const {
+        if (failure.is_transient && !why_all_.empty()) {
+            failure.remedy += ". The cut covers all participants, because " + why_all_;
+        }
+        return failure;
+    }
+
+private:
+    /// A cut of all participants takes no names, so an empty cut checks them first.
+    CutResult<> choose_without_registry(const Databases& databases) {
+        CutOptions named = options_;
+        named.participants = databases.participants();
+        const auto nothing = [](const Cut&) { return CutResult<>{}; };
+        if (const auto cut = take_cut(session_, named, {nothing, nothing}); !cut) {
+            return std::unexpected(cut.error());
+        }
+        why_all_ = "they could not be listed, which needs the role viewer";
+        return {};
+    }
+
+    [[nodiscard]] std::vector<std::string>
+    names_to_cut(const RegisteredParticipants& registered) const {
+        std::vector<std::string> names;
+        for (const auto& [name, participant] : registered) {
+            if (!elsewhere_.contains({name, participant.database})) {
+                names.push_back(name);
+            }
+        }
+        return names;
+    }
+
+    Session& session_;
+    CutOptions& options_;
+    std::set<std::pair<std::string, std::string>> elsewhere_; ///< names with their ids
+    std::string why_all_;
+};
+
 CutResult<int> run_in_cut(const Cut& cut, const std::vector<std::string>& command,
                           std::vector<std::string> variables) {
-    // The list can exceed the size of a variable. This file is in memory, and ends with the
-    // process.
-    const int file = ::memfd_create("sagas", MFD_CLOEXEC);
-    const std::string lines =
-        fmt::format("{}{}", fmt::join(cut.sagas, "\n"), cut.sagas.empty() ? "" : "\n");
-    if (file < 0 || ::write(file, lines.data(), lines.size()) != std::ssize(lines)) {
-        return std::unexpected(
-            CutFailure{ExitCode::refused, fmt::format("the list of sagas cannot be stored: {}",
-                                                      std::strerror(errno))});
+    SagasFile file;
+    const auto path = file.write(cut.sagas);
+    if (!path) {
+        return std::unexpected(path.error());
     }
     variables.push_back("CONCORDAT_CUT=" + cut.id);
-    variables.push_back(fmt::format("CONCORDAT_CUT_SAGAS_FILE=/proc/{}/fd/{}", ::getpid(), file));
+    variables.push_back("CONCORDAT_CUT_SAGAS_FILE=" + *path);
     if (!cut.sagas.empty()) {
         fmt::print(stderr,
                    "concordat: warning: unfinished sagas may be half done in the snapshots. "
@@ -166,14 +256,20 @@ CutResult<int> run_with_snapshots(Session& session, Databases& databases, CutOpt
     if (const auto warmed = databases.query(sql_prepared_branches); !warmed) {
         return std::unexpected(warmed.error());
     }
-    options.participants = databases.participants();
+    CutScope scope(session, options);
+    if (const auto chosen = scope.choose(databases); !chosen) {
+        return std::unexpected(chosen.error());
+    }
     Snapshots snapshots(databases);
+    const auto verify = [&](const Cut& confirmed) {
+        const auto covered = scope.verify();
+        return covered ? snapshots.verify(confirmed) : covered;
+    };
     const auto cut =
         take_cut(session, options,
-                 {.during = [&](const Cut&) { return snapshots.take(); },
-                  .after = [&](const Cut& confirmed) { return snapshots.verify(confirmed); }});
+                 {.during = [&](const Cut&) { return snapshots.take(); }, .after = verify});
     if (!cut) {
-        return std::unexpected(cut.error());
+        return std::unexpected(scope.explained(cut.error()));
     }
     return run_in_cut(*cut, command, snapshots.variables());
 }

@@ -1,7 +1,7 @@
 #pragma once
 
 // `concordat snapshot`: runs a command with one exported snapshot of each database, all from one
-// cut.
+// cut. The cut covers every participant that may use one of these databases.
 //
 // Threading: one thread. Errors: the command has not run.
 

@@ -7,12 +7,14 @@ import shlex
 import shutil
 import subprocess
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import manual
 import pytest
 from snapshots import PATIENT, cut_snapshots, database_options
-from stack import Cluster, call, free_ports, metric, program, wait_until
+from stack import Cluster, Program, call, free_ports, metric, program, register_participant, wait_until
 from stock_bank import BALANCED, NAMES, ROWS, UNITS, StockBank, transfer_body
 from stub import Stub
 
@@ -70,22 +72,86 @@ def snapshot_command(urls, *command, options=PATIENT):
     return shlex.join(["concordat", "snapshot", *options, *database_options(urls), "--", *command])
 
 
+def point_command(urls, *options):
+    without = [f"--without={name}" for name in NAMES if name not in urls]
+    words = ["concordat", "-o", "json", "restore-point", "p", *PATIENT, *database_options(urls), *without, *options]
+    return f'rm -f "$STATE"; {shlex.join(words)} --state "$STATE"'
+
+
 @contextmanager
-def breaking_first_cut(bank, meanwhile=lambda: None):
-    """Yields the URL of a proxy that breaks the first cut. Like a follower, it does not serve the state of a cut."""
-    is_broken = threading.Event()
+def proxy_to(bank, change):
+    """Yields the URL of a proxy. Like a follower, it does not serve the state of a cut.
+
+    change(method, path, answer) returns another status and document, or None.
+    """
 
     def forward(method, path, _headers, body):
         path = "/v1/cuts/1-1/state" if path.endswith("/state") else path
         answer = call(method, bank.cluster.urls[0] + path, json.loads(body or "null"))
-        if method == "DELETE" and not is_broken.is_set():
-            is_broken.set()
-            meanwhile()
-            answer = call("DELETE", f"{bank.cluster.urls[0]}/v1/cuts/1-1")
+        if changed := change(method, path, answer):
+            return changed[0], json.dumps(changed[1]).encode()
         return answer.status, answer.text.encode()
 
     with Stub(forward, raw=True) as proxy:
         yield proxy.url
+
+
+def breaking_first_cut(bank, meanwhile=lambda: None):
+    is_broken = threading.Event()
+
+    def change(method, _path, _answer):
+        if method != "DELETE" or is_broken.is_set():
+            return None
+        is_broken.set()
+        meanwhile()
+        answer = call("DELETE", f"{bank.cluster.urls[0]}/v1/cuts/1-1")
+        return answer.status, answer.json
+
+    return proxy_to(bank, change)
+
+
+def listing(bank, change):
+    """A proxy that answers with change(participants) instead of the registry's list."""
+    return proxy_to(bank, lambda _, path, answer: path == "/v1/participants" and change(answer.json["participants"]))
+
+
+def without_ids(*names):
+    def change(participants):
+        return 200, {
+            "participants": [one | {"database": None} if one["name"] in names else one for one in participants]
+        }
+
+    return change
+
+
+@contextmanager
+def half_saga(bank, participant):
+    """An open saga with one step at this participant. Yields its xid."""
+    xid = bank.new_xid("interactive")
+    url = f"{bank.cluster.urls[0]}/v1/transactions/{xid}"
+    assert call("PUT", url, {"protocol": "saga", "mode": "interactive", "timeout": "5m"}).status == 201
+    try:
+        assert call("POST", f"{url}/steps", transfer_body("saga", participant, participant, 0)["steps"][0]).status < 300
+        yield xid
+    finally:
+        call("POST", f"{url}/abort", {"wait_for": "completion"})
+
+
+@contextmanager
+def second_name(bank, folder, url):
+    """Runs the participant `returns` on this database."""
+    node, [port] = bank.cluster.urls[0], free_ports(1)
+    command = [program("inventory-service"), "--name=returns", f"--database={url}", f"--coordinator={node}"]
+    service = Program("returns", [*command, f"--listen=127.0.0.1:{port}"], folder / "returns.log")
+    service.start()
+    try:
+        service.wait_for_url(f"{node}/v1/participants/returns")
+        yield
+    finally:
+        service.kill()
+        wait_until(
+            lambda: call("DELETE", f"{node}/v1/participants/returns").status in (204, 404), "the name is removed"
+        )
 
 
 def commit(bank, kind, giver="orders", taker="inventory"):
@@ -167,6 +233,57 @@ def test_the_command_gets_its_arguments_and_signals_and_sets_the_status(bank, sh
     shell(snapshot_command(bank.urls, "sh", "-c", "trap 'exit 9' TERM; kill $PPID; while :; do :; done"), 9)
 
 
+def test_a_snapshot_cuts_every_name_that_may_use_its_databases(bank, shell, tmp_path):
+    server, urls = bank.servers["orders"], {"orders": bank.urls["orders"]}
+    server.execute("postgres", "CREATE ROLE older LOGIN; GRANT SELECT ON concordat_outcome, concordat_branch TO older")
+
+    def listed(node=bank.cluster.urls[0], urls=urls):
+        with cut_snapshots([node], urls) as snapshots:
+            return snapshots.sagas
+
+    with second_name(bank, tmp_path, urls["orders"]), half_saga(bank, "returns") as here:
+        with half_saga(bank, "payments") as elsewhere:
+            assert listed() == {here}
+            assert listed(urls={"orders": urls["orders"].replace(server.user, "older")}) == {here, elsewhere}
+            with listing(bank, without_ids("payments")) as proxy:
+                assert listed(proxy) == {here, elsewhere}
+            with listing(bank, lambda _: (403, {"code": "forbidden"})) as proxy:
+                assert listed(proxy) == {here, elsewhere}
+                shell(snapshot_command({"nobody": urls["orders"]}, "true"), NO_SNAPSHOT, CONCORDAT_SERVER=proxy)
+
+        not_yet = ["returns"]
+
+        def registers_late(participants):
+            hidden = not_yet and not_yet.pop()
+            return 200, {"participants": [one for one in participants if one["name"] != hidden]}
+
+        with listing(bank, registers_late) as proxy:
+            assert listed(proxy) == {here}
+        point = json.loads(shell(point_command(urls | {"returns": urls["orders"]}, "--strict")).stdout)
+        assert [one["participants"] for one in point["databases"]] == [["orders", "returns"]]
+
+
+def test_a_snapshot_cuts_the_names_of_other_schemas(bank):
+    server = bank.servers["orders"]
+    [(other,)] = bank.servers["payments"].execute("postgres", "SELECT id FROM concordat_identity")
+    server.execute("postgres", f"""CREATE SCHEMA "a b"; CREATE TABLE "a b".concordat_identity AS SELECT '{other}' id""")
+    try:
+        with half_saga(bank, "payments") as xid, cut_snapshots(bank.cluster.urls, {"orders": server.url()}) as cut:
+            assert cut.sagas == {xid}
+    finally:
+        server.execute("postgres", 'DROP SCHEMA "a b" CASCADE')
+
+
+def test_another_user_reads_the_sagas_from_a_file_that_is_removed(bank, shell, tmp_path):
+    as_other = "runuser -u postgres --" if os.geteuid() == 0 else ""
+    report = f'F=$CONCORDAT_CUT_SAGAS_FILE; echo "$F"; stat -c %a "$F" "${{F%/*}}"; {as_other} cat "$F"; exit 3'
+    tmp_path.chmod(0o700)
+    with half_saga(bank, "orders") as xid:
+        done = shell("umask 077; " + snapshot_command(bank.urls, "sh", "-ec", report), 3, TMPDIR=str(tmp_path))
+    file, *rest = done.stdout.split()
+    assert rest == ["644", "711", xid] and not Path(file).parent.exists()
+
+
 def test_refusals_name_their_remedy_and_no_password(bank, shell):
     nowhere = f"postgresql://me:hush@127.0.0.1:{free_ports(1)[0]}/x"
     everything = shlex.join(database_options(bank.urls))
@@ -179,6 +296,10 @@ def test_refusals_name_their_remedy_and_no_password(bank, shell):
         (f"snapshot --database orders={nowhere} -- true", NO_SNAPSHOT, "database of orders"),
         ("snapshot --database nobody=$ORDERS -- true", NO_SNAPSHOT, "participant list"),
         (f"snapshot --database orders={bank.servers['orders'].url('template1')} -- true", NO_SNAPSHOT, "search_path"),
+        ("snapshot --database orders=$PAYMENTS -- true", NO_SNAPSHOT, "it belongs to payments"),
+        (f"restore-point p {everything} --slot orders --state new", 2, "PARTICIPANT=SLOT"),
+        (f"restore-point p {everything} --slot orders=gone --state new", 1, "no physical slot gone"),
+        (f"restore-point p {everything} --unchecked nobody --state new", 2, "has no --database"),
         (f'restore-point "it\'s" {everything} --state new', 2, "characters"),
         (f"restore-point p {everything} --state .", 2, "not a new file"),
         (f"restore-point p {everything} --state no/folder", 1, "cannot be written"),
@@ -193,12 +314,104 @@ def test_the_printed_grants_are_enough(bank, shell):
     server = bank.servers["orders"]
     server.execute("postgres", "CREATE ROLE reporter LOGIN")
     url = server.url().replace(server.user, "reporter")
-    point = f"concordat -o json restore-point p {shlex.join(PATIENT)} --state new --database orders={url}"
-    point += " --without inventory --without payments"
-    for command, status in ((snapshot_command({"orders": url}, "true"), NO_SNAPSHOT), (point, 1)):
+    snapshot, point = snapshot_command({"orders": url}, "true"), point_command({"orders": url})
+    for command, status in ((snapshot, NO_SNAPSHOT), (point, 1)):
         server.execute("postgres", re.search("GRANT .*", shell(command, status).stderr)[0])
         done = shell(command)
     assert list(json.loads(done.stdout)["wal_files"]) == ["orders"]
+
+    server.execute("postgres", "REVOKE SELECT ON concordat_branch FROM reporter")
+    done = shell(point)  # these rights were enough for version 0.5.0
+    assert "warning" in done.stderr and json.loads(done.stdout)["unchecked"] == ["orders"]
+    server.execute("postgres", re.search("GRANT .*", shell(f"{point} --strict", 1).stderr)[0])
+    assert json.loads(shell(f"{point} --strict").stdout)["unchecked"] == []
+
+
+def cuts_so_far(bank):
+    return [
+        line for line in call("GET", f"{bank.cluster.urls[0]}/metrics").text.splitlines() if "concordat_cut" in line
+    ]
+
+
+@pytest.mark.parametrize("has_ids", [True, False])
+def test_a_restore_point_refuses_foreign_databases_before_it_cuts(bank, shell, tmp_path, has_ids):
+    commit(bank, "2pc")
+    bank.wait_until_settled()
+    orders, inventory, bare = bank.urls["orders"], bank.urls["inventory"], bank.servers["orders"].url("template1")
+    foreign = "it belongs to orders" if has_ids else "inventory works in another database"
+    with listing(bank, without_ids(*(() if has_ids else NAMES))) as proxy:
+        before = cuts_so_far(bank)
+        for urls, words in (
+            ({"orders": orders, "inventory": orders}, foreign),
+            ({"orders": inventory, "inventory": orders}, foreign),
+            ({"orders": orders, "inventory": bank.urls["payments"]}, foreign.replace("orders", "payments")),
+            ({"orders": bare, "inventory": inventory}, "no tables of Concordat"),
+        ):
+            assert words in shell(point_command(urls), 1, CONCORDAT_SERVER=proxy).stderr
+        assert cuts_so_far(bank) == before != [] and not (tmp_path / "state").exists()
+        shell(point_command({"orders": orders, "inventory": inventory}, "--strict"), CONCORDAT_SERVER=proxy)
+
+
+def test_the_database_of_a_plain_service_needs_no_tables(bank, shell):
+    register_participant(bank.cluster, "mail", "http://127.0.0.1:9", plain={"do": {"path": "/send", "repeats": True}})
+    try:
+        point = point_command({"mail": bank.servers["orders"].url("template1")})
+        assert "warning" in shell(point).stderr
+        assert "--unchecked mail" in shell(f"{point} --strict", 1).stderr
+        shell(f"{point} --strict --unchecked mail")
+    finally:
+        call("DELETE", f"{bank.cluster.urls[0]}/v1/participants/mail")
+
+
+def test_a_point_that_is_not_archived_fails_without_a_state(bank, shell, tmp_path):
+    server = bank.servers["payments"]
+    with server.archiving_by("false"):
+        server.execute("postgres", "SELECT pg_create_restore_point('fails'), pg_switch_wal()")
+        wait_until(
+            lambda: server.execute("postgres", "SELECT 1 FROM pg_stat_archiver WHERE failed_count > 0"), "it fails"
+        )
+        done = shell(point_command({"payments": server.url()}, "--wait=1"), 7)
+    expected = rf"127.0.0.1:{server.port} of payments has not archived \w{{24}}: the archiver fails at \w{{24}}"
+    assert re.search(expected, done.stderr) and done.stdout == "" and list(tmp_path.iterdir()) == []
+    point = json.loads(shell(point_command(bank.urls)).stdout)
+    assert all((bank.servers[name].archive / point["wal_files"][name]).exists() for name in NAMES)
+
+
+def test_a_server_without_an_archiver_needs_a_slot_or_consent(bank, shell, tmp_path):
+    server, received = bank.servers["payments"], tmp_path / "wal"
+    point = point_command({"payments": server.url()})
+    received.mkdir()
+    command = [server.binaries / "pg_receivewal", "-d", server.url(), "-D", received, "--slot=keeper", "--synchronous"]
+    receiver = Program("pg_receivewal", command, tmp_path / "receiver.log")
+    server.execute("postgres", "SELECT pg_create_physical_replication_slot('keeper', true)")
+    with server.archiving_by("/bin/true"):
+        assert "warning: database of payments: archive_command keeps nothing" in shell(point).stderr
+        assert "--slot payments=" in shell(f"{point} --strict", 1).stderr
+        assert json.loads(shell(f"{point} --strict --unchecked payments").stdout)["unchecked"] == ["payments"]
+        assert "the slot keeper has no receiver" in shell(f"{point} --slot payments=keeper --wait 1", 7).stderr
+        receiver.start()
+        try:
+            made = json.loads(shell(f"{point} --strict --slot payments=keeper").stdout)
+        finally:
+            receiver.kill()
+    assert any(received.glob(made["wal_files"]["payments"] + "*"))
+    drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active"
+    wait_until(lambda: server.execute("postgres", drop), "the slot is dropped")
+
+
+def test_the_state_names_its_point(bank, shell):
+    server = bank.servers["orders"]
+    [(before,)] = server.execute("postgres", "SELECT pg_current_wal_insert_lsn()::text")
+    point = json.loads(shell(point_command({"orders": server.url()})).stdout)
+    name, [mark] = point["restore_point"], point["databases"]
+    facts = f"""SELECT system_identifier::text, timeline_id, '{mark["lsn"]}'::pg_lsn > '{before}',
+        pg_walfile_name('{mark["lsn"]}') FROM pg_control_system(), pg_control_checkpoint()"""
+    assert server.execute("postgres", facts) == [(mark["system"], mark["timeline"], True, point["wal_files"]["orders"])]
+    inspected = shell(block(RESTORE, "--inspect")).stdout
+    assert (
+        f"restore point {name} of {point['at']}\n" in inspected and "not in the point: inventory, payments" in inspected
+    )
+    assert f"(system {mark['system']}, timeline {mark['timeline']}, LSN {mark['lsn']})" in inspected
 
 
 def test_a_standby_is_refused(bank, shell):
@@ -260,10 +473,19 @@ def begin_half_transfers(bank):
     return xids
 
 
-def test_point_in_time_recovery_ends_with_equal_books(bank, shell):
+def on_all_servers(bank, work):
+    with ThreadPoolExecutor(len(NAMES)) as pool:
+        list(pool.map(work, bank.servers, bank.servers.values()))
+
+
+@pytest.mark.parametrize("tool", ["pg_basebackup", "pgbackrest"])
+def test_point_in_time_recovery_ends_with_equal_books(bank, shell, tool):
     [node] = bank.cluster.nodes
-    for server in bank.servers.values():
-        server.back_up()
+    if tool == "pgbackrest":
+        on_all_servers(bank, lambda _, server: server.use_pgbackrest())
+        on_all_servers(bank, lambda _, server: server.pgbackrest("backup", "--type=full"))
+    else:
+        on_all_servers(bank, lambda _, server: server.back_up())
     with bank.load(4):
         bank.wait_for_commits(10)
     bank.wait_until_settled()
@@ -279,17 +501,30 @@ def test_point_in_time_recovery_ends_with_equal_books(bank, shell):
     shell("concordat txn retry --all")
     wait_until(lambda: bank.unfinished() == {halves["interactive"]}, "the old group finishes the transfers")
     after = commit(bank, "2pc")
+    if tool == "pgbackrest":  # its default is this backup, from which no recovery reaches the point
+        on_all_servers(bank, lambda _, server: server.pgbackrest("backup", "--type=incr"))
 
     bank.stop_services()
     node.kill()
-    for name in NAMES:
-        bank.servers[name].wait_for_archive(re.search(rf"{name} needs its WAL up to (\w+)", created.stderr)[1])
-        bank.servers[name].go_back()
-        bank.servers[name].recover(block(RESTORE, "recovery.signal"), created.stdout.strip())
+    inspected = shell(block(RESTORE, "--inspect")).stdout
+    point = re.search(r"restore point (\S+)", inspected)[1]
+    assert point == created.stdout.strip()
+
+    def recover(name, server):
+        mark = re.search(rf"{name} needs its WAL up to (?P<file>\w+) .* timeline (?P<timeline>\d+)", inspected)
+        if tool == "pgbackrest":
+            server.kill()
+            server.recover(block(RESTORE, "pgbackrest"), POINT=point, TIMELINE="current", WAL_FILE=mark["file"])
+        else:
+            server.go_back()
+            server.recover(block(RESTORE, "recovery.signal"), POINT=point, TIMELINE=mark["timeline"])
+
+    on_all_servers(bank, recover)
     assert f"concordat:{halves['2pc']}:0" in bank.prepared()  # during a stall, a ballot may abort the 3pc one
     assert {halves["saga"], halves["interactive"]} <= bank.books().halves
     shutil.rmtree(node.data)
-    shell(re.sub(r"concordatd --config \S+ --data \S+", shlex.join(node.command), block(RESTORE, "concordatd")))
+    restore = re.sub(r"concordatd --config \S+ --data \S+", shlex.join(node.command), block(RESTORE, "--restore "))
+    shell(restore, POINT=point)
     bank.cluster.start()
     bank.start_services()
     wait_until(lambda: bank.unfinished() == {halves["interactive"]}, "only the open saga is left", 120, bank.log_tails)

@@ -1,12 +1,34 @@
-"""Backups while a group has nodes of version 0.4.0, which confirm no state themselves."""
+"""Backups and restore points while a group has nodes of earlier versions."""
 
 import subprocess
 
 import released
+from archived_postgres import ArchivedPostgres
+from snapshots import PATIENT
 from stack import Cluster, call, program, register_participant, wait_until
 
 
+def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
+    def run(*command):
+        done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
+        assert done.returncode == 0, done.stderr
+        return done
+
+    with Cluster(1, tmp_path) as group, ArchivedPostgres() as server:
+        [node] = group.nodes
+        node.command[0] = str(released.program("8b047cc", "concordatd"))
+        group.start()
+        register_participant(group, "stock", "http://127.0.0.1:9")
+        run(program("concordat"), "schema", "apply", "--database", server.url())
+        options = [*PATIENT, f"--database=stock={server.url()}", "--state", tmp_path / "state"]
+        run(program("concordat"), "-s", node.url, "restore-point", "p", *options)
+        node.kill()
+        restored = run(node.command[0], "--data", tmp_path / "new", "--restore", tmp_path / "state")
+        assert "1 participants" in restored.stdout
+
+
 def test_backups_during_an_upgrade(tmp_path):
+    """Nodes of version 0.4.0 confirm no state themselves."""
     file = tmp_path / "backup"
 
     def save(node):
