@@ -19,6 +19,7 @@ concordat_add_library(
             child_command.cpp
             cluster_commands.cpp
             completion_command.cpp
+            dated_backups.cpp
             documents.cpp
             group_findings.cpp
             group_survey.cpp

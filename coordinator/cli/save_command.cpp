@@ -1,6 +1,7 @@
 // `concordat cluster save`: fetches a state that is current, checks it, and writes it.
 
 #include "coordinator/cli/commands.hpp"
+#include "coordinator/cli/dated_backups.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/written_file.hpp"
@@ -26,6 +27,7 @@ namespace {
 struct SaveArguments {
     std::string file;
     bool stale = false;
+    std::size_t keep = 0; ///< 0: no dated backups
 
     [[nodiscard]] std::string target() const {
         return fmt::format("/v1/node/state?consistency={}", stale ? "stale" : "linearizable");
@@ -125,6 +127,10 @@ ExitCode store_state(const ApiAnswer& state, const log::BackupFacts& facts,
             fmt::print(stderr, "concordat: warning: {}\n", *warning);
         }
     }
+    // A full volume recovers when `keep` is lowered.
+    if (arguments.keep > 0 && !prune_dated_backups(file, arguments.keep)) {
+        return ExitCode::refused;
+    }
     constexpr mode_t of_state = 0600; // it holds what services have sent
     if (!write_whole_file(file, state.body, of_state)) {
         fmt::print(stderr, "concordat: {} cannot be written: {}\n", name, std::strerror(errno));
@@ -132,6 +138,9 @@ ExitCode store_state(const ApiAnswer& state, const log::BackupFacts& facts,
     }
     fmt::print(stderr, "concordat: {} has {} bytes, from {}\nconcordat: {}\n", name,
                state.body.size(), state.server, log::describe(facts));
+    if (arguments.keep > 0 && !add_dated_backup(file, state.body, of_state, arguments.keep)) {
+        return ExitCode::refused;
+    }
     if (arguments.stale) {
         fmt::print(stderr,
                    "concordat: warning: no leader has confirmed this state. It may be old\n");
@@ -142,6 +151,11 @@ ExitCode store_state(const ApiAnswer& state, const log::BackupFacts& facts,
 ExitCode save_state(Session& session, const SaveArguments& arguments) {
     if (arguments.file.empty()) {
         fmt::print(stderr, "concordat: FILE must not be empty\n");
+        return ExitCode::usage;
+    }
+    if (arguments.keep > 0 &&
+        (arguments.file == "-" || !is_replaced_when_written(arguments.file))) {
+        fmt::print(stderr, "concordat: --keep needs a plain file\n");
         return ExitCode::usage;
     }
     if (session.settings().curl) {
@@ -174,6 +188,12 @@ void add_save_command(CommandLine& line, CLI::App& group) {
         ->required();
     command.add_flag("--stale", arguments->stale,
                      "Save what the node has, even without a leader; the state may be old");
+    command
+        .add_option(
+            "--keep", arguments->keep,
+            "Also keep the backup as NAME-TIME.state, and delete all but the newest N of these")
+        ->type_name("N")
+        ->check(CLI::Range(1, 1'000'000));
     line.on(command, [arguments](Session& session) { return save_state(session, *arguments); });
 }
 

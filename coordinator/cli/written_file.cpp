@@ -127,6 +127,11 @@ bool is_replaced_when_written(const std::filesystem::path& file) {
            (::stat(place->c_str(), &about) != 0 || S_ISREG(about.st_mode));
 }
 
+bool link_whole_file(const std::filesystem::path& file, const std::filesystem::path& name) {
+    return ::linkat(AT_FDCWD, file.c_str(), AT_FDCWD, name.c_str(), AT_SYMLINK_FOLLOW) == 0 &&
+           sync_folder_of(name);
+}
+
 bool write_whole_file(const std::filesystem::path& file, const std::string& text, mode_t mode) {
     const auto place = behind_links(file);
     if (!place) {

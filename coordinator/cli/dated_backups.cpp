@@ -1,0 +1,122 @@
+#include "coordinator/cli/dated_backups.hpp"
+
+#include "coordinator/cli/written_file.hpp"
+#include "coordinator/log/backup_file.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <ctime>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <system_error>
+#include <vector>
+
+namespace concordat::cli {
+namespace {
+
+using BackupPaths = std::vector<std::filesystem::path>;
+
+std::string dated_prefix(const std::filesystem::path& file) {
+    constexpr std::string_view latest = "-latest";
+    const std::string stem = file.stem();
+    return stem.substr(0, stem.size() - (stem.ends_with(latest) ? latest.size() : 0)) + '-';
+}
+
+/// The text between `prefix` and `suffix`, with each digit as 0; empty if the name lacks them.
+std::string shape_between(std::string_view name, std::string_view prefix, std::string_view suffix) {
+    if (!name.starts_with(prefix) || !name.substr(prefix.size()).ends_with(suffix)) {
+        return {};
+    }
+    std::string shape{name.substr(prefix.size(), name.size() - prefix.size() - suffix.size())};
+    std::ranges::replace_if(shape, [](char letter) { return letter >= '1' && letter <= '9'; }, '0');
+    return shape;
+}
+
+bool is_dated_backup(const std::filesystem::path& file, const std::string& name) {
+    return shape_between(name, dated_prefix(file), file.extension().string()) == "00000000T000000Z";
+}
+
+/// write_whole_file() writes under this name first.
+bool is_abandoned(const std::filesystem::path& file,
+                  const std::filesystem::directory_entry& entry) {
+    const std::string shape =
+        shape_between(entry.path().filename().string(), file.filename().string() + '.', ".tmp");
+    std::error_code error;
+    const auto written = entry.last_write_time(error);
+    return !shape.empty() && shape.find_first_not_of('0') == std::string::npos && !error &&
+           written + std::chrono::hours{1} < std::filesystem::file_time_type::clock::now();
+}
+
+/// Returns the backups that stay. `added` counts as the newest.
+std::optional<BackupPaths> prune_backups(const std::filesystem::path& file, std::size_t keep,
+                                         const std::string& added) {
+    BackupPaths dated;
+    BackupPaths surplus;
+    std::error_code error;
+    std::filesystem::path place = file.has_parent_path() ? file.parent_path() : ".";
+    for (std::filesystem::directory_iterator entry{place, error};
+         !error && entry != std::filesystem::directory_iterator{}; entry.increment(error)) {
+        if (std::error_code gone; !std::filesystem::is_regular_file(entry->symlink_status(gone))) {
+            continue;
+        }
+        if (is_dated_backup(file, entry->path().filename())) {
+            dated.push_back(entry->path());
+        } else if (is_abandoned(file, *entry)) {
+            surplus.push_back(entry->path());
+        }
+    }
+    std::ranges::sort(dated, std::greater{}, [&added](const std::filesystem::path& backup) {
+        return std::pair{backup.filename() == added, backup.filename().string()};
+    });
+    const auto sound = std::ranges::find_if(dated, [&](const std::filesystem::path& backup) {
+        return dated.size() <= keep || backup.filename() == added || log::check_backup_file(backup);
+    });
+    BackupPaths kept;
+    for (auto backup = dated.begin(); backup != dated.end(); ++backup) {
+        (kept.size() < keep || backup == sound ? kept : surplus).push_back(*backup);
+    }
+    for (auto old = surplus.begin(); !error && old != surplus.end(); ++old) {
+        place = *old;
+        std::filesystem::remove(place, error);
+    }
+    if (error) {
+        fmt::print(stderr, "concordat: old backups cannot be deleted: {}: {}\n", place.string(),
+                   error.message());
+        return std::nullopt;
+    }
+    return kept;
+}
+
+} // namespace
+
+bool prune_dated_backups(const std::filesystem::path& file, std::size_t keep) {
+    return prune_backups(file, keep, "").has_value();
+}
+
+bool add_dated_backup(const std::filesystem::path& file, const std::string& content, mode_t mode,
+                      std::size_t keep) {
+    const std::time_t now = std::time(nullptr);
+    std::tm utc{};
+    ::gmtime_r(&now, &utc);
+    const std::string name =
+        fmt::format("{}{:%Y%m%dT%H%M%SZ}{}", dated_prefix(file), utc, file.extension().string());
+    const std::filesystem::path dated = file.parent_path() / name;
+    if (!link_whole_file(file, dated) && !write_whole_file(dated, content, mode)) {
+        fmt::print(stderr, "concordat: {} cannot be written: {}\n", dated.string(),
+                   std::strerror(errno));
+        return false;
+    }
+    const auto kept = prune_backups(file, keep, name);
+    for (const std::filesystem::path& backup : kept.value_or(BackupPaths{})) {
+        fmt::print(stderr, "concordat: keeps {}\n", backup.string());
+    }
+    return kept.has_value();
+}
+
+} // namespace concordat::cli
