@@ -3,9 +3,9 @@
 concordat_add_library(
     concordat_app
     SOURCES allocator.cpp cluster_view.cpp configuration.cpp core_loop.cpp credential_watch.cpp cut_saver.cpp
-            event_stream.cpp memory_share.cpp metrics.cpp node.cpp
-            pod_advice.cpp pod_watch.cpp replicated_coordinator.cpp restore.cpp settings.cpp tls_settings.cpp
-            work_watch.cpp
+            event_stream.cpp log_swap.cpp memory_share.cpp metrics.cpp node.cpp
+            pod_advice.cpp pod_watch.cpp replicated_coordinator.cpp restore.cpp restore_source.cpp settings.cpp
+            tls_settings.cpp work_watch.cpp
     PUBLIC concordat_core concordat_log concordat_http concordat_kubernetes concordat_transport concordat_daemon
     PRIVATE concordat_wire concordat_dep::fmt concordat_dep::prometheus)
 target_compile_definitions(concordat_app PUBLIC CONCORDAT_VERSION="${PROJECT_VERSION}")

@@ -2,6 +2,7 @@
 
 #include "coordinator/app/configuration.hpp"
 #include "coordinator/app/input_watch.hpp"
+#include "coordinator/app/log_swap.hpp"
 #include "coordinator/app/memory_share.hpp"
 #include "coordinator/app/node.hpp"
 #include "coordinator/app/restore.hpp"
@@ -47,10 +48,51 @@ struct Flags {
     std::string inspected;
     std::string saved_to;
     std::string restored_from;
+    concordat::app::RestoreOrder restore; ///< without its source
+    std::optional<std::string> set_aside_for;
     std::vector<std::string> errors; ///< found while the flags were read
     std::vector<std::string> members;
     std::vector<std::string> sets;
 };
+
+void define_flags_for_stopped_nodes(CLI::App& parser, Flags& flags) {
+    // A script whose variable is empty must not start a node instead.
+    const auto file = [&](const std::string& name, std::string& target, const std::string& text) {
+        return parser.add_option_function<std::string>(
+            name,
+            [&flags, &target, name](const std::string& value) {
+                target = value;
+                if (value.empty()) {
+                    flags.errors.push_back(name + " names no file");
+                }
+            },
+            text);
+    };
+    CLI::Option* const inspect =
+        file("--inspect", flags.inspected,
+             "Print what the data directory of a stopped node, or a saved state, holds and what is "
+             "damaged");
+    CLI::Option* const save =
+        file("--save", flags.saved_to,
+             "Write the state of this stopped node into a file, for --restore");
+    CLI::Option* const restore =
+        file("--restore", flags.restored_from,
+             "Begin a new group on this node from a backup, the newest backup of a folder, or a "
+             "data directory, which may be its own");
+    parser
+        .add_flag("--replace", flags.restore.replaces, "Set this node's log aside if it is older")
+        ->needs(restore);
+    parser
+        .add_flag("--force", flags.restore.forces,
+                  "Set this node's log aside even if it has decisions that the source lacks")
+        ->needs(restore);
+    parser
+        .add_option_function<std::string>(
+            "--set-aside", [&flags](const std::string& state) { flags.set_aside_for = state; },
+            "Move this node's log into a folder former-N, unless it is newer than the state that "
+            "--restore has printed; 'any' moves every log")
+        ->excludes(inspect, save, restore);
+}
 
 void define_flags(CLI::App& parser, Flags& flags) {
     parser.add_option("--config", flags.sources.file, "YAML configuration file");
@@ -86,26 +128,7 @@ void define_flags(CLI::App& parser, Flags& flags) {
                     "Print the resulting configuration with the source of each value");
     parser.add_flag("--check-config", flags.check_config, "Check the configuration and exit");
     parser.add_flag("--sample-config", flags.sample_config, "Print a commented sample file");
-    // A script whose variable is empty must not start a node instead.
-    const auto file = [&](const std::string& name, std::string& target, const std::string& text) {
-        parser.add_option_function<std::string>(
-            name,
-            [&flags, &target, name](const std::string& value) {
-                target = value;
-                if (value.empty()) {
-                    flags.errors.push_back(name + " names no file");
-                }
-            },
-            text);
-    };
-    file("--inspect", flags.inspected,
-         "Print what the data directory of a stopped node, or a saved state, holds and what is "
-         "damaged");
-    file("--save", flags.saved_to,
-         "Write the state of this stopped node into a file, for --restore");
-    file("--restore", flags.restored_from,
-         "Make this node's data directory from a saved state: it begins a new group, "
-         "alone, and takes the others in");
+    define_flags_for_stopped_nodes(parser, flags);
     parser.set_version_flag("--version", std::string(concordat::app::version));
 }
 
@@ -290,18 +313,36 @@ int run(const concordat::app::Configuration& configuration, const Flags& flags,
     }
 }
 
-int save_or_restore(const concordat::app::Configuration& configuration, const Flags& flags) {
-    namespace log = concordat::log;
-    const bool saves = !flags.saved_to.empty();
-    const auto done = saves ? log::save_state(configuration.log,
-                                              configuration.transactions.retention, flags.saved_to)
-                            : concordat::app::restore_node(configuration, flags.restored_from);
+int report(std::string_view what, const concordat::log::SavedOrNot& done) {
     if (!done) {
         fmt::print(stderr, "concordatd: {}\n", done.error());
         return refused_data;
     }
-    fmt::print("{}: {}\n", saves ? "saved" : "restored", *done);
+    fmt::print("{}: {}\n", what, *done);
     return 0;
+}
+
+int use_data_directory(const concordat::app::Configuration& configuration, const Flags& flags,
+                       const concordat::app::SourcedValues& values) {
+    namespace app = concordat::app;
+    if (const auto finished = app::finish_swap(configuration.data_directory); !finished) {
+        daemon::log_event(daemon::Severity::error, "start_failed", {{"reason", finished.error()}});
+        return exit_code_for(app::StartError::Cause::passing);
+    }
+    if (!flags.saved_to.empty()) {
+        return report("saved", concordat::log::save_state(configuration.log,
+                                                          configuration.transactions.retention,
+                                                          flags.saved_to));
+    }
+    if (!flags.restored_from.empty()) {
+        app::RestoreOrder order = flags.restore;
+        order.source = flags.restored_from;
+        return report("restored", app::restore_node(configuration, order));
+    }
+    if (flags.set_aside_for) {
+        return report("set aside", app::set_node_aside(configuration, *flags.set_aside_for));
+    }
+    return run(configuration, flags, values);
 }
 
 int start(Flags& flags) {
@@ -349,10 +390,7 @@ int start(Flags& flags) {
     for (const std::string& warning : warnings) {
         daemon::log_event(daemon::Severity::warning, "settings", {{"message", warning}});
     }
-    if (!flags.saved_to.empty() || !flags.restored_from.empty()) {
-        return save_or_restore(*configuration, flags);
-    }
-    return run(*configuration, flags, *values);
+    return use_data_directory(*configuration, flags, *values);
 }
 
 int start_in_dev_directory(Flags& flags) {

@@ -39,9 +39,9 @@ std::string advice_on_rivals(const log::Status& status, std::string_view name) {
         claims += fmt::format("{}data-{}-{}", claims.empty() ? "" : ", ", name, rival.value());
     }
     return fmt::format(
-        "The other group has the volumes {}. Delete the claims of the group that you "
-        "give up, and then its pods",
-        claims);
+        "The other group has the volumes {}. Run the chart's recover.sh {} set-aside with the "
+        "numbers of the nodes that you give up",
+        claims, name);
 }
 
 } // namespace

@@ -1,5 +1,7 @@
 #include "coordinator/app/restore.hpp"
 
+#include "coordinator/app/log_swap.hpp"
+#include "coordinator/app/restore_source.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 
@@ -7,7 +9,9 @@
 
 #include <functional>
 #include <future>
+#include <optional>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -93,10 +97,7 @@ std::string find_running_node(const Configuration& configuration,
     return {};
 }
 
-} // namespace
-
-log::SavedOrNot restore_node(const Configuration& configuration,
-                             const std::filesystem::path& file) {
+std::expected<void, std::string> refuse_running_group(const Configuration& configuration) {
     std::vector<std::string> listed;
     listed.reserve(configuration.members.size());
     for (const MemberAddress& member : configuration.members) {
@@ -113,13 +114,164 @@ log::SavedOrNot restore_node(const Configuration& configuration,
                         "replace the group, stop all its nodes first",
                         url));
     }
+    return {};
+}
+
+using DiskState = std::expected<std::optional<FoundState>, std::string>;
+
+/// Why this node's log must not give way to `source`; empty: it may.
+std::string objection_of(const DiskState& own, const StatePlace& source) {
+    if (!own) {
+        return fmt::format("cannot be read, so it may hold decisions that the state {} lacks ({})",
+                           source.text(), own.error());
+    }
+    if (*own && !source.covers((*own)->place)) {
+        return fmt::format("has the state {} ({}), and may hold decisions that the state {} lacks. "
+                           "To keep them, restore from this directory",
+                           (*own)->place.text(), (*own)->description, source.text());
+    }
+    return {};
+}
+
+std::expected<void, std::string> refuse_loss(const Configuration& configuration,
+                                             const RestoreOrder& order, const DiskState& own,
+                                             const StatePlace& source) {
+    const bool is_repeated = own && *own && (*own)->is_unused && (*own)->place == source;
+    if ((own && !*own) || is_repeated) {
+        return {};
+    }
+    if (const std::string objection = objection_of(own, source); !objection.empty()) {
+        return std::unexpected(
+            fmt::format("{}: holds a node's log, which {}. To go on without them, use --force",
+                        configuration.data_directory, objection));
+    }
+    if (!order.replaces) {
+        return std::unexpected(fmt::format("{}: holds a node's log. To set it aside, use --replace",
+                                           configuration.data_directory));
+    }
+    return {};
+}
+
+std::expected<FoundState, std::string> state_of_disk(const DiskState& disk,
+                                                     const std::filesystem::path& directory) {
+    if (!disk) {
+        return std::unexpected(disk.error());
+    }
+    if (!*disk || (*disk)->place.entry == 0) {
+        return std::unexpected(directory.string() + ": holds no log to restore from");
+    }
+    return **disk;
+}
+
+/// Begins the swap, and returns the source if it may replace the node's log.
+std::expected<FoundState, std::string> verify_source(const Configuration& configuration,
+                                                     const RestoreOrder& order, LogSwap& swap,
+                                                     std::string& warnings) {
+    const std::filesystem::path home = configuration.data_directory;
+    std::error_code error;
+    const bool is_own = std::filesystem::equivalent(order.source, home, error);
+    const bool is_disk = is_own || is_data_directory(order.source);
+    auto source = is_disk ? FoundState{} : find_backup(order.source, warnings);
+    if (!source) {
+        return source;
+    }
+    const auto is_stopped = refuse_running_group(configuration);
+    if (const auto begun = is_stopped ? swap.begin() : is_stopped; !begun) {
+        return std::unexpected(begun.error());
+    }
+    if (is_disk) {
+        source = state_of_disk(read_disk(configuration, order.source, swap.scratch("source")),
+                               order.source);
+    }
+    if (source && !is_own && !order.forces) {
+        const DiskState own = read_disk(configuration, home, swap.scratch("own"));
+        if (auto safe = refuse_loss(configuration, order, own, source->place); !safe) {
+            return std::unexpected(safe.error());
+        }
+    }
+    if (source) {
+        source->description = fmt::format(
+            "{} ({})", (is_disk ? order.source : source->file).string(), source->description);
+    }
+    return source;
+}
+
+log::SavedOrNot make_next_log(const Configuration& configuration, const FoundState& source,
+                              const std::filesystem::path& directory) {
     const auto find_original = [&configuration](core::GroupId group,
                                                 const std::vector<std::string>& urls) {
         return find_running_node(configuration, urls, "/readyz", [group](const RunningNode& node) {
             return node.stamp.starts_with(core::to_text(group));
         });
     };
-    return log::restore_state(configuration.log, file, find_original);
+    log::Options options = configuration.log;
+    options.data_directory = directory;
+    auto made = log::restore_state(options, source.file, find_original);
+    if (made) {
+        if (const auto noted = note_source(directory, source.place); !noted) {
+            return std::unexpected(noted.error());
+        }
+    }
+    return made;
+}
+
+} // namespace
+
+log::SavedOrNot restore_node(const Configuration& configuration, const RestoreOrder& order) {
+    LogSwap swap{configuration.data_directory};
+    std::string warnings;
+    const auto source = verify_source(configuration, order, swap, warnings);
+    if (!source) {
+        return std::unexpected(warnings + source.error());
+    }
+    if (const auto locked = swap.lock(); !locked) {
+        return std::unexpected(locked.error());
+    }
+    auto made = make_next_log(configuration, *source, swap.next());
+    if (!made) {
+        return made;
+    }
+    const auto former = swap.commit();
+    if (!former) {
+        return std::unexpected(former.error());
+    }
+    // The chart's recover.sh reads the last word.
+    return fmt::format(
+        "{}\n{}source: {}\n{}before any node starts, run on each other node: concordatd "
+        "--set-aside {}",
+        *made, warnings, source->description,
+        former->empty() ? "" : fmt::format("the old files are in {}\n", former->string()),
+        order.forces ? "any" : source->place.text());
+}
+
+log::SavedOrNot set_node_aside(const Configuration& configuration, std::string_view restored) {
+    const std::string& home = configuration.data_directory;
+    const auto source = StatePlace::parse(restored);
+    if (!source && restored != "any") {
+        return std::unexpected(
+            "--set-aside takes the state that --restore has printed, or the word any");
+    }
+    LogSwap swap{home};
+    if (const auto begun = swap.begin(); !begun) {
+        return std::unexpected(begun.error());
+    }
+    if (source) {
+        const DiskState own = read_disk(configuration, home, swap.scratch("own"));
+        std::string objection = objection_of(own, *source);
+        if (own && *own && (*own)->is_unused && (*own)->place == *source) {
+            objection = "is the restored one";
+        }
+        if (!objection.empty()) {
+            return std::unexpected(fmt::format(
+                "{}: this log {}. To give it up, use --set-aside any", home, objection));
+        }
+    }
+    const auto locked = swap.lock();
+    const auto former = locked ? swap.commit() : std::unexpected(locked.error());
+    if (!former) {
+        return std::unexpected(former.error());
+    }
+    return former->empty() ? home + " has no log" : "the old files are in " + former->string();
 }
 
 } // namespace concordat::app

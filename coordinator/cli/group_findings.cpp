@@ -223,7 +223,8 @@ std::string remedy_for(const Roll& roll) {
                            : fmt::format("An empty disk has no vote: {}. ", name_nodes(roll.empty));
     if (needed > roll.missing.size()) {
         return empty +
-               "Give a majority their disks back, or restore the group from a remaining disk";
+               "Give a majority their disks back. Or use concordatd --restore, on Kubernetes "
+               "the chart's recover.sh, to restore the group from a remaining disk";
     }
     return needed == roll.missing.size()
                ? fmt::format("{}To bring it back, start or reconnect {}", empty,

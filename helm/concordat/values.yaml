@@ -121,12 +121,12 @@ backup:
   existingClaim: ""
   size: 10Gi
   storageClassName: ""
-  # A shell, which deletes old backups.
+  # A shell, which checks the volume.
   image: busybox:1.37
   # A backup is held in memory.
   memoryLimit: 1Gi
 restore:
-  # A backup on that claim. No node runs while this is set.
+  # A backup on that claim, for a release without volumes. No node runs while this is set. Prefer recover.sh.
   file: ""
 
 # Who adds nodes to the group and removes them when the number of pods changes.

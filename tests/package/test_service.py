@@ -132,11 +132,11 @@ def test_removal_stops_the_node_and_purging_says_what_it_deletes(machine):
 
 def test_backup_and_restore_as_the_documentation_has_them(machine):
     page = (SOURCE / "docs/operating/members-and-backup.md").read_text(encoding="utf-8")
-    save, restore, _, save_from_disk = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
+    save, restore, _, _, from_disk = re.findall(r"```sh\n(.*?)```", page, re.DOTALL)
     machine.run(SETTINGS.replace("/srv/concordat", "/var/lib/concordat"))
     machine.run(f"systemctl start concordatd && {REMEMBER}")
     machine.run(save)
     machine.run(f"systemctl stop concordatd && rm -r /var/lib/concordat && systemctl start concordatd && ! ( {REMEMBERED} )")
-    machine.run("systemctl stop concordatd && find /var/lib/concordat -mindepth 1 -delete")
-    machine.run(f"{restore} {REMEMBERED}")
-    machine.run(f"{save_from_disk} {restore} {REMEMBERED}; rm -r /var/lib/concordat.old")
+    machine.run(f"{restore.rstrip()} --force && systemctl start concordatd && {REMEMBERED}")
+    machine.run(f"{from_disk} systemctl start concordatd && {REMEMBERED}")
+    assert machine.run("find /var/lib/concordat ! -user concordat") == ""

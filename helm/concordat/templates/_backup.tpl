@@ -20,50 +20,79 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- toYaml $pod -}}
 {{- end -}}
 
-{{/* A pod that runs a shell with the backups: root, name, arguments. The image of Concordat has none. */}}
-{{- define "concordat.shellPod" -}}
-{{- $pod := include "concordat.backupValues" .root | fromYaml -}}
-{{- $spec := include "concordat.commandPod" (dict "root" .root "name" .name "pod" $pod "command" (concat (list "sh" "-c") .arguments)) | fromYaml -}}
-{{- $_ := set (first $spec.containers) "image" .root.Values.backup.image -}}
+{{/* A pod that binds and checks the volume of the backups. The image of Concordat has no shell. */}}
+{{- define "concordat.volumePod" -}}
+{{- $script := "ls -l /backups; test -w /backups || { echo 'The backups are not writable: give the volume to the group of fsGroup.'; exit 1; }" -}}
+{{- $pod := omit (include "concordat.backupValues" . | fromYaml) "extraContainers" -}}
+{{- $spec := include "concordat.commandPod" (dict "root" . "name" "volume" "pod" $pod "command" (list "sh" "-c" $script)) | fromYaml -}}
+{{- $_ := set (first $spec.containers) "image" .Values.backup.image -}}
 {{- toYaml $spec -}}
 {{- end -}}
 
-{{/* An init container saves the state. So a backup that fails deletes nothing, and `jobs.extraContainers` find the new file. */}}
-{{- define "concordat.backupPod" -}}
-{{- $prefix := printf "/backups/%s" (include "concordat.name" .) -}}
-{{- $memory := dict "resources" (dict "limits" (dict "memory" .Values.backup.memoryLimit)) -}}
-{{- $pod := mergeOverwrite (include "concordat.backupValues" . | fromYaml) $memory -}}
-{{- $arguments := list "--timeout" "300" "cluster" "save" (printf "%s-latest.state" $prefix) -}}
-{{- $spec := include "concordat.askingPod" (dict "root" . "name" "save" "pod" $pod "arguments" $arguments) | fromYaml -}}
-{{- $arguments = list (.Files.Get "files/keep-backups.sh" | replace "$" "$$") "keep-backups.sh" $prefix (toString (int .Values.backup.keep)) -}}
-{{- $keeps := include "concordat.shellPod" (dict "root" . "name" "keep" "arguments" $arguments) | fromYaml -}}
-{{- $_ := set $spec "initContainers" (append ($spec.initContainers | default list) (first $spec.containers)) -}}
-{{- toYaml (set $spec "containers" $keeps.containers) -}}
+{{/* "true" if the values pin an image that was released before `cluster save --keep` and recover.sh. */}}
+{{- define "concordat.lacksRecovery" -}}
+{{- $tag := .Values.image.tag | default "" -}}
+{{- if and (not .Values.image.digest) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $tag) -}}
+{{- if and (semverCompare "<0.6.0" $tag) (semverCompare (print "<" .Chart.AppVersion) $tag) }}true{{ end -}}
+{{- end -}}
 {{- end -}}
 
-{{/* The template of the pod that restores into the volume of node 1. It has a node's settings, files and placement, because a new
-volume is made where its first pod runs. */}}
+{{/* If other containers follow, an init container saves the state, so that they find the new file. */}}
+{{- define "concordat.backupPod" -}}
+{{- $memory := dict "resources" (dict "limits" (dict "memory" .Values.backup.memoryLimit)) -}}
+{{- $pod := mergeOverwrite (include "concordat.backupValues" . | fromYaml) $memory -}}
+{{- $spec := include "concordat.askingPod" (dict "root" . "name" "save" "pod" $pod "arguments" (list "--timeout" "300")) | fromYaml -}}
+{{- $save := first $spec.containers -}}
+{{- $others := rest $spec.containers -}}
+{{- $arguments := list "cluster" "save" (printf "/backups/%s-latest.state" (include "concordat.name" .)) -}}
+{{- if not (include "concordat.lacksRecovery" .) -}}
+{{- $arguments = concat $arguments (list "--keep" (toString (int .Values.backup.keep))) -}}
+{{- end -}}
+{{- $_ := set $save "args" $arguments -}}
+{{- if $others -}}
+{{- $_ = set $spec "initContainers" (append ($spec.initContainers | default list) $save) -}}
+{{- $_ = set $spec "containers" $others -}}
+{{- end -}}
+{{- toYaml $spec -}}
+{{- end -}}
+
+{{/* The template of a pod that runs concordatd on the volume of node 1: root, arguments, and `backups` to mount them. It has a node's
+settings and placement, because a new volume is made where its first pod runs. It has none of the node's keys. */}}
 {{- define "concordat.restorePod" -}}
-{{- $name := include "concordat.name" . -}}
-{{- $jobs := .Values.jobs | default dict -}}
-{{- $pod := merge (pick $jobs "podSpec" "priorityClassName" "serviceAccountName") (pick .Values "resources" "affinity" "extraEnv" "extraEnvFrom") -}}
+{{- $root := .root -}}
+{{- $name := include "concordat.name" $root -}}
+{{- $jobs := $root.Values.jobs | default dict -}}
+{{- $pod := merge (pick $jobs "podSpec" "priorityClassName" "serviceAccountName") (pick $root.Values "resources" "affinity" "extraEnv" "extraEnvFrom") -}}
 {{- $volumes := list
   (dict "name" "data" "persistentVolumeClaim" (dict "claimName" (printf "data-%s-1" $name)))
-  (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" (include "concordat.backupClaim" .)))
   (dict "name" "config" "configMap" (dict "name" $name)) -}}
 {{- $mounts := list
   (dict "name" "data" "mountPath" "/var/lib/concordat")
-  (dict "name" "backups" "mountPath" "/backups" "readOnly" true)
   (dict "name" "config" "mountPath" "/etc/concordat/concordatd.yaml" "subPath" "concordatd.yaml" "readOnly" true) -}}
-{{- $_ := set $pod "extraVolumes" (concat $volumes (.Values.extraVolumes | default list)) -}}
-{{- $_ = set $pod "extraVolumeMounts" (concat $mounts (.Values.extraVolumeMounts | default list)) -}}
-{{- $command := list "/usr/bin/concordatd" "--config" "/etc/concordat/concordatd.yaml" "--node-id" "1" "--restore" (printf "/backups/%s" (trimPrefix "/backups/" .Values.restore.file)) -}}
-metadata: {{- include "concordat.podMetadata" (dict "root" . "pod" $jobs "component" "restore") | nindent 2 }}
+{{- if .backups -}}
+{{- $volumes = append $volumes (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" (include "concordat.backupClaim" $root))) -}}
+{{- $mounts = append $mounts (dict "name" "backups" "mountPath" "/backups" "readOnly" true) -}}
+{{- end -}}
+{{- $_ := set $pod "extraVolumes" (concat $volumes ($root.Values.extraVolumes | default list)) -}}
+{{- $_ = set $pod "extraVolumeMounts" (concat $mounts ($root.Values.extraVolumeMounts | default list)) -}}
+{{- $command := list "/usr/bin/concordatd" "--config" "/etc/concordat/concordatd.yaml" -}}
+{{- range list "tls.certificate_file" "tls.key_file" "api.access_file" "participants.secret_file" -}}
+{{- $command = concat $command (list "--set" (print . "=")) -}}
+{{- end -}}
+{{- /* It opens no port. */ -}}
+{{- $command = concat $command (list "--insecure") (.arguments | default list) -}}
+metadata: {{- include "concordat.podMetadata" (dict "root" $root "pod" $jobs "component" "restore") | nindent 2 }}
 spec:
-  {{- include "concordat.commandPod" (dict "root" . "name" "restore" "pod" $pod "command" $command "secrets" (include "concordat.nodeSecrets" . | fromYamlArray)) | nindent 2 }}
+  {{- include "concordat.commandPod" (dict "root" $root "name" "restore" "pod" $pod "command" $command "secrets" (include "concordat.authority" $root | fromYamlArray)) | nindent 2 }}
+{{- end -}}
+
+{{/* The pod of restore.file. Without --replace it never touches a log, so neither does a rollback. */}}
+{{- define "concordat.restoreFilePod" -}}
+{{- $arguments := list "--node-id" "1" "--restore" (printf "/backups/%s" (trimPrefix "/backups/" .Values.restore.file)) -}}
+{{- include "concordat.restorePod" (dict "root" . "arguments" $arguments "backups" true) -}}
 {{- end -}}
 
 {{/* A job cannot be changed, so another pod gets another name. The same values find the job that has run. */}}
 {{- define "concordat.restoreJob" -}}
-{{ include "concordat.name" . }}-restore-{{ include "concordat.restorePod" . | sha256sum | trunc 8 }}
+{{ include "concordat.name" . }}-restore-{{ include "concordat.restoreFilePod" . | sha256sum | trunc 8 }}
 {{- end -}}

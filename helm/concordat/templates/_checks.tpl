@@ -80,19 +80,22 @@
 {{- end -}}
 {{- end -}}
 
-{{/* A restore begins without volumes of the old group, and nodes start only after it has succeeded. */}}
+{{/* restore.file needs a release without volumes, and nodes start only after its job has succeeded. If the other nodes have volumes, they have
+run since, and a rollback has brought the job back. */}}
 {{- define "concordat.checkRestore" -}}
 {{- $job := (include "concordat.running" . | fromYaml).restoreJob -}}
-{{- if (.Values.restore).file -}}
 {{- $claims := list -}}
+{{- if or $job (.Values.restore).file -}}
 {{- range $ordinal := untilStep (ternary 2 1 (not (not $job))) 6 1 -}}
 {{- $name := printf "data-%s-%d" (include "concordat.name" $) $ordinal -}}
 {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $name }}{{ $claims = append $claims $name }}{{ end -}}
 {{- end -}}
-{{- if $claims -}}
-{{- fail (printf "restore.file is set, and the group still has volumes: remove restore.file, or give their data up by setting replicas to 0 and deleting the claims %s" (join " " $claims)) -}}
 {{- end -}}
-{{- else if $job -}}
+{{- if (.Values.restore).file -}}
+{{- if $claims -}}
+{{- fail (printf "restore.file is set, and the group still has volumes (%s): remove restore.file. The chart's recover.sh restores such a group, and keeps the old logs (docs/operating/kubernetes.md)" (join " " $claims)) -}}
+{{- end -}}
+{{- else if and $job (not $claims) -}}
 {{- with lookup "batch/v1" "Job" .Release.Namespace $job -}}
 {{- if not (.status).succeeded -}}
 {{- fail (printf "The job %s has not restored the group, so nodes could start empty: wait for it, correct restore.file, or delete the job to start without a restore" $job) -}}

@@ -39,10 +39,17 @@ envFrom: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{/* A volume of a secret, and its mount: name, secret, path. */}}
+{{/* A list of secrets for a pod that calls the nodes: the authority of their certificates, without their key. */}}
+{{- define "concordat.authority" -}}
+{{- with include "concordat.tlsSecret" . }}
+- {name: tls, secret: {{ . }}, path: /etc/concordat/tls, key: ca.crt}
+{{- end }}
+{{- end -}}
+
+{{/* A volume of a secret, and its mount: name, secret, path, and `key` for only that file. */}}
 {{- define "concordat.secretVolume" -}}
 - name: {{ .name }}
-  secret: {secretName: {{ .secret }}, defaultMode: 0440}
+  secret: {secretName: {{ .secret }}, defaultMode: 0440{{ with .key }}, items: [{key: {{ . }}, path: {{ . }}}]{{ end }}}
 {{- end -}}
 
 {{- define "concordat.secretMount" -}}
@@ -98,7 +105,7 @@ volumes:
 {{- $secrets := list -}}
 {{- if eq $scheme "https" -}}
 {{- $command = concat $command (list "--ca" "/etc/concordat/tls/ca.crt") -}}
-{{- $secrets = append $secrets (dict "name" "tls" "secret" (include "concordat.tlsSecret" .root) "path" "/etc/concordat/tls") -}}
+{{- $secrets = include "concordat.authority" .root | fromYamlArray -}}
 {{- end -}}
 {{- with .root.Values.access.operatorTokenSecret -}}
 {{- $command = concat $command (list "--token-file" "/etc/concordat/operator/token") -}}

@@ -21,9 +21,7 @@ spec:
         metadata: {{- $metadata | nindent 10 }}
         spec:
           {{- include "concordat.backupPod" . | nindent 10 }}
-{{- $script := "ls -l /backups; test -w /backups || { echo 'The backups are not writable: give the volume to the group of fsGroup.'; exit 1; }" }}
-{{- $spec := include "concordat.shellPod" (dict "root" . "name" "volume" "arguments" (list $script)) | fromYaml }}
-{{- $spec = set $spec "containers" (list (first $spec.containers)) | toYaml }}
+{{- $spec := include "concordat.volumePod" . }}
 ---
 # Many storage classes bind a claim only when a pod uses it. Without this job, `helm --wait` would wait for the first backup.
 apiVersion: batch/v1

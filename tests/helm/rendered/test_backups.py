@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 import yaml
 from rendering import CHART, named, of_kind, pods, render, run
@@ -34,7 +36,7 @@ def claim(name: str) -> dict:
 
 def test_a_backup_has_the_authority_and_the_token():
     pod = backup_pod(render(CHART / "ci/everything.yaml"))
-    save = pod["initContainers"][0]
+    save = (pod.get("initContainers") or pod["containers"])[0]
     secrets = {volume["name"]: volume["secret"]["secretName"] for volume in pod["volumes"] if "secret" in volume}
     folders = {mount["mountPath"]: secrets.get(mount["name"]) for mount in save["volumeMounts"]}
     files = {
@@ -50,7 +52,16 @@ def test_sidecars_start_before_a_backup_and_other_containers_after_it():
     jobs = {"podSpec": {"initContainers": [{"name": "proxy"}]}, "extraContainers": [{"name": "upload"}]}
     pod = backup_pod(render({**BACKUP, "jobs": jobs}))
     assert [container["name"] for container in pod["initContainers"]] == ["proxy", "save"]
-    assert [container["name"] for container in pod["containers"]] == ["keep", "upload"]
+    assert [container["name"] for container in pod["containers"]] == ["upload"]
+
+
+def test_the_command_prunes_unless_the_image_is_too_old(tmp_path):
+    chart = shutil.copytree(CHART, tmp_path / "concordat")
+    about = yaml.safe_load((chart / "Chart.yaml").read_text(encoding="utf-8"))
+    (chart / "Chart.yaml").write_text(yaml.safe_dump({**about, "appVersion": "0.6.0"}), encoding="utf-8")
+    for tag, keep in (("", ["--keep", "24"]), ("0.5.0", [])):
+        [save] = backup_pod(render({**BACKUP, "image": {"tag": tag}}, chart=chart))["containers"]
+        assert save["args"] == ["cluster", "save", "/backups/shop-latest.state", *keep]
 
 
 def test_backups_outlive_the_release():
@@ -138,7 +149,14 @@ def test_the_restored_volume_is_one_that_a_node_can_use():
 def test_a_restore_is_refused_while_the_group_has_volumes(cluster):
     cluster.install(BACKUP)
     cluster.hold([claim("data-shop-1"), claim("data-shop-5")])
-    assert "deleting the claims data-shop-1 data-shop-5" in cluster.refusal(RESTORE)
+    assert "(data-shop-1 data-shop-5): remove restore.file. The chart's recover.sh" in cluster.refusal(RESTORE)
+
+
+def test_a_rollback_to_a_restore_replaces_no_log_and_blocks_no_upgrade(cluster):
+    cluster.install(RESTORE)
+    cluster.hold([claim("data-shop-2")])
+    assert "--replace" not in yaml.safe_dump(restore_job(render(RESTORE)))
+    assert named(cluster.upgrade(BACKUP), "StatefulSet")["spec"]["replicas"] == 3
 
 
 def test_nodes_start_only_after_the_restore(cluster):

@@ -28,9 +28,9 @@ def test_the_installation_takes_each_block_of_values() -> None:
 
 
 def test_each_upgrade_changes_the_release() -> None:
-    """An upgrade reuses the earlier values. The restore needs a release that has backups."""
+    """An upgrade reuses the earlier values."""
     chart, *options = commands("install")[0]
-    values = {"backup": {"enabled": True}, "image": {"tag": "earlier"}}
+    values = {"image": {"tag": "earlier"}}
     before = render(values, *options, chart=SOURCE / chart)
     for chart, *more in commands("upgrade"):
         options += more

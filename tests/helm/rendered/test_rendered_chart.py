@@ -9,7 +9,7 @@ from pathlib import Path
 import kubernetes_validate
 import pytest
 import yaml
-from rendering import CHART, HELM, NEWEST, OLDEST, SOURCE, named, of_kind, pods, render, run
+from rendering import CHART, HELM, NEWEST, OLDEST, SOURCE, named, of_kind, pods, render, run, settings_of
 
 PROGRAMS = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin"
 EXAMPLES = sorted(path.stem for path in (CHART / "ci").glob("*.yaml"))
@@ -65,6 +65,19 @@ def test_programs_take_their_settings(values, phase, mounted, tmp_path):
                 file = tmp_path / name
                 file.write_text(text.replace("/etc/concordat", str(mounted)), encoding="utf-8")
                 run(PROGRAMS / program, "--config", file, "--check-config", **IN_A_POD)
+
+
+def test_the_job_of_a_recovery_works_without_the_keys_of_a_node(mounted, tmp_path):
+    items = render(CHART / "ci/everything.yaml")
+    job, claim = (settings_of(items, "shop-recovery", key) for key in ("job", "claim"))
+    for item in (job, claim):
+        kubernetes_validate.validate(item, OLDEST, strict=True)
+    pod = job["spec"]["template"]["spec"]
+    assert [volume["secret"]["items"] for volume in pod["volumes"] if "secret" in volume] == [[{"key": "ca.crt", "path": "ca.crt"}]]
+    settings = named(items, "ConfigMap")["data"]["concordatd.yaml"].replace("/etc/concordat/tls/ca.crt", str(mounted / "tls/ca.crt"))
+    (tmp_path / "concordatd.yaml").write_text(settings.replace("/etc/concordat", str(tmp_path)), encoding="utf-8")
+    _, *words = (word.replace("/etc/concordat", str(tmp_path)) for word in pod["containers"][0]["command"])
+    assert "has no log" in run(PROGRAMS / "concordatd", *words, "--data", tmp_path / "data", "--set-aside", "any", **IN_A_POD)
 
 
 def test_it_can_be_a_dependency(tmp_path):

@@ -96,7 +96,6 @@ def test_services_settle_what_a_saved_state_does_not_know(own_shop, tmp_path):
     first, *others = cluster.nodes
     done = run(first, "--restore", saved)
     assert done.returncode == 0, done.stderr
-    assert "holds a node's log" in run(first, "--restore", saved).stderr
     first.start()
     first.wait_until_ready()
     for service in shop.services:
