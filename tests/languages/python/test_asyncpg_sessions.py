@@ -5,6 +5,7 @@ import json
 import uuid
 
 import asyncpg
+import psycopg
 import pytest
 from concordat_sdk import AsyncParticipants, current_branch
 from concordat_sdk.asyncpg import AsyncpgStore
@@ -118,6 +119,23 @@ def test_a_failed_reset_is_no_refusal(url, database, monkeypatch, failing):
         return (await order()).get("vote"), await asyncio.wait_for(heard.get(), 60)
 
     assert (run(url, work, scene), len(rows(database))) == (("yes", True), 1)
+
+
+def test_a_name_that_another_database_has_prepared_is_no_vote(url, database):
+    """Names count for the whole server, so PREPARE TRANSACTION fails and rolls the work back."""
+    with psycopg.connect(url, dbname="postgres", autocommit=True) as other:
+
+        async def work(connection, xid):
+            names.append(f"concordat:{xid}:0")
+            other.execute(f"BEGIN; PREPARE TRANSACTION '{names[0]}'")
+            await insert(connection, xid)
+
+        names = []
+        try:
+            reply = run(url, work, lambda order, _pool: order())
+        finally:
+            other.execute(f"ROLLBACK PREPARED '{names[0]}'")
+    assert (reply["vote"], rows(database)) == ("no", [])
 
 
 def test_the_text_of_a_claim_has_no_capability(url):

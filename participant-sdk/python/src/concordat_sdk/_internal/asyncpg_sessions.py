@@ -103,10 +103,14 @@ class Session:
             self._is_reset = True
 
     async def _is_prepared(self, ending: str) -> bool:
-        """Tells whether an error was that of the reset. The pool then tries its own."""
+        """Tells whether an error was that of the reset. The pool then tries its own.
+
+        Names count for the whole server, so the error can also be that another database has this one.
+        """
         name = ending.rpartition("PREPARE TRANSACTION ")[2]
+        here = "pg_catalog.pg_prepared_xacts WHERE database = pg_catalog.current_database()"
         try:
-            tag = await self._connection.execute(f"SELECT FROM pg_catalog.pg_prepared_xacts WHERE gid = {name}")
+            tag = await self._connection.execute(f"SELECT FROM {here} AND gid = {name}")
         except Exception as error:
             raise EffectUnknown("the ending has failed, and the branch may be prepared") from error
         return bool(tag == "SELECT 1")
