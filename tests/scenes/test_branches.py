@@ -44,18 +44,18 @@ def test_payloads_and_results_have_the_types_of_the_application(play):
 def test_an_event_is_published_with_the_commit_and_its_trace(play):
     @play
     def _(store):
-        trace = uuid.uuid4().hex
+        topic, trace = new_id(), uuid.uuid4().hex
         for decision in ("abort", "commit"):
             xid = new_id()
-            event = ["publish", "orders", decision, {"text": "a \\ ü"}]
+            event = ["publish", topic, decision, {"text": "a \\ ü"}]
             headers = {"traceparent": f"00-{trace}-00f067aa0ba902b7-01"}
             if store.prepares:
                 store.prepare(xid, event, headers=headers)
-                assert store.dialect.events("orders") == []
+                assert store.dialect.events(topic) == []
                 store.end(decision, xid)
             else:
                 store.work("commit-one-phase", xid, event, *[["refuse", "no"]] * (decision == "abort"), headers=headers)
-        [(key, payload, parent)] = store.dialect.events("orders")
+        [(key, payload, parent)] = store.dialect.events(topic)
         assert (key, json.loads(payload), parent.split("-")[1]) == ("commit", {"text": "a \\ ü"}, trace)
 
 
@@ -126,6 +126,20 @@ def test_a_reservation_is_released_after_a_refusal_and_by_recovery(play):
         store.until_answered("prepare", forgotten, **reservation(store, forgotten))
         store.group.outcomes[forgotten] = "aborted"
         wait_until(lambda: store.notes(forgotten) == ["release", "reserve"], "recovery releases the reservation")
+
+
+@pytest.mark.sample("databases")
+def test_a_step_is_rejected_while_a_prepare_has_reserved_its_branch(play):
+    """After any other answer the coordinator would repeat the step for as long as the reservation lasts."""
+
+    @play
+    def _(store):
+        xid = new_id()
+        members = reservation(store, xid)
+        assert store.until_answered("prepare", xid, **members).member("vote") == "yes"
+        answer = store.until_answered("commit-one-phase", xid, **members)
+        assert (answer.status, store.notes(xid)) == (409, ["reserve"]), answer.text
+        store.end("abort", xid, participant=members["participant"])
 
 
 def test_a_confirmation_that_fails_is_repeated(play):

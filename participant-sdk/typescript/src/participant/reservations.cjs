@@ -40,7 +40,7 @@ class Reservations {
   async #reserveAndConfirm(call, reservation) {
     const answer = await this.#reserve({ ...call, operation: "prepare" }, reservation);
     const { vote, status } = JSON.parse(answer);
-    if (status === 409 && this.#protocol.store.dialect === "mysql") return answer; // the xid has other work
+    if (status === 409) return answer; // the xid has other work
     if (vote === "yes")
       await this.#finish({ ...call, operation: "commit" }, reservation).catch((error) => {
         throw new Error(`reserved, but not confirmed: ${error.message}`); // TryLater would say that nothing was done
