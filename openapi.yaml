@@ -5562,7 +5562,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/BallotAnswer'
+                $ref: '#/components/schemas/BallotRejection'
               examples:
                 capability:
                   value:
@@ -5627,7 +5627,7 @@ paths:
           content:
             application/json:
               schema:
-                $ref: '#/components/schemas/BallotAnswer'
+                $ref: '#/components/schemas/BallotRejection'
               examples:
                 capability:
                   value:
@@ -9158,6 +9158,23 @@ components:
         capability:
           type: string
           maxLength: 256
+    BallotRejection:
+      type: object
+      description: The C++ SDK sends all members. The other libraries send only `status` and `reason`.
+      required:
+      - status
+      properties:
+        status:
+          type: integer
+          minimum: 403
+          maximum: 403
+        granted:
+          type: boolean
+        promised:
+          $ref: '#/components/schemas/Ballot'
+        reason:
+          type: string
+          maxLength: 1024
     BallotAnswer:
       type: object
       required:
