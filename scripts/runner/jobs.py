@@ -99,6 +99,7 @@ JOBS = (
         behind=("languages",),
         is_partial=bool(os.environ.get("CONCORDAT_STORES")),
         wants=(needs.mysql, needs.history),
+        seeded=True,
     ),
     Job(
         "mysql",
@@ -231,7 +232,7 @@ JOBS = (
         "upgrades",
         Pytest(("integration/upgrades",)),
         ("pytest", "postgres", "http"),
-        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordatd-next"),
+        programs(BUILD_PROGRAMS, *_EXAMPLES, "concordatd-next", "branch_service"),
         after=("fetch-broker", "build-released"),
         wants=(needs.history,),
         seeded=True,

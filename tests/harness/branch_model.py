@@ -30,6 +30,7 @@ class Branch:
     promised: int = 0
     accepted: tuple | None = None
     prepares: frozenset = frozenset()  # the epoch and the work of each one that was sent
+    has_only_outcome: bool = False  # its record is forgotten, so the next prepare leaves its own payload there
 
     def becomes(self, state, **more):
         return replace(self, state=state, **more)
@@ -49,6 +50,7 @@ def _prepare(branch, call):
         is_late
         or branch.state == "confirming"
         or (branch.state in ("prepared", "committed") and call.work != branch.work)
+        or (branch.state == "committed" and branch.has_only_outcome and is_other)
     ):
         yield "refused", branch
     if branch.state == "prepared" and call.work == branch.work and call.epoch >= branch.epoch:

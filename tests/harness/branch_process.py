@@ -74,8 +74,9 @@ def exchange(port, method, target, body=None, headers=None, timeout=30):
 class BranchService:
     """One process: a replica of a participant, or another participant with a database of its own."""
 
-    def __init__(self, url, **options):
+    def __init__(self, url, executable=None, **options):
         self.url = url
+        self.executable = executable or program("branch_service")
         self.options = options
         self.port, = free_ports(1)  # where it listens again after a restart
         self.lines = []
@@ -83,7 +84,7 @@ class BranchService:
         self.start()
 
     def start(self):
-        command = [str(program("branch_service")), "--database", self.url, "--port", str(self.port)]
+        command = [str(self.executable), "--database", self.url, "--port", str(self.port)]
         for name, value in self.options.items():
             for one in value if isinstance(value, list) else [value]:
                 command += [f"--{name.replace('_', '-')}", str(one)]

@@ -5,10 +5,13 @@ A subject stands for a participant and its database:
     reserves                              whether its branches are reservations
     send(operation, xid, branch, body)    the answer as a dict
     sql(statement)                        rows
+    table                                 where the work books, with the columns `name` and `value`
     set_fault(name)                       makes `SELECT fault(phase)` fail, or break its connection
     age(xid, days, is_leap)               lets days pass for the branch, and then forgets what is old
     in_doubt()                            the entries that recovery gets
     meanwhile                             only if it runs the SQL itself: a list of functions to call during the work
+
+The subject of a MixedSchedule also has `send_released`, which reaches a replica of 0.5.0 on the same database.
 """
 
 import itertools
@@ -119,9 +122,14 @@ class Schedule:
             self.branch = replace(self.branch, prepares=self.branch.prepares | {(3, self.branch.work)})
         return rare[self.branch.state]
 
-    def ask(self, call):
+    def route(self, _call):
+        """Returns the function that sends one call and its repetitions. Only the schedule's own thread calls this."""
+        return self.subject.send
+
+    def ask(self, call, send=None):
         def books(phase, amount):
-            return [f"INSERT INTO item (name, value) VALUES ('{self.xid}', {amount})", f"SELECT fault({phase})"]
+            insert = f"INSERT INTO {self.subject.table} (name, value) VALUES ('{self.xid}', {amount})"
+            return [insert, f"SELECT fault({phase})"]
 
         operation, branch = ("commit-one-phase", FIRST_UNDO) if call.operation == "undo" else (call.operation, 0)
         body = {"operation": operation, "epoch": call.epoch, "attempt": 1, "participant": "model"}
@@ -137,14 +145,15 @@ class Schedule:
             body["capability"] = "bad" if call.is_stranger else f"4f2{call.work}"
         if self.has_uses and call.operation in WITH_USE:
             body["use"] = f"{STAMP}.{len(self.history):016x}.{call.work * 16}"
-        answer = self.last_answer = self.subject.send(operation, self.xid, branch, body)
+        answer = self.last_answer = (send or self.route(call))(operation, self.xid, branch, body)
         if "use" in answer:
             self.reported_uses.add(answer["use"])
         self.history.append(f"{call}: {answer}")
         return _meaning(answer)
 
-    def ask_until_answered(self, call):
-        return wait_until(lambda: (said := self.ask(call)) != "later" and said, "an answer", explain=self.story)
+    def ask_until_answered(self, call, send=None):
+        send = send or self.route(call)
+        return wait_until(lambda: (said := self.ask(call, send)) != "later" and said, "an answer", explain=self.story)
 
     def play(self, call):
         answers = allowed(self.branch, call)
@@ -165,7 +174,10 @@ class Schedule:
         if call.operation in WITH_USE and answer != "later":
             states = {"prepared": "prepared", "confirming": "prepared", "committed": "committed"}
             right = states.get(self.branch.state) if self.has_uses else None
-            self.expect("the state beside the use", self.last_answer.get("state"), [right])
+            self.expect("the state beside the use", self.last_answer.get("state"), self.states_beside_use(right))
+
+    def states_beside_use(self, right):
+        return [right]
 
     def race(self, calls):
         """Sends the calls at once. Some order of them must explain the answers. Two acceptances could hide theirs."""
@@ -174,7 +186,7 @@ class Schedule:
         if self.branch.state == "confirming":
             calls.append(Call("commit-one-phase"))
         with ThreadPoolExecutor(5) as pool:
-            answers = list(pool.map(self.ask_until_answered, calls))
+            answers = list(pool.map(self.ask_until_answered, calls, [self.route(call) for call in calls]))
         for order in itertools.permutations(zip(calls, answers, strict=True)):
             branch = self.branch
             for call, answer in order:
@@ -189,14 +201,21 @@ class Schedule:
     def age(self, days, is_leap):
         self.history.append(f"the clock leaps {days} days" if is_leap else f"{days} days pass")
         self.subject.age(self.xid, days, is_leap)
+        self.branch = replace(self.branch, has_only_outcome=self.branch.state in ENDED)
 
     def check_database(self):
         self.expect("the number of reported uses", len(self.reported_uses), [0, 1])
-        [(booked,)] = self.subject.sql(f"SELECT coalesce(sum(value), 0) FROM item WHERE name = '{self.xid}'")
+        rows = f"{self.subject.table} WHERE name = '{self.xid}'"
+        [(booked,)] = self.subject.sql(f"SELECT coalesce(sum(value), 0) FROM {rows}")
         self.expect("the effect", booked, [self.branch.effect()])
-        listed = [one.get("outcome") for one in self.subject.in_doubt() if one["xid"] == self.xid]
+        self.check_list()
+
+    def listed(self):
+        return [one.get("outcome") for one in self.subject.in_doubt() if one["xid"] == self.xid]
+
+    def check_list(self):
         right = {"prepared": [None], "confirming": ["committed"]}.get(self.branch.state, [])
-        self.expect("the list for recovery", listed, [right])
+        self.expect("the list for recovery", self.listed(), [right])
 
     def expect(self, what, found, right):
         if found not in right:
@@ -204,3 +223,41 @@ class Schedule:
 
     def story(self):
         return "\n".join([str(self.branch), *self.history])
+
+
+class MixedSchedule(Schedule):
+    """The seed sends each call, and each repetition, to today's replica or to one of 0.5.0.
+
+    0.5.0 knows no uses. So it need not report one, and a branch whose work it may have begun need not have one.
+    """
+
+    def __init__(self, subject, seed):
+        super().__init__(subject, seed)
+        self.routes, self.may_be_released_work = random.Random(f"replicas {seed}"), False
+
+    def route(self, call):
+        choices = random.Random(self.routes.random())
+
+        def send(*request):
+            if choices.random() < 0.5 or self.needs_today(call):
+                return self.subject.send(*request) | {"replica": "today"}
+            if self.branch.state == "unknown" and call.operation in ("prepare", "commit-one-phase"):
+                self.may_be_released_work = True
+            return self.send_released(*request) | {"replica": "0.5.0"}
+
+        return send
+
+    def needs_today(self, _call):
+        return False
+
+    def send_released(self, operation, xid, branch, body):
+        """A node repeats a call without its use after this rejection."""
+        answer = self.subject.send_released(operation, xid, branch, body)
+        if answer["status"] == 400 and "/use is not a known member" in str(answer):
+            without_use = {name: value for name, value in body.items() if name != "use"}
+            return self.subject.send_released(operation, xid, branch, without_use)
+        return answer
+
+    def states_beside_use(self, right):
+        has_none = self.may_be_released_work and not self.reported_uses
+        return [right, None] if has_none or self.last_answer["replica"] == "0.5.0" else [right]

@@ -22,9 +22,10 @@ import needs
 
 VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0", "8b047cc": "0.5.0"}
 PROGRAMS = ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service")
-# The job `upgrades` runs all programs of these versions, and the node of two older ones.
+# The job `upgrades` runs all programs of these versions, the node of two older ones, and a test program of 0.5.0.
 INSTALLED = ("e141d34", "8b047cc")
 _TESTED = {"f02bd46": ("concordatd",), "825b72f": ("concordatd",), **dict.fromkeys(INSTALLED, PROGRAMS)}
+_TESTED["8b047cc"] += ("branch_service",)
 
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / "released"
 # What compiles soonest.
@@ -72,6 +73,14 @@ def _unpack(commit: str, folder: Path) -> None:
     new.rename(folder / "source")
 
 
+def _add_branch_service(source: Path) -> None:
+    """Adds the one folder of tests that has this program. Ninja then configures an earlier build again."""
+    listed, line = source / "CMakeLists.txt", "add_subdirectory(tests/integration/postgres)\n"
+    if line not in listed.read_text(encoding="utf-8"):
+        with open(listed, "a", encoding="utf-8") as file:
+            file.write(line)
+
+
 def build(commit: str, *names: str) -> Path:
     """The folder with these programs of a released version. What is there already costs a moment."""
     needs.history(commit)
@@ -80,6 +89,8 @@ def build(commit: str, *names: str) -> Path:
     with open(folder / "lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         _unpack(commit, folder)
+        if "branch_service" in names:
+            _add_branch_service(folder / "source")
         if not (folder / "build" / "build.ninja").exists():
             _run("cmake", "-G", "Ninja", "-S", folder / "source", "-B", folder / "build", *_OPTIONS, *_TOGETHER[commit])
         _run("ninja", "-C", folder / "build", "-j", len(os.sched_getaffinity(0)), *names)
@@ -101,7 +112,7 @@ def text(commit: str, path: str) -> str:
 
 @cache
 def program(commit: str, name: str) -> Path:
-    """concordatd, concordat, concordat-relay, order-service, inventory-service or shipping-service."""
+    """concordatd, concordat, concordat-relay, order-service, inventory-service, shipping-service or branch_service."""
     return build(commit, name) / name
 
 

@@ -1,5 +1,6 @@
 """The stores under test, each with its database and its port at a scene service. README.md describes the services."""
 
+import copy
 import json
 import os
 import re
@@ -127,6 +128,12 @@ class Store:
         self.group = group
         self.service = None
 
+    def replica(self, port):
+        """The same participant and database, for another process."""
+        replica = copy.copy(self)
+        replica.port, replica.url, replica.service = port, f"http://127.0.0.1:{port}", None
+        return replica
+
     def register(self, node, url=None):
         """With the id of its database, as a service registers itself. Only then do its parts carry their votes."""
         body, headers = {"base_url": url or self.url}, {"Concordat-Database": self.dialect.database_id()}
@@ -166,6 +173,9 @@ class Store:
     def state(self, xid, branch=0):
         url = f"{self.url}/v1/branches/{xid}/{branch}"
         return repeat(lambda: call("GET", url, headers={"Concordat-Capability": "4f2a"})).member("state")
+
+    def services(self):
+        return [self.service]
 
     def post(self, path, **body):
         return call("POST", self.url + path, body, 120)
@@ -254,7 +264,8 @@ def play(stores, name, scene):
         try:
             scene(store)
         except Exception:  # noqa: BLE001 - the report names every store that fails
-            return f"---- {store.name}\n{traceback.format_exc(limit=-4)}{store.service.log_tail(5)}"
+            logs = "".join(service.log_tail(5) for service in store.services())
+            return f"---- {store.name}\n{traceback.format_exc(limit=-4)}{logs}"
         return None
 
     cast = [store for store in stores if name not in store.without]
@@ -263,6 +274,6 @@ def play(stores, name, scene):
         failures = {store: failure for store, failure in zip(cast, pool.map(attempt, cast), strict=True) if failure}
     if failures:
         try:
-            restart({store.service for store in failures})
+            restart({service for store in failures for service in store.services()})
         finally:
             pytest.fail("\n".join(failures.values()), pytrace=False)

@@ -1,14 +1,24 @@
 """Some scenes once more: with the oldest frameworks that docs/sdk promises, and with the libraries of version 0.5.0.
 
 Both meet the current schema and node. pytest collects the imported scenes, and gives them the `cast` of this file.
+At the end each store of 0.5.0 gets a replica with today's library.
 """
 
 # ruff: noqa: F401
 
 import contextlib
+import functools
 
 import pytest
 import stage
+import test_batches
+import test_branches
+import test_decisions
+import test_escapes
+import test_joining_callee
+from branch_schedules import SEEDS
+from pairs import Pair, ServiceSchedule, subject_of
+from run_seed import generator
 from stack import free_ports
 from test_batches import test_each_step_of_a_batch_has_its_own_answer_and_effect
 from test_branches import (
@@ -47,15 +57,20 @@ SERVICES = (
     ("python", "oldest", ("sqlalchemy", "sqlalchemy-async", "django-unpooled")),
     ("python", "oldest-with-pool", ("django",)),
     ("typescript", "oldest", ("typeorm", "typeorm-mysql", "postgres")),
-    ("go", "released-library", ("sql", "sql-mysql")),
+    ("go", "released-library", ("sql", "pgx", "sql-mysql")),
     ("java", "released-library", ("jdbc", "jdbc-mysql")),
-    ("python", "released-library", ("psycopg", "pymysql-mysql")),
+    ("python", "released-library", ("psycopg", "asyncpg", "pymysql-mysql")),
     ("typescript", "released-library", ("pg", "mysql2-mysql")),
 )
 
 
+@pytest.fixture
+def cast(versions):
+    return versions
+
+
 @pytest.fixture(scope="module")
-def cast(server_of, group, node, tmp_path_factory):
+def versions(server_of, group, node, tmp_path_factory):
     declarations, logs, everything = stage.declarations(), tmp_path_factory.mktemp("versions"), []
     with contextlib.ExitStack() as running:
         for language, variant, names in SERVICES:
@@ -78,3 +93,82 @@ def cast(server_of, group, node, tmp_path_factory):
         for service in {store.service for store in everything}:
             service.wait_until_ready()
         yield everything
+
+
+def todays_replicas(language, released, node, log):
+    """Returns a second process for these stores of one language. It is not started yet."""
+    replicas = [store.replica(port) for store, port in zip(released, free_ports(len(released)), strict=True)]
+    names = (store.name.partition("/")[2].removesuffix("-released-library") for store in released)
+    declared = stage.declarations()[language] | {"stores": dict.fromkeys(names)}
+    return stage.scene_service(language, declared, replicas, [node.url], log)
+
+
+class TestMixedReplicas:
+    """The seed sends each call to one of two replicas. These scenes need nothing that only one process remembers."""
+
+    @pytest.fixture(scope="class")
+    def replicas(self, versions, node, tmp_path_factory):
+        """Maps each store of 0.5.0 to today's."""
+        logs, found = tmp_path_factory.mktemp("replicas"), {}
+        with contextlib.ExitStack() as running:
+            for released in dict.fromkeys(one.service for one in versions if one.name.endswith("-released-library")):
+                language = released.stores[0].name.partition("/")[0]
+                service = todays_replicas(language, released.stores, node, logs / f"{language}.log")
+                service.start()
+                running.callback(service.kill)
+                found |= zip(released.stores, service.stores, strict=True)
+            for service in {store.service for store in found.values()}:
+                service.wait_until_ready()
+            yield found
+
+    @pytest.fixture
+    def cast(self, request, replicas, node):
+        choices = generator(request.node.name)
+        pairs = [Pair(released, today, choices.random()) for released, today in replicas.items()]
+        for pair in pairs:
+            node.register(pair.participant, pair.url)
+        return pairs
+
+    @pytest.fixture
+    def play(self, request, cast):
+        name = request.node.originalname.removeprefix("test_")
+        return lambda scene, is_chosen=lambda _: True: stage.play(filter(is_chosen, cast), name, scene)
+
+    @pytest.mark.parametrize("reserves", [False, True], ids=["prepared", "reserved"])
+    def test_every_schedule_follows_the_model(self, play, cast, reserves):
+        """Each store takes half of the seeds. Only odd seeds have uses, so both halves have some."""
+        half = (len(SEEDS) + 1) // 2
+
+        def scene(pair):
+            with subject_of(pair, reserves) as subject:
+                for seed in SEEDS[half:] if cast.index(pair) % 2 else SEEDS[:half]:
+                    ServiceSchedule(subject, seed).run()
+            assert pair.prepared() == []
+
+        play(scene, lambda pair: pair.prepares)
+
+    def test_a_service_is_read_first_and_written_once(self, play, node, peer):
+        """On MySQL, 0.5.0 takes a step for a POST that only reads."""
+        on_postgres = functools.partial(play, is_chosen=lambda pair: pair.kind == "postgresql")
+        test_joining_callee.test_a_service_is_read_first_and_written_once(on_postgres, node, peer)
+
+
+MIXED_SCENES = (
+    test_batches.test_each_decision_of_a_batch_has_its_own_answer_and_effect,
+    test_batches.test_each_prepare_of_a_batch_has_its_own_vote_and_effect,
+    test_branches.test_a_confirmation_that_fails_is_repeated,
+    test_branches.test_a_record_takes_effect_once,
+    test_branches.test_a_reservation_is_confirmed_or_released_once,
+    test_branches.test_a_reservation_is_released_after_a_refusal_and_by_recovery,
+    test_branches.test_an_event_is_published_with_the_commit_and_its_trace,
+    test_branches.test_recovery_keeps_a_reservation_that_commits_in_one_phase,
+    test_decisions.test_a_ballot_counts_the_group_as_an_acceptor,
+    test_decisions.test_three_phase_commit_ends_without_the_group,
+    test_escapes.test_a_commit_in_the_work_commits_nothing,
+    test_escapes.test_a_swallowed_error_is_no_success,
+    test_escapes.test_repeated_calls_do_the_work_once,
+    test_joining_callee.test_a_joined_request_waits_for_the_decision,
+    test_a_caller_commits_its_work_with_its_calls,
+)
+for mixed_scene in MIXED_SCENES:
+    setattr(TestMixedReplicas, mixed_scene.__name__, staticmethod(mixed_scene))

@@ -8,9 +8,9 @@ from stack import wait_until
 
 # Named locks switch the faults on, because a prepared branch would keep its lock on a row.
 FAULTS = """CREATE FUNCTION IF NOT EXISTS fault(phase int) RETURNS int NO SQL BEGIN
-    IF phase = 1 AND IS_USED_LOCK('break') THEN
+    IF phase = 1 AND IS_USED_LOCK(CONCAT(DATABASE(), 'break')) THEN
         KILL CONNECTION_ID();
-    ELSEIF IS_USED_LOCK(IF(phase = 1, 'fail', 'second')) THEN
+    ELSEIF IS_USED_LOCK(CONCAT(DATABASE(), IF(phase = 1, 'fail', 'second'))) THEN
         SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'as scheduled';
     END IF;
     RETURN 0;
@@ -19,6 +19,8 @@ END"""
 
 class Subject(Participant):
     """It keeps its connections for decisions, because a new session parses the procedures again."""
+
+    table = "item"
 
     def __init__(self, database):
         database.server.apply_schema(database.name)
@@ -57,7 +59,7 @@ class Subject(Participant):
             killed = "SELECT 1 FROM information_schema.processlist WHERE command = 'Killed' AND db = DATABASE()"
             wait_until(lambda: not self.sql(killed), "the session has ended")
         if name != self.fault:
-            self.sql(f"DO GET_LOCK('{name}', 60)" if name else "DO RELEASE_ALL_LOCKS()")
+            self.sql(f"DO GET_LOCK('{self.database}{name}', 60)" if name else "DO RELEASE_ALL_LOCKS()")
         self.fault = name
 
     def age(self, xid, days, is_leap):

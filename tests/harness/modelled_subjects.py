@@ -9,14 +9,16 @@ from sql_service import Calls, Refused
 from stack import wait_until
 
 FAULTS = """
-    CREATE TABLE fault AS SELECT '' AS name;
-    CREATE FUNCTION fault(phase integer) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+    CREATE TABLE IF NOT EXISTS fault AS SELECT '' AS name;
+    CREATE OR REPLACE FUNCTION fault(phase integer) RETURNS void LANGUAGE plpgsql AS $$ BEGIN
         PERFORM pg_terminate_backend(pg_backend_pid()) FROM fault WHERE (name, phase) = ('break', 1);
         ASSERT NOT EXISTS (SELECT FROM fault WHERE (name, phase) IN (('fail', 1), ('second', 2))), 'as scheduled';
     END $$"""
 
 
 class Subject:
+    table, participant = "item", "model"
+
     def __init__(self, database, reserves):
         database.execute(FAULTS)
         self.url, self.reserves, self.calls, self.fault = database.url, reserves, Calls(database.url), ""
@@ -41,7 +43,7 @@ class Subject:
         self.sql("DELETE FROM concordat_outcome WHERE xid = 'other'")
 
     def in_doubt(self):
-        arguments = ("reservations_in_doubt", '["model"]', 0) if self.reserves else ("in_doubt", 0)
+        arguments = ("reservations_in_doubt", f'["{self.participant}"]', 0) if self.reserves else ("in_doubt", 0)
         return json.loads(self.calls.call(*arguments))
 
 
