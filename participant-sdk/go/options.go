@@ -32,7 +32,7 @@ type Options struct {
 	// the pool less 2. A transaction for whose rows these functions wait may exceed a limit above 1.
 	MaxPrepares int
 	// MaxQueued limits the calls that wait for one of these places. They wait until no place has come free for 500 ms,
-	// and at most 5 s. Further calls wait up to 30 ms. The default is 64. A negative value means 0.
+	// and at most 5 s. Further calls wait up to 30 ms. The default is 1024. A negative value means 0.
 	MaxQueued int
 	// Batches lets coordinators send several calls in one request, which saves processor time under load. The context
 	// of such a call has no values of the HTTP request.
@@ -97,7 +97,7 @@ func (o Options) withDefaults(connections int) Options {
 	if connections > 0 {
 		o.MaxPrepares = max(1, min(o.MaxPrepares, connections-2))
 	}
-	o.MaxQueued = cmp.Or(o.MaxQueued, 64)
+	o.MaxQueued = cmp.Or(o.MaxQueued, 1024)
 	o.MaxPayloadBytes = cmp.Or(o.MaxPayloadBytes, 900_000)
 	o.Grace = cmp.Or(o.Grace, 5*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())

@@ -62,7 +62,7 @@ export interface ParticipantOptions {
   tls?: SecureContextOptions | undefined;
   /** How many functions run at the same time. Default: 8. The limit is the size of the pool less 2. */
   maxPrepares?: number | undefined;
-  /** How many calls wait for one of these places, until none has come free for 500 ms. Default: 64. */
+  /** How many calls wait for one of these places, until none has come free for 500 ms. Default: 1024. */
   maxQueued?: number | undefined;
   /**
    * Lets coordinators send several calls in one request, which saves processor time under load. Such a call does not run

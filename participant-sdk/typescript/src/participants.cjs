@@ -88,7 +88,7 @@ class Participants {
     // If decisions share the pool, no call passes the places: it would take their connection.
     const blockers = sharedQuestion(async () => (database.sharesPool ? undefined : database.blockers()));
     const mayTakeSparePlace = (/** @type {string} */ xid) => !database.sharesPool && prepared.hasBranchOf(xid);
-    this.#places = new Places(maxPrepares, options.maxQueued ?? 64, mayTakeSparePlace, blockers);
+    this.#places = new Places(maxPrepares, options.maxQueued ?? 1024, mayTakeSparePlace, blockers);
     this.#reservations = new Reservations(this.#protocol);
     this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
     this.#batches = options.batches

@@ -83,7 +83,7 @@ class Scenes:
             stop_timeout=60,
             batches=True,
             max_prepares=PLACES,
-            **({} if is_async else {"max_queued": 16, "max_parts": 24}),
+            **({"max_queued": 64} if is_async else {"max_queued": 16, "max_parts": 24}),
             name=name,
             strict=strict,
             **several or {"coordinators": coordinators},

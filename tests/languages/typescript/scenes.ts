@@ -195,6 +195,7 @@ async function serve(store: string, { port, database, participant, coordinators,
     grace: 300,
     stopTimeout: 60_000,
     maxPrepares: 4,
+    maxQueued: 64,
     batches: true,
     strict,
   };

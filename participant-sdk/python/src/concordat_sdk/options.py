@@ -26,7 +26,7 @@ class Options(TypedDict, total=False):
     max_prepares: how many branches do their work at the same time. Transactions that hold rows may exceed it, so give
         the pool two more connections. Default: 8.
     max_queued: how many calls wait for one of these places: up to 5 s, or 0.5 s if none comes free. Under WSGI each
-        keeps a thread of the server. Default: twice max_prepares, and 64 for AsyncParticipants.
+        keeps a thread of the server. Default: twice max_prepares, and 1024 for AsyncParticipants.
     batches: True lets coordinators send several calls in one request, which saves processor time under load. Such a
         call runs on a thread or task of the library, without the state that middleware has set. Default: False.
     max_parts: how many joined requests and callers work or wait at the same time. Keep it below the server's number of

@@ -23,7 +23,7 @@ from concordat_sdk.sql import Postgres
 from concordat_sdk.store import Adapter
 
 MAX_ASYNC_PARTS = 1000
-MAX_ASYNC_QUEUED = 64
+MAX_ASYNC_QUEUED = 1024
 
 
 class Runtime:

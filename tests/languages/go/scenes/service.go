@@ -37,6 +37,7 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	s := &service[Tx]{library: library, insertNote: settings.bind("INSERT INTO note VALUES ($1)")}
 	options := concordat.Options{Grace: 300 * time.Millisecond, PoolTimeout: 8 * time.Second, StopTimeout: time.Minute}
 	options.MaxPrepares, options.Batches, options.Strict = places, true, settings.Strict
+	options.MaxQueued = 64
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{Strict: settings.Strict})
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
