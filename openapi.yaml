@@ -3191,7 +3191,7 @@ paths:
     post:
       operationId: startRecheck
       summary: Find the commits that a participant has lost
-      description: The leader asks the participant for each of its commits of the last day whose record the group
+      description: The leader asks the participant for each of its commits and undos of the last day whose record the group
         has. Earlier findings stay listed. A plain service cannot be checked.
       tags:
       - participants
@@ -3253,7 +3253,8 @@ paths:
     get:
       operationId: getRecheck
       summary: Read the last recheck
-      description: The result lives in the leader's memory.
+      description: From level 6 the result is in the log, and a new leader repeats a recheck that has not ended. Below that
+        level a change of leader discards it.
       tags:
       - participants
       x-roles:
@@ -3273,6 +3274,7 @@ paths:
                   value:
                     participant: inventory
                     state: finished
+                    reaches_back: true
                     checked: 200
                     remaining: 0
                     lost_count: 1
@@ -3304,7 +3306,7 @@ paths:
     delete:
       operationId: clearRecheck
       summary: Stop the recheck and clear its findings
-      description: This ends the alarm. It repairs nothing.
+      description: This ends the alarm. It repairs nothing, and keeps the recorded repairs.
       tags:
       - participants
       x-roles:
@@ -3341,6 +3343,192 @@ paths:
           $ref: '#/components/responses/Forbidden'
         '404':
           $ref: '#/components/responses/ParticipantNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/participants/{name}/repairs:
+    post:
+      operationId: recordRepair
+      summary: Record that the data has the effect of lost commits again
+      description: Rechecks no longer list these branches, a transaction that waits for their commit ends, and a saga that
+        aborts undoes them. A branch must be listed as lost, or have refused its commit. The request needs level 6, and may be
+        repeated.
+      tags:
+      - participants
+      x-roles:
+      - operator
+      parameters:
+      - $ref: '#/components/parameters/Name'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RepairRequest'
+            examples:
+              usual:
+                value:
+                  xid: order-17
+                  reason: booked again by hand
+      responses:
+        '200':
+          description: Recorded. The list has the remaining losses.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Recheck'
+              examples:
+                usual:
+                  value:
+                    participant: inventory
+                    state: finished
+                    reaches_back: true
+                    checked: 200
+                    remaining: 0
+                    lost_count: 0
+                    repaired_count: 1
+                    lost: []
+                    complete_since: '2026-01-31T08:00:00.000Z'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/ParticipantNotFound'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '409':
+          $ref: '#/components/responses/NothingToSettle'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/restore-point:
+    put:
+      operationId: recordRestorePoint
+      summary: Record the newest restore point
+      description: '`concordat restore-point` sends this. The audit trail records it. It needs level 6.'
+      tags:
+      - cuts
+      x-roles:
+      - operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RestorePointRequest'
+            examples:
+              usual:
+                value:
+                  name: nightly-1001-7
+                  databases:
+                  - participants:
+                    - orders
+                    system: '7423120000000000001'
+                    timeline: 1
+                    lsn: 0/3000090
+                  without:
+                  - mail
+      responses:
+        '200':
+          description: Recorded.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RestorePoint'
+              examples:
+                usual:
+                  value:
+                    name: nightly-1001-7
+                    at: '2026-01-31T08:00:00.000Z'
+                    databases:
+                    - participants:
+                      - orders
+                      system: '7423120000000000001'
+                      timeline: 1
+                      lsn: 0/3000090
+                    without:
+                    - mail
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    get:
+      operationId: getRestorePoint
+      summary: Read the newest restore point
+      tags:
+      - cuts
+      x-roles:
+      - operator
+      - viewer
+      responses:
+        '200':
+          description: The last one that was recorded.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RestorePoint'
+              examples:
+                usual:
+                  value:
+                    name: nightly-1001-7
+                    at: '2026-01-31T08:00:00.000Z'
+                    databases:
+                    - participants:
+                      - orders
+                      system: '7423120000000000001'
+                      timeline: 1
+                      lsn: 0/3000090
+                    without:
+                    - mail
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '404':
+          $ref: '#/components/responses/NoRestorePoint'
         '405':
           $ref: '#/components/responses/MethodNotAllowed'
         '408':
@@ -3421,7 +3609,8 @@ paths:
     delete:
       operationId: endCut
       summary: Release the hold and confirm the cut
-      description: Use the snapshots only after 200. The request may be repeated.
+      description: Use the snapshots only after 200. The request may be repeated. Only the caller that has begun the cut may end
+        it. So may an operator, and the cut is then broken for that caller.
       tags:
       - cuts
       x-roles:
@@ -5933,7 +6122,7 @@ components:
                 status: 401
                 code: unauthenticated
     Forbidden:
-      description: The caller's role may not do this, or a page of another site made a browser ask for a change.
+      description: The caller's role may not do this, the cut or transaction belongs to another caller, or a page of another site made a browser ask for a change.
       content:
         application/problem+json:
           schema:
@@ -5978,6 +6167,22 @@ components:
                 code: participant-not-found
                 effect: none
                 retryable: false
+    NoRestorePoint:
+      description: The group has recorded no restore point.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          examples:
+            none:
+              value:
+                type: urn:concordat:problem:route-not-found
+                title: No such resource
+                status: 404
+                code: route-not-found
+                effect: none
+                retryable: false
+                detail: the group has recorded no restore point
     MethodNotAllowed:
       description: The path has no such method.
       headers:
@@ -7237,6 +7442,10 @@ components:
         joined:
           type: boolean
           description: true for a joined transaction. It is absent otherwise, and when only the outcome is still remembered.
+        caller:
+          type: string
+          description: The name in the access file of the caller that began it. Absent without an access file, below level 6,
+            and when only the outcome is still remembered.
         state:
           $ref: '#/components/schemas/TransactionState'
         outcome:
@@ -7623,6 +7832,14 @@ components:
           - finished
         complete_since:
           $ref: '#/components/schemas/Time'
+        reaches_back:
+          type: boolean
+          description: Of a finished recheck. True if the database has the oldest commit that was asked for, or the participant
+            has made no older one. If it is false, commits before complete_since may be lost although the list is empty.
+        repaired_count:
+          type: integer
+          minimum: 1
+          description: Branches that are recorded as repaired, and are not checked. Absent if there are none.
         checked:
           type: integer
           minimum: 0
@@ -7655,8 +7872,118 @@ components:
         step:
           type: string
           description: The name of the step, in a saga.
+        undo:
+          type: boolean
+          description: True if the undo of that step is lost. Absent otherwise.
         decided_at:
           $ref: '#/components/schemas/Time'
+    RepairRequest:
+      type: object
+      description: It has either xid or all.
+      properties:
+        xid:
+          $ref: '#/components/schemas/Xid'
+        branch:
+          type: integer
+          minimum: 0
+          maximum: 65535
+          description: Only this branch of the xid, as the recheck lists it.
+        all:
+          type: boolean
+          description: All listed losses. It is refused while the recheck runs.
+        reason:
+          type: string
+          description: Why, for the audit trail.
+          maxLength: 1024
+      additionalProperties: false
+    RestorePointRequest:
+      type: object
+      required:
+      - name
+      - databases
+      properties:
+        name:
+          type: string
+          minLength: 1
+          maxLength: 128
+        databases:
+          type: array
+          minItems: 1
+          items:
+            $ref: '#/components/schemas/RestorePlaceRequest'
+        without:
+          type: array
+          description: Participants that cannot return to the point.
+          items:
+            $ref: '#/components/schemas/ParticipantName'
+      additionalProperties: false
+    RestorePlaceRequest:
+      type: object
+      required:
+      - participants
+      properties:
+        participants:
+          type: array
+          minItems: 1
+          items:
+            $ref: '#/components/schemas/ParticipantName'
+        system:
+          type: string
+          maxLength: 32
+          description: The system identifier of the PostgreSQL server.
+        timeline:
+          type: integer
+          format: int64
+          minimum: 1
+        lsn:
+          type: string
+          maxLength: 32
+      additionalProperties: false
+    RestorePoint:
+      type: object
+      required:
+      - name
+      - databases
+      - without
+      - at
+      properties:
+        name:
+          type: string
+          minLength: 1
+          maxLength: 128
+        at:
+          $ref: '#/components/schemas/Time'
+        databases:
+          type: array
+          minItems: 1
+          items:
+            $ref: '#/components/schemas/RestorePlace'
+        without:
+          type: array
+          description: Participants that cannot return to the point.
+          items:
+            $ref: '#/components/schemas/ParticipantName'
+    RestorePlace:
+      type: object
+      required:
+      - participants
+      properties:
+        participants:
+          type: array
+          minItems: 1
+          items:
+            $ref: '#/components/schemas/ParticipantName'
+        system:
+          type: string
+          maxLength: 32
+          description: The system identifier of the PostgreSQL server.
+        timeline:
+          type: integer
+          format: int64
+          minimum: 1
+        lsn:
+          type: string
+          maxLength: 32
     ParticipantHealth:
       type: object
       description: What the leader has met with in its last calls. Nobody is called only to find out.
@@ -8060,7 +8387,8 @@ components:
           type: string
           description: What was done. Today abort, retry, put-participant, remove-participant, cluster.transfer,
             cluster.add-member, cluster.remove-member, cluster.replace-member, settle, free-lock, answer,
-            pause-participant, resume-participant, recheck, clear-recheck, resolve or cluster.raise-level; later versions may send others.
+            pause-participant, resume-participant, recheck, clear-recheck, repaired, restore-point, refused, resolve or
+            cluster.raise-level; later versions may send others.
           x-known-values:
           - abort
           - retry
@@ -8077,11 +8405,14 @@ components:
           - resume-participant
           - recheck
           - clear-recheck
+          - repaired
+          - restore-point
+          - refused
           - resolve
           - cluster.raise-level
         object:
           type: string
-          description: An xid, a participant's name, a lock's or a node's id.
+          description: An xid, a participant's name, a lock's or a node's id, a restore point's name, or the route of a refused request.
         reason:
           type: string
         log_index:
@@ -8097,6 +8428,12 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Participant'
+        recheck_since:
+          $ref: '#/components/schemas/Time'
+          description: How far back a recheck would reach now.
+        recheck_is_short:
+          type: boolean
+          description: The group has forgotten records of commits that are younger than a day (transactions.finished_retained).
     Node:
       type: object
       required:

@@ -53,15 +53,18 @@ namespace concordat::app {
         "pause",
         "raise_level",
         "list_waits",
-        "resolve"};
+        "resolve",
+        "put_restore_point",
+        "get_restore_point"};
     return kinds[request.index()];
 }
 
 [[nodiscard]] inline std::string_view kind_of(const core::Reply& reply) {
     constexpr std::array<std::string_view, std::variant_size_v<core::Reply>> kinds{
-        "transaction", "page",    "inquiry", "participants", "acknowledged", "rejected", "ballot",
-        "audit",       "session", "claim",   "lock",         "locks",        "sessions", "done",
-        "summary",     "cut",     "recheck", "waits",        "resolution"};
+        "transaction", "page",    "inquiry",  "participants", "acknowledged",
+        "rejected",    "ballot",  "audit",    "session",      "claim",
+        "lock",        "locks",   "sessions", "done",         "summary",
+        "cut",         "recheck", "waits",    "resolution",   "restore_point"};
     return kinds[reply.index()];
 }
 

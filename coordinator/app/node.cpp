@@ -31,6 +31,7 @@ core::CoordinatorOptions with_seed(core::CoordinatorOptions options) {
     std::random_device device;
     options.seed = (static_cast<std::uint64_t>(device()) << 32) | device();
     options.has_random_sequences = true;
+    options.logs_rechecks = true;
     return options;
 }
 
@@ -112,11 +113,7 @@ std::expected<void, StartError> Node::start() {
         return followed;
     }
 
-    http::ApiOptions api_options = configuration_.api;
-    api_options.connections = [this] { return server_->statistics().connections_open; };
-    api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
-    api_options.probe.changed = log_leader_probe;
-    api_ = std::make_shared<http::Api>(*this, std::move(api_options), *threads_);
+    api_ = std::make_shared<http::Api>(*this, make_api_options(), *threads_);
     credentials_ = std::make_unique<CredentialWatch>(
         credentials_of(configuration_),
         CredentialWatch::Sinks{
@@ -147,6 +144,15 @@ std::expected<void, StartError> Node::start() {
     return {};
 }
 
+http::ApiOptions Node::make_api_options() {
+    http::ApiOptions api_options = configuration_.api;
+    api_options.connections = [this] { return server_->statistics().connections_open; };
+    api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
+    api_options.probe.changed = log_leader_probe;
+    api_options.refused = [this](const auto& request) { return request_refused(request); };
+    return api_options;
+}
+
 std::expected<void, StartError> Node::follow_pods() {
     if (!configuration_.follows_pods()) {
         return {};
@@ -175,6 +181,24 @@ void Node::connection_refused(std::string_view why) {
         daemon::log_event(daemon::Severity::warning, "connections_refused",
                           {{"reason", std::string(why)}});
     }
+}
+
+/// True for those that it logs.
+bool Node::request_refused(const http::RefusedRequest& request) {
+    const bool is_known = !request.caller.empty();
+    const auto now = std::chrono::steady_clock::now();
+    const std::lock_guard lock(refusals_mutex_);
+    const auto others = is_known ? forbidden_said_.admit(request.caller + ' ' + request.route, now)
+                                 : unauthenticated_said_.admit({}, now);
+    if (others) {
+        daemon::log_event(daemon::Severity::warning, "request_refused",
+                          {{"status", is_known ? "403" : "401"},
+                           {"caller", request.caller},
+                           {"route", request.route},
+                           {"address", request.address},
+                           {"others_before", *others}});
+    }
+    return others.has_value();
 }
 
 bool Node::take(const Configuration& wanted) {

@@ -108,10 +108,12 @@ private:
     void watch_work();
     void announce_role(const log::Status& status, bool serving);
     void connection_refused(std::string_view why);
+    [[nodiscard]] bool request_refused(const http::RefusedRequest& request);
     void leave_if_unwanted();
     void leave_group(std::chrono::steady_clock::time_point deadline);
     void hand_over(std::string who, const std::string& why);
     void wait_for_successor(std::chrono::steady_clock::time_point deadline);
+    [[nodiscard]] http::ApiOptions make_api_options();
     [[nodiscard]] std::expected<void, StartError> follow_pods();
 
     const Configuration configuration_;
@@ -127,6 +129,9 @@ private:
     EventStream events_;
     CutSaver cut_saver_;
     LogSampler aborts_said_; ///< of the core thread
+    std::mutex refusals_mutex_;
+    LogSampler unauthenticated_said_;
+    LogSampler forbidden_said_{std::chrono::minutes{10}};
 
     // In the order of construction; destroyed in reverse.
     std::unique_ptr<transport::IoThreads> threads_;

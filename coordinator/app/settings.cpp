@@ -132,6 +132,10 @@ constexpr Setting api_settings[] = {
          return taken;
      },
      OnReload::taken},
+    {"api.enforce_owners", "false",
+     "Only the caller that has begun a transaction, and operators, may add to it, commit or abort "
+     "it; callees still join. Needs api.access_file and level 6.",
+     parsed<parse_bool, &Configuration::api, &http::ApiOptions::enforces_owners>},
     {"api.console", "true", "Serve the console, a page for people, at /console/.",
      parsed<parse_bool, &Configuration::api, &http::ApiOptions::console>},
     {"api.io_threads", "auto",

@@ -34,8 +34,9 @@ void add_transaction_list(CommandLine& line, CLI::App& group);  ///< of `txn`
 void add_transaction_watch(CommandLine& line, CLI::App& group); ///< of `txn`
 void add_save_command(CommandLine& line, CLI::App& group);      ///< of `cluster`
 void add_participant_commands(CommandLine& line);
-void add_participant_check(CommandLine& line, CLI::App& group);   ///< of `participant`
-void add_participant_recheck(CommandLine& line, CLI::App& group); ///< of `participant`
+void add_participant_check(CommandLine& line, CLI::App& group);    ///< of `participant`
+void add_participant_recheck(CommandLine& line, CLI::App& group);  ///< of `participant`
+void add_participant_repaired(CommandLine& line, CLI::App& group); ///< of `participant`
 void add_cut_commands(CommandLine& line);
 void add_cluster_commands(CommandLine& line);
 void add_resize_command(CommandLine& line, CLI::App& group); ///< of `cluster`

@@ -98,8 +98,8 @@ std::string values_of(const std::string& command, const std::string& option) {
     if (place == "txn list --participant" || place == "participant set " ||
         place == "participant remove " || place == "participant secret " ||
         place == "participant pause " || place == "participant resume " ||
-        place == "participant recheck " || place == "restore-point --without" ||
-        place == "restore-point --unchecked") {
+        place == "participant recheck " || place == "participant repaired " ||
+        place == "restore-point --without" || place == "restore-point --unchecked") {
         return "list=participants";
     }
     if (place == "cluster transfer --to" || place == "member remove ") {

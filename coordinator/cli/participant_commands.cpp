@@ -182,6 +182,7 @@ void add_participant_commands(CommandLine& line) {
     add_pause_switch(line, group, "resume",
                      "End a pause, or a restored group's wait for the service");
     add_participant_recheck(line, group);
+    add_participant_repaired(line, group);
     add_secret(line, group);
     add_participant_check(line, group);
 }

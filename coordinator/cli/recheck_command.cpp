@@ -1,4 +1,5 @@
-// `concordat participant recheck`: lists the commits that a participant's database has lost.
+// `concordat participant recheck` and `repaired`: the commits that a participant's database has
+// lost.
 
 #include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
@@ -9,7 +10,9 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <thread>
 
 namespace concordat::cli {
@@ -27,10 +30,19 @@ struct RecheckArguments {
     }
 };
 
+struct RepairArguments {
+    std::string name;
+    std::string xid;
+    std::optional<std::uint16_t> branch;
+    bool all = false;
+    Consent consent;
+};
+
 void print_lost_commits(const Json& recheck) {
     std::vector<Row> rows{{"XID", "BRANCH", "STEP", "DECIDED"}};
     for (const Json& lost : items(recheck, "lost")) {
-        rows.push_back({cell(lost, "xid"), cell(lost, "branch"), cell(lost, "step"),
+        rows.push_back({cell(lost, "xid"), cell(lost, "branch"),
+                        (cell(lost, "undo") == "true" ? "undo of " : "") + cell(lost, "step"),
                         cell(lost, "decided_at")});
     }
     if (rows.size() > 1) {
@@ -38,19 +50,31 @@ void print_lost_commits(const Json& recheck) {
     }
 }
 
-/// Says how far the list can be trusted. Only a finished recheck without losses is a success.
+/// Of a finished recheck. Nodes before 0.6.0 do not say it.
+bool reaches_back(const Json& recheck) {
+    return recheck.contains("reaches_back")
+               ? cell(recheck, "reaches_back") == "true"
+               : number_in(recheck, "checked") > number_in(recheck, "lost_count");
+}
+
+/// Says how far the list can be trusted. Only a finished recheck that reaches back far enough and
+/// has no losses is a success.
 ExitCode summarize_recheck(const Json& recheck, const std::string& name) {
     const std::string state = cell(recheck, "state");
     if (state != "running" && state != "finished") {
         fmt::print(stderr,
-                   "concordat: the leader has no recheck of {0}. A change of leader discards it. "
-                   "Start one: concordat participant recheck {0}\n",
+                   "concordat: the leader has no recheck of {0}. Start one: concordat participant "
+                   "recheck {0}\n",
                    name);
         return ExitCode::outcome_unknown;
     }
-    const auto lost = recheck.value("lost_count", std::size_t{0});
+    const std::uint64_t lost = number_in(recheck, "lost_count");
     fmt::print(stderr, "concordat: {} has lost {} of {} checked commits\n", name, lost,
                cell(recheck, "checked"));
+    if (const std::uint64_t repaired = number_in(recheck, "repaired_count"); repaired > 0) {
+        fmt::print(stderr, "concordat: recorded as repaired, and not checked again: {}\n",
+                   repaired);
+    }
     if (state == "running") {
         fmt::print(
             stderr,
@@ -64,35 +88,103 @@ ExitCode summarize_recheck(const Json& recheck, const std::string& name) {
             "concordat: only {} are listed. The participant's table concordat_alarm has all\n",
             listed);
     }
+    if (!reaches_back(recheck)) {
+        fmt::print(stderr,
+                   "concordat: older commits may be lost too. The check reaches back only to {}, "
+                   "and finds no commit of that age in the database.\n"
+                   "concordat: if the database went back further, compare it with the other "
+                   "participants (docs/operating/restore.md). A higher "
+                   "transactions.finished_retained lets later checks reach back up to a day\n",
+                   cell(recheck, "complete_since"));
+        return ExitCode::outcome_unknown;
+    }
     fmt::print(stderr, "concordat: all commits since {} were checked\n",
                cell(recheck, "complete_since"));
     return lost == 0 ? ExitCode::ok : ExitCode::refused;
 }
 
+/// During an election the nodes refuse, or do not answer.
+bool is_passing_failure(ExitCode failure) {
+    return failure == ExitCode::unreachable || failure == ExitCode::unhealthy ||
+           failure == ExitCode::outcome_unknown;
+}
+
 ExitCode follow_recheck(Session& session, const RecheckArguments& arguments) {
     const auto deadline = std::chrono::steady_clock::now() +
                           std::chrono::seconds{arguments.show ? 0 : arguments.wait};
+    const ApiRequest read{.target = arguments.target()};
+    const ApiRequest start{.method = "POST", .target = arguments.target()};
+    auto answer = session.send(arguments.show ? read : start);
+    if (!answer) {
+        return answer.error();
+    }
     std::string last_error;
-    auto answer =
-        session.send({.method = arguments.show ? "GET" : "POST", .target = arguments.target()});
-    for (; answer; answer = session.send({.target = arguments.target()})) {
-        const Json recheck = parse(answer->body).value_or(Json::object());
+    Json recheck = parse(answer->body).value_or(Json::object());
+    // Below level 6 a new leader has no recheck. It is started again, but only once, because an
+    // operator may have cleared it.
+    for (bool has_restarted = false;
+         cell(recheck, "state") != "finished" && std::chrono::steady_clock::now() < deadline;) {
+        const bool is_gone = cell(recheck, "state") != "running";
+        if (is_gone && has_restarted) {
+            break;
+        }
         if (std::string error = cell(recheck, "last_error");
             !error.empty() && error != last_error) {
             fmt::print(stderr, "concordat: a call of {} has failed: {}\n", arguments.name, error);
             last_error = std::move(error);
         }
-        if (cell(recheck, "state") != "running" || std::chrono::steady_clock::now() >= deadline) {
-            if (session.settings().json) {
-                fmt::print("{}\n", answer->body);
-            } else {
-                print_lost_commits(recheck);
-            }
-            return summarize_recheck(recheck, arguments.name);
-        }
         std::this_thread::sleep_for(std::chrono::milliseconds{250});
+        if (auto next = session.send(is_gone ? start : read)) {
+            has_restarted = has_restarted || is_gone;
+            answer = std::move(next);
+            recheck = parse(answer->body).value_or(Json::object());
+        } else if (!is_passing_failure(next.error())) {
+            return next.error();
+        }
     }
-    return answer.error();
+    if (session.settings().json) {
+        fmt::print("{}\n", answer->body);
+    } else {
+        print_lost_commits(recheck);
+    }
+    return summarize_recheck(recheck, arguments.name);
+}
+
+ExitCode record_repair(Session& session, const RepairArguments& arguments) {
+    if (arguments.xid.empty() && !arguments.all) {
+        fmt::print(stderr, "concordat: name an XID, or --all\n");
+        return ExitCode::usage;
+    }
+    if (const auto missing = missing_consent(
+            arguments.consent, "tells the group that the data has the effect of lost commits")) {
+        return *missing;
+    }
+    Json body{{"reason", arguments.consent.reason}};
+    if (arguments.all) {
+        body["all"] = true;
+    } else {
+        body["xid"] = arguments.xid;
+    }
+    if (arguments.branch) {
+        body["branch"] = *arguments.branch;
+    }
+    const auto answer = session.send(
+        {.method = "POST",
+         .target = "/v1/participants/" + transport::percent_encode(arguments.name) + "/repairs",
+         .body = body.dump(-1, ' ', false, Json::error_handler_t::replace)});
+    if (!answer) {
+        return answer.error();
+    }
+    if (session.settings().json) {
+        fmt::print("{}\n", answer->body);
+    }
+    const Json recheck = parse(answer->body).value_or(Json::object());
+    fmt::print(stderr,
+               "concordat: {} has {} repaired commits, and {} lost ones. Delete the repaired "
+               "ones from its table concordat_alarm\n",
+               arguments.name, number_in(recheck, "repaired_count"),
+               number_in(recheck, "lost_count"));
+    return ExitCode::ok;
 }
 
 ExitCode clear_recheck(Session& session, const RecheckArguments& arguments) {
@@ -112,10 +204,11 @@ ExitCode clear_recheck(Session& session, const RecheckArguments& arguments) {
 void add_participant_recheck(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<RecheckArguments>();
     CLI::App& command = *group.add_subcommand(
-        "recheck", "List the commits that its database has lost; exits with 1 if there are any");
+        "recheck", "List the commits that its database has lost; exits with 1 if there are any, "
+                   "and with 6 if older ones may be lost");
     command.add_option("NAME", arguments->name)->required()->check(not_empty);
     command.add_flag("--show", arguments->show, "Print the last list, and start no new recheck");
-    command.add_flag("--clear", arguments->clear, "Clear the list and its alarm, after the repair")
+    command.add_flag("--clear", arguments->clear, "Clear the list and its alarm without a repair")
         ->excludes("--show");
     command.add_option("--wait", arguments->wait, "Seconds to wait for the whole list; 600")
         ->excludes("--show")
@@ -126,6 +219,19 @@ void add_participant_recheck(CommandLine& line, CLI::App& group) {
         return arguments->clear ? clear_recheck(session, *arguments)
                                 : follow_recheck(session, *arguments);
     });
+}
+
+void add_participant_repaired(CommandLine& line, CLI::App& group) {
+    const auto arguments = std::make_shared<RepairArguments>();
+    CLI::App& command = *group.add_subcommand(
+        "repaired", "Record that the data has the effect of a lost commit again");
+    command.add_option("NAME", arguments->name)->required()->check(not_empty);
+    command.add_option("XID", arguments->xid)->check(not_empty);
+    command.add_option("--branch", arguments->branch, "Only this branch, as recheck lists it")
+        ->needs("XID");
+    command.add_flag("--all", arguments->all, "All that recheck has listed")->excludes("XID");
+    add_consent(command, arguments->consent);
+    line.on(command, [arguments](Session& session) { return record_repair(session, *arguments); });
 }
 
 } // namespace concordat::cli

@@ -59,25 +59,29 @@ function clearing(name) {
 }
 
 /** @param {any} report */
-function progressOf({ state, checked, remaining, complete_since, last_error }) {
+function progressOf({ state, checked, remaining, complete_since, last_error, reaches_back, repaired_count }) {
   return state === "none" ? t("recheckGoneWhy") : sentences(
     state === "running" ? t("recheckRuns", { n: remaining }) : t("recheckEnded"), t("recheckCount", { n: checked }),
-    t("recheckCovers", { time: moment(complete_since) }), last_error && t("period", { text: because(t("lastError"), last_error) }));
+    t("recheckCovers", { time: moment(complete_since) }), reaches_back === false && t("recheckShort"),
+    repaired_count > 0 && t("recheckRepaired", { n: repaired_count }), last_error && t("period", { text: because(t("lastError"), last_error) }));
 }
 
 /** @param {string} name @param {{ lost: any[], lost_count: number }} report */
 function listed(name, { lost, lost_count: n }) {
   return [table(t("lostList"), [t("transaction"), t("branch"), t("decidedAt")],
-    lost.slice(0, LISTED).map(({ xid, branch, step, decided_at }) => [linkTo(xid), step || branch, when(decided_at)])),
-  note(sentences(n > LISTED && t("firstOnly", { n: LISTED }), t("lostSave")), " ", element("code", {}, `concordat participant recheck ${name} --show`))];
+    lost.slice(0, LISTED).map(({ xid, branch, step, undo, decided_at }) => [linkTo(xid), undo ? t("undoOf", { step }) : step || branch, when(decided_at)])),
+  note(sentences(n > LISTED && t("firstOnly", { n: LISTED }), t("lostRepair")), " ", element("code", {}, `concordat participant repaired ${name} XID --yes --reason TEXT`))];
 }
 
-/** @param {string} name @param {number} n lost commits @param {string} [state] of the recheck @returns {[import("./dom.js").Tone, string]} */
-function headline(name, n, state) {
+/** @param {string} name @param {number} n lost commits @param {any} [report] @returns {[import("./dom.js").Tone, string]} */
+function headline(name, n, { state, reaches_back, repaired_count } = {}) {
   if (n > 0) {
     return ["bad", t("lostCount", { name, n })];
   }
-  return state === "finished" ? ["good", t("noneLost", { name })] : state === "none" ? ["warn", t("recheckGone", { name })] : ["busy", t("recheckOf", { name })];
+  if (state === "finished") {
+    return reaches_back === false ? ["warn", t("maybeLost", { name })] : ["good", repaired_count > 0 ? t("allRepaired", { name }) : t("noneLost", { name })];
+  }
+  return state === "none" ? ["warn", t("recheckGone", { name })] : ["busy", t("recheckOf", { name })];
 }
 
 /** A card for each participant with lost commits or a recheck. @param {any[]} participants */
@@ -85,7 +89,7 @@ export function cards(participants) {
   return participants.filter(isShown).map((participant) => {
     const { name, health } = participant;
     const { report, error } = readings.get(name) || {};
-    const [tone, title] = headline(name, Math.max(health?.lost || 0, report?.lost_count || 0), report?.state);
+    const [tone, title] = headline(name, Math.max(health?.lost || 0, report?.lost_count || 0), report);
     return element("section", { class: `card recheck ${tone}`, "aria-label": t("recheckOf", { name }), "data-key": `recheck ${name}` },
       element("div", { class: "head" }, element("h2", { class: "sentence" }, icon(tone), title), element("p", { class: "buttons" }, starting(participant), clearing(name))),
       element("p", {}, sentences(tone === "bad" && t("lostAdvice"), error ? t("cannotRead", { why: error.message }) : report && progressOf(report))),

@@ -63,6 +63,7 @@ function page(transaction, again) {
   return [
     element("div", { class: "title" }, element("h1", {}, xid),
       element("p", { class: "chips" }, element("span", { class: "tag" }, word(kindOf(transaction))),
+        transaction.caller && element("span", { class: "tag" }, t("begunBy", { name: transaction.caller })),
         metadata.map((pair) => element("a", { class: "tag", href: `#/transactions?search=${encodeURIComponent(pair)}` }, pair))),
       element("p", { class: "buttons" }, deeds(transaction, again))),
     transaction.stale && finding("warn", "stale", t("stale")),

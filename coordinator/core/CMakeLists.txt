@@ -17,6 +17,7 @@ concordat_add_library(
         locks/lock_views.cpp
         locks/locks.cpp
         locks/queue_ranks.cpp
+        loss_table.cpp
         memory_budget.cpp
         random.cpp
         registry.cpp
@@ -32,10 +33,12 @@ concordat_add_library(
         transactions/finished_names.cpp
         transactions/forgotten_aborts.cpp
         transactions/inquiries.cpp
+        transactions/last_commits.cpp
         transactions/lifecycle.cpp
         transactions/list_filter.cpp
         transactions/live_transactions.cpp
         transactions/newest_first.cpp
+        transactions/probes.cpp
         transactions/quorum/acceptor.cpp
         transactions/quorum/driver.cpp
         transactions/quorum/leader_ballot.cpp
@@ -43,6 +46,7 @@ concordat_add_library(
         transactions/reads.cpp
         transactions/rechecks.cpp
         transactions/refusals.cpp
+        transactions/repairs.cpp
         transactions/requests.cpp
         transactions/resolutions.cpp
         transactions/saga/answer_requests.cpp

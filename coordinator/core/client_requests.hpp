@@ -49,11 +49,14 @@ struct BeginRequest {
     std::optional<Duration> wait_limit; ///< Prefer: wait=N; afterwards the answer is Pending
     /// It starts when it has them all, and holds them until its participants are done.
     std::vector<LockWish> locks{};
-    bool joined = false; ///< see Begin
+    bool joined = false;  ///< see Begin
+    std::string caller{}; ///< the same
 };
 struct EnlistRequest {
     Xid xid;
     BranchSpec branch;
+    /// The request is forbidden if another caller has begun the transaction. Empty: it never is.
+    std::string owner{};
 };
 /// The yes that a participant has given to the PREPARE in TransactionReply::prepare.
 struct CarriedVote {
@@ -68,6 +71,7 @@ struct StepRequest {
     /// Of a joined step: its participant takes the PREPARE along, and comes back with the vote.
     bool carries_vote = false;
     std::optional<CarriedVote> vote{};
+    std::string owner{}; ///< see EnlistRequest
 };
 struct DecideRequest { ///< interactive commit or abort; abort also for an undecided submitted one
     Xid xid;
@@ -79,6 +83,7 @@ struct DecideRequest { ///< interactive commit or abort; abort also for an undec
     std::optional<Duration> wait_limit;
     /// Commit of an interactive saga: the steps that its program knows to be done.
     std::optional<std::vector<std::string>> steps{};
+    std::string owner{}; ///< see EnlistRequest
 };
 struct GetRequest {
     Xid xid;
@@ -221,6 +226,12 @@ struct RaiseLevelRequest {
     std::string who;
     std::string why;
 };
+/// The reply to both is a RestorePointReply.
+struct PutRestorePointRequest {
+    RestorePoint point; ///< its time is that of the core
+    std::string who;
+};
+struct GetRestorePointRequest {};
 struct ListParticipantsRequest {
     bool with_health = false; ///< which the leader alone knows
 };
@@ -245,7 +256,7 @@ using ClientRequest =
                  ListLocksRequest, ListSessionsRequest, DescribeSessionRequest, NoteDoneRequest,
                  WasDoneRequest, AnswerRequest, HookRequest, SummaryRequest, BeginCutRequest,
                  EndCutRequest, CutStateRequest, RecheckRequest, PauseRequest, RaiseLevelRequest,
-                 ListWaitsRequest, ResolveRequest>;
+                 ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest>;
 
 // -------------------------------------------------------------------------------------- replies
 
@@ -313,6 +324,7 @@ struct TransactionView {
     std::vector<LockGrant> locks{}; ///< that it has or waits for; none once it is finished
     bool waits_for_locks = false;
     bool joined = false;
+    std::string caller{};
 };
 
 enum class RejectCode : std::uint8_t {
@@ -409,6 +421,11 @@ struct InquiryReply {
 struct ParticipantsReply {
     std::vector<std::pair<ParticipantName, ParticipantDefinition>> items;
     ParticipantsHealth health{}; ///< where it was asked for
+    WallTime recheck_since{};    ///< see RecheckWindow
+    bool recheck_is_short = false;
+};
+struct RestorePointReply {
+    std::optional<RestorePoint> point; ///< nothing: the group has none
 };
 struct AuditPage {
     std::vector<std::pair<LogIndex, OperatorAction>> items;
@@ -428,6 +445,6 @@ struct BallotReply {
 using Reply = std::variant<TransactionReply, TransactionPage, InquiryReply, ParticipantsReply,
                            Acknowledged, Rejected, BallotReply, AuditPage, SessionReply, ClaimReply,
                            LockReply, LockPage, SessionPage, DoneReply, SummaryReply, CutReply,
-                           RecheckReply, WaitsReply, ResolveReply>;
+                           RecheckReply, WaitsReply, ResolveReply, RestorePointReply>;
 
 } // namespace concordat::core

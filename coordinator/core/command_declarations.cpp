@@ -67,10 +67,26 @@ std::size_t of(const RetentionLimits& limits) {
 
 std::size_t of(const Begin& begin) {
     const auto& [xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
-                 tracestate, metadata, created_at, capability, joined, run, nonce] = begin;
+                 tracestate, metadata, created_at, capability, joined, run, nonce, caller] = begin;
     return sum(xid, protocol, mode, branches, timeout, digest, idempotency_key, traceparent,
                tracestate, metadata, created_at, capability) +
-           (joined ? of(joined) : 0) + (run == RunId{} ? 0 : of(run) + of(nonce));
+           (joined ? of(joined) : 0) + (run == RunId{} ? 0 : of(run) + of(nonce)) +
+           (caller.empty() ? 0 : of(caller));
+}
+
+std::size_t of(const CommittedBranch& commit) {
+    const auto& [xid, branch, step, decided_at, begun_at] = commit;
+    return sum(xid, branch, step, decided_at, begun_at);
+}
+
+std::size_t of(const RecheckResult& result) {
+    const auto& [complete_since, is_finished, reaches_back, checked, unlisted] = result;
+    return sum(complete_since, is_finished, reaches_back, checked, unlisted);
+}
+
+std::size_t of(const RestorePoint::Database& database) {
+    const auto& [participants, system, timeline, lsn] = database;
+    return sum(participants, system, timeline, lsn);
 }
 
 } // namespace entry_size

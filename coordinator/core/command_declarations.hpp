@@ -71,6 +71,9 @@ std::size_t of(const PlainService& service);
 std::size_t of(const ParticipantDefinition& definition);
 std::size_t of(const RetentionLimits& limits);
 std::size_t of(const Begin& begin);
+std::size_t of(const CommittedBranch& commit);
+std::size_t of(const RecheckResult& result);
+std::size_t of(const RestorePoint::Database& database);
 
 template <class Value>
 std::size_t of(const std::optional<Value>& value) {
@@ -101,7 +104,8 @@ struct Declaration<Begin> {
     static constexpr std::string_view name = "begin";
     static constexpr Subject subject = Subject::transactions;
     static Level level(const Begin& command) {
-        return command.run == RunId{} ? level_of_begin(command) : level_of_0_6;
+        return command.run == RunId{} && command.caller.empty() ? level_of_begin(command)
+                                                                : level_of_0_6;
     }
     static std::size_t size(const Begin& command) { return entry_size::of(command); }
 };
@@ -205,7 +209,9 @@ template <>
 struct Declaration<OperatorAction> {
     static constexpr std::string_view name = "operator_action";
     static constexpr Subject subject = Subject::registry;
-    static constexpr Level level(const OperatorAction&) { return first_level; }
+    static Level level(const OperatorAction& command) {
+        return command.action == refused_action ? level_of_0_6 : first_level;
+    }
     static std::size_t size(const OperatorAction& command) {
         const auto& [who, action, object, why, at] = command;
         return entry_size::sum(who, action, object, why, at);
@@ -353,6 +359,28 @@ struct Declaration<RaiseLevel> {
     static std::size_t size(const RaiseLevel& command) {
         const auto& [stamp, at, limits] = command;
         return entry_size::sum(stamp.group, stamp.run, at, limits);
+    }
+};
+
+template <>
+struct Declaration<NoteLosses> {
+    static constexpr std::string_view name = "note_losses";
+    static constexpr Subject subject = Subject::registry;
+    static constexpr Level level(const NoteLosses&) { return level_of_0_6; }
+    static std::size_t size(const NoteLosses& command) {
+        const auto& [participant, clears, recheck, dropped, repaired, lost] = command;
+        return entry_size::sum(participant, clears, recheck, dropped, repaired, lost);
+    }
+};
+
+template <>
+struct Declaration<RestorePoint> {
+    static constexpr std::string_view name = "restore_point";
+    static constexpr Subject subject = Subject::registry;
+    static constexpr Level level(const RestorePoint&) { return level_of_0_6; }
+    static std::size_t size(const RestorePoint& command) {
+        const auto& [point, databases, without, at] = command;
+        return entry_size::sum(point, databases, without, at);
     }
 };
 

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <variant>
 #include <vector>
@@ -108,6 +109,7 @@ struct Begin {
     bool joined = false;     ///< an interactive saga to which participants add their own steps
     RunId run{};             ///< of the stamp that its branches get
     std::uint64_t nonce = 0; ///< see Use
+    std::string caller{};    ///< its name in the access file; only with a `run`
 };
 
 /// What participants have shown about earlier uses of an xid. It only grows.
@@ -226,6 +228,51 @@ struct OperatorAction {
     std::string why;
     WallTime at;
     bool operator==(const OperatorAction&) const = default;
+};
+/// The action of a forbidden request. These have a share of the audit trail to themselves.
+inline constexpr std::string_view refused_action = "refused";
+
+/// A branch, step or undo that the log knows as committed.
+struct CommittedBranch {
+    Xid xid;
+    BranchNumber branch; ///< as its participant knows it
+    std::string step;    ///< sagas only
+    WallTime decided_at;
+    WallTime begun_at{};
+};
+
+/// See transactions/rechecks.hpp.
+struct RecheckResult {
+    WallTime complete_since{}; ///< it covers the transactions that began later
+    bool is_finished = false;
+    bool reaches_back = false; ///< no older commit can be lost
+    std::size_t checked = 0;
+    std::size_t unlisted = 0; ///< losses for which the list had no room
+};
+
+/// Changes what the group knows about a participant's lost commits, in the order of these members.
+struct NoteLosses {
+    ParticipantName participant;
+    bool clears = false; ///< the losses and the recheck, but not the repairs
+    std::optional<RecheckResult> recheck{};
+    std::vector<CommittedBranch> dropped{};  ///< neither lost nor repaired from now on
+    std::vector<CommittedBranch> repaired{}; ///< and no longer lost
+    std::vector<CommittedBranch> lost{};
+};
+
+/// The newest restore point. It replaces the one before.
+struct RestorePoint {
+    /// Where it lies in the WAL of one server. Empty or 0: not known.
+    struct Database {
+        std::vector<ParticipantName> participants;
+        std::string system{};
+        std::uint32_t timeline = 0;
+        std::string lsn{};
+    };
+    std::string name;
+    std::vector<Database> databases{};
+    std::vector<ParticipantName> without{}; ///< they cannot return to it
+    WallTime at{};
 };
 
 /// Quorum 3PC, the coordinator group as an acceptor: it will accept nothing below this ballot.
@@ -354,10 +401,11 @@ struct LockedBegin {
     std::vector<LockWish> locks;
 };
 
-using Command = std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier,
-                             PutParticipant, RemoveParticipant, OperatorAction, Promise, Accept,
-                             StepEnded, OpenSession, EndSession, ClaimLocks, ReleaseClaim,
-                             LockedBegin, DescribeSession, NoteDone, StepBegun, RaiseLevel>;
+using Command =
+    std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier, PutParticipant,
+                 RemoveParticipant, OperatorAction, Promise, Accept, StepEnded, OpenSession,
+                 EndSession, ClaimLocks, ReleaseClaim, LockedBegin, DescribeSession, NoteDone,
+                 StepBegun, RaiseLevel, NoteLosses, RestorePoint>;
 
 /// Command::index() of one that holds a Fact.
 template <class Fact, std::size_t index = 0>

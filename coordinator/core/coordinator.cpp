@@ -25,7 +25,7 @@ bool has_decided(std::size_t kind, const Applied& effect) {
 Coordinator::Coordinator(const CoordinatorOptions& options)
     : options_(options),
       capabilities_(options_.seed),
-      state_(options_.retention),
+      state_(options_.retention, options_.logs_rechecks),
       budget_(state_, options_),
       turn_(options_),
       registry_(turn_, state_),
@@ -83,7 +83,8 @@ void Coordinator::serve(RequestToken token, Request&& request) {
         }
     }
     if constexpr (is_one_of<Request, ListParticipantsRequest>) {
-        registry_.serve(token, request.with_health ? transactions_.health() : ParticipantsHealth{});
+        registry_.serve(token, request.with_health ? transactions_.health() : ParticipantsHealth{},
+                        transactions_.recheck_window());
     } else if constexpr (is_one_of<Request, RaiseLevelRequest>) {
         raise_level(token, std::move(request));
     } else if constexpr (is_one_of<Request, SummaryRequest>) {

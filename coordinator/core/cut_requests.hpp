@@ -18,10 +18,14 @@ inline constexpr Duration max_cut_wait = std::chrono::seconds{10};
 struct BeginCutRequest {
     std::vector<ParticipantName> participants; ///< empty: all
     Duration limit = default_cut_limit;
-    bool saves = false; ///< the leader keeps its state at the cut, for a CutStateRequest
+    bool saves = false;   ///< the leader keeps its state at the cut, for a CutStateRequest
+    std::string caller{}; ///< the cut belongs to it; empty without an access file
 };
 struct EndCutRequest {
     std::string cut;
+    std::string caller{};
+    bool by_operator =
+        false; ///< it may end another caller's cut, which is then broken for that one
 };
 struct CutStateRequest {
     std::string cut;

@@ -43,7 +43,7 @@ struct LevelOfRequest {
               CloseSessionRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
               ListLocksRequest, ListSessionsRequest, WasDoneRequest, AnswerRequest, HookRequest,
               SummaryRequest, BeginCutRequest, EndCutRequest, CutStateRequest, RecheckRequest,
-              ListWaitsRequest, ResolveRequest>
+              ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest>
             Request>
     Level operator()(const Request&) const noexcept {
         return first_level;

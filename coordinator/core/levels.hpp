@@ -31,7 +31,8 @@ inline constexpr Level level_of_0_4 = 4;
 /// All that 0.5.0 adds: registrations of plain services with its new members, where to poll, the
 /// id of a group, joined transactions, and paused participants.
 inline constexpr Level level_of_0_5 = 5;
-/// All that 0.6.0 adds: stamps, resolutions, and the services that a restored group waits for.
+/// All that 0.6.0 adds: stamps, resolutions, the services that a restored group waits for, lost
+/// commits, restore points, callers of transactions, and refusals in the audit trail.
 inline constexpr Level level_of_0_6 = 6;
 inline constexpr Level newest_level = level_of_0_6;
 

@@ -187,9 +187,33 @@ void Registry::serve(RequestToken token, RemoveParticipantRequest&& request) {
 }
 
 void Registry::serve(RequestToken token, AuditRequest&& request) {
+    if (request.action.action == refused_action && state_.stamp().empty()) {
+        turn_.reply(token, Acknowledged{}); // it would push out what operators have done
+        return;
+    }
     request.action.at = turn_.wall();
     turn_.propose(std::move(request.action));
     acknowledge_later(token);
+}
+
+void Registry::serve(RequestToken token, PutRestorePointRequest&& request) {
+    if (state_.stamp().empty()) {
+        turn_.reject(token, RejectCode::invalid_request,
+                     "recording a restore point needs level 6: run `concordat cluster raise-level` "
+                     "first");
+    } else if (turn_.has_room(token)) {
+        request.point.at = turn_.wall();
+        audit(std::move(request.who), "restore-point", request.point.name, {});
+        turn_.propose(RestorePoint{request.point});
+        turn_.after_commit(token, IfLost::unknown, Xid{},
+                           [this, token, point = std::move(request.point)] {
+                               turn_.reply(token, RestorePointReply{point});
+                           });
+    }
+}
+
+void Registry::serve(RequestToken token, const GetRestorePointRequest&) {
+    turn_.reply(token, RestorePointReply{state_.registry().restore_point()});
 }
 
 void Registry::acknowledge_later(RequestToken token) {
@@ -197,12 +221,13 @@ void Registry::acknowledge_later(RequestToken token) {
                        [this, token] { turn_.reply(token, Acknowledged{}); });
 }
 
-void Registry::serve(RequestToken token, ParticipantsHealth health) {
+void Registry::serve(RequestToken token, ParticipantsHealth health, RecheckWindow rechecks) {
     std::vector<std::pair<ParticipantName, ParticipantDefinition>> known;
     for (const auto& [name, definition] : state_.registry().participants()) {
         known.emplace_back(name, *definition);
     }
-    turn_.reply(token, ParticipantsReply{std::move(known), std::move(health)});
+    turn_.reply(token, ParticipantsReply{std::move(known), std::move(health), rechecks.since,
+                                         rechecks.is_short});
 }
 
 void Registry::serve(RequestToken token, const ListAuditRequest& request) {

@@ -28,9 +28,11 @@ public:
     void serve(RequestToken token, RemoveParticipantRequest&& request);
     void serve(RequestToken token, PauseRequest&& request);
     void serve(RequestToken token, AuditRequest&& request);
+    void serve(RequestToken token, PutRestorePointRequest&& request);
+    void serve(RequestToken token, const GetRestorePointRequest& request);
     // Any node answers these from its own state.
     /// All participants.
-    void serve(RequestToken token, ParticipantsHealth health);
+    void serve(RequestToken token, ParticipantsHealth health, RecheckWindow rechecks);
     void serve(RequestToken token, const ListAuditRequest& request);
 
     /// To the audit trail.

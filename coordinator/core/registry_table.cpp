@@ -2,7 +2,19 @@
 
 #include "coordinator/core/replicated_state.hpp"
 
+#include <algorithm>
+
 namespace concordat::core {
+namespace {
+
+/// The trail keeps so many times fewer refusals than other actions, in addition to these.
+constexpr std::size_t share_of_refusals = 10;
+
+bool is_refusal(const std::pair<LogIndex, OperatorAction>& entry) {
+    return entry.second.action == refused_action;
+}
+
+} // namespace
 
 Applied RegistryTable::take(LogIndex, PutParticipant&& participant) {
     participants_.insert_or_assign(
@@ -18,9 +30,23 @@ Applied RegistryTable::take(LogIndex, const RemoveParticipant& participant) {
 
 Applied RegistryTable::take(LogIndex index, OperatorAction&& action) {
     audit_.emplace_back(index, std::move(action));
-    while (audit_.size() > audit_entries_) {
-        audit_.pop_front();
+    refusals_ += is_refusal(audit_.back()) ? 1U : 0U;
+    for (; refusals_ > audit_entries_ / share_of_refusals; --refusals_) {
+        audit_.erase(std::ranges::find_if(audit_, is_refusal));
     }
+    while (audit_.size() - refusals_ > audit_entries_) {
+        audit_.erase(std::ranges::find_if_not(audit_, is_refusal));
+    }
+    return {};
+}
+
+Applied RegistryTable::take(LogIndex, NoteLosses&& note) {
+    losses_.take(std::move(note));
+    return {};
+}
+
+Applied RegistryTable::take(LogIndex, RestorePoint&& point) {
+    restore_point_ = std::move(point);
     return {};
 }
 
@@ -30,6 +56,8 @@ void RegistryTable::capture(SnapshotContent& content) const {
         content.participants.emplace_back(name, *definition);
     }
     content.audit.assign(audit_.begin(), audit_.end());
+    content.losses = losses_.capture();
+    content.restore_point = restore_point_;
 }
 
 void RegistryTable::restore(const SnapshotContent& content) {
@@ -38,6 +66,9 @@ void RegistryTable::restore(const SnapshotContent& content) {
         participants_.emplace(name, std::make_shared<const ParticipantDefinition>(definition));
     }
     audit_.assign(content.audit.begin(), content.audit.end());
+    refusals_ = static_cast<std::size_t>(std::ranges::count_if(audit_, is_refusal));
+    losses_.restore(content.losses);
+    restore_point_ = content.restore_point;
 }
 
 } // namespace concordat::core

@@ -5,9 +5,11 @@
 
 #include "coordinator/core/applied.hpp"
 #include "coordinator/core/commands.hpp"
+#include "coordinator/core/loss_table.hpp"
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <utility>
 
 namespace concordat::core {
@@ -21,6 +23,8 @@ public:
     Applied take(LogIndex index, PutParticipant&& participant);
     Applied take(LogIndex index, const RemoveParticipant& participant);
     Applied take(LogIndex index, OperatorAction&& action);
+    Applied take(LogIndex index, NoteLosses&& note);
+    Applied take(LogIndex index, RestorePoint&& point);
 
     void capture(SnapshotContent& content) const;
     void restore(const SnapshotContent& content);
@@ -31,11 +35,18 @@ public:
     [[nodiscard]] const std::deque<std::pair<LogIndex, OperatorAction>>& audit() const noexcept {
         return audit_;
     }
+    [[nodiscard]] const LossTable& losses() const noexcept { return losses_; }
+    [[nodiscard]] const std::optional<RestorePoint>& restore_point() const noexcept {
+        return restore_point_;
+    }
 
 private:
     std::size_t audit_entries_;
     std::map<ParticipantName, SharedDefinition> participants_;
     std::deque<std::pair<LogIndex, OperatorAction>> audit_; ///< oldest first
+    std::size_t refusals_ = 0;                              ///< in the audit trail
+    LossTable losses_;
+    std::optional<RestorePoint> restore_point_;
 };
 
 } // namespace concordat::core

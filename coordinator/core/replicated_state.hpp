@@ -43,6 +43,11 @@ struct SnapshotContent {
     WallTime restored_at{};                  ///< only with a stamp
     std::optional<RetentionLimits> limits{}; ///< the same
     FinishedNames::Pages plain_names{};
+    // Only with a stamp:
+    std::vector<NoteLosses> losses{};
+    std::optional<RestorePoint> restore_point{};
+    std::vector<LastCommits::Record> last_commits{};
+    bool has_all_last_commits = false; ///< no commit was forgotten without them
 };
 
 struct Restore {
@@ -59,8 +64,8 @@ struct Restore {
 
 class ReplicatedState {
 public:
-    explicit ReplicatedState(RetentionLimits limits)
-        : transactions_(limits), registry_(limits.audit_entries) {}
+    explicit ReplicatedState(RetentionLimits limits, bool keeps_last_commits = false)
+        : transactions_(limits, keeps_last_commits), registry_(limits.audit_entries) {}
 
     /// Applies one command of the entry at `index`, by the table that it concerns.
     Applied apply(LogIndex index, Command&& command);

@@ -25,6 +25,7 @@ concordat_add_library(
             overload.cpp
             problem.cpp
             query_reading.cpp
+            refusal_notes.cpp
             reply_text.cpp
             request_headers.cpp
             request_metrics.cpp
@@ -47,6 +48,7 @@ concordat_add_library(
             cluster/current_state.cpp
             cluster/history_reply.cpp
             cuts/cut_routes.cpp
+            cuts/restore_point_routes.cpp
             locks/lock_replies.cpp
             locks/lock_requests.cpp
             locks/lock_routes.cpp

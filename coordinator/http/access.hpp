@@ -55,6 +55,9 @@ struct Identity {
     Proof proof = Proof::none;
     std::vector<std::string> lock_prefixes{}; ///< none: all locks
     bool operator==(const Identity&) const = default;
+
+    /// Its name in the access file; empty without one.
+    [[nodiscard]] std::string listed_name() const { return proof == Proof::none ? "" : name; }
 };
 
 class AccessTable {

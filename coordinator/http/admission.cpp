@@ -105,6 +105,7 @@ std::optional<transport::Response> Api::refusal_of(transport::Request& head) {
     if (!problem) {
         return std::nullopt;
     }
+    note_refusal(problem->code, *match.route, head, caller);
     transport::Response response = render(*problem);
     metrics.count(match.route, response.status, {});
     return response;

@@ -525,6 +525,9 @@ void Api::refuse(Exchange& exchange, Problem problem) {
     if (problem.code == ProblemCode::overloaded) {
         metrics.count_refusal(problem.limit);
     }
+    if (exchange.route != nullptr && !exchange.on_answer) {
+        note_refusal(problem.code, *exchange.route, exchange.request, exchange.caller);
+    }
     answer(exchange, render(completed(exchange, std::move(problem))));
 }
 

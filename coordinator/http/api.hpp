@@ -115,6 +115,8 @@ public:
     [[nodiscard]] transport::IoThreads& threads() noexcept { return threads_; }
     void refuse(Exchange& exchange, Problem problem);
     void refuse(Exchange& exchange, std::vector<Complaint> complaints);
+    /// Records the refusal that a follower tells of in this request, if any (refusal_notes.cpp).
+    void take_refusal_note(const Exchange& exchange);
     [[nodiscard]] std::uint64_t forwarded_requests() const noexcept { return forwarder_.count(); }
     [[nodiscard]] const LeaderProbe& leader_probe() const noexcept { return *leader_probe_; }
     /// To the leader as this node knows it; refuses when there is none or it was forwarded before.
@@ -150,6 +152,10 @@ private:
     /// Who calls, and why they may not, whatever the body says.
     [[nodiscard]] std::optional<Problem> objection(const Route& route, transport::Request& request,
                                                    Identity& caller) const;
+
+    /// Takes any problem, and records those of RefusedRequest.
+    void note_refusal(ProblemCode code, const Route& route, const transport::Request& request,
+                      const Identity& caller);
 
     template <auto render>
     static transport::Response render_only(const Exchange& exchange, const core::Reply& reply) {

@@ -24,8 +24,19 @@ struct LeaderProbeOptions {
     std::function<void(const std::string& cause)> changed{};
 };
 
+/// A request that was answered 401, or a known caller's that was answered 403.
+struct RefusedRequest {
+    std::string caller; ///< empty: it has no valid credentials
+    std::string route;  ///< method and pattern, and so nothing that the client has written
+    std::string address;
+};
+
 struct ApiOptions {
     AccessTable access; ///< at first; see replace_access()
+    /// Only its caller and operators may add to a transaction, commit or abort it.
+    bool enforces_owners = false;
+    /// Hears of each refusal, on any thread. True: a known caller's goes into the audit trail.
+    std::function<bool(const RefusedRequest&)> refused{};
     /// A request waits for its decision at most this long, then it is answered 202; the client's
     /// own Prefer: wait=N is cut to it.
     std::chrono::milliseconds max_wait{60'000};

@@ -32,6 +32,17 @@ void read_text(wire::JsonReader& reader, std::string& out, std::size_t limit) {
     out = std::move(*text);
 }
 
+void read_participants(wire::JsonReader& reader, std::vector<core::ParticipantName>& out) {
+    reader.array([&](auto&&...) {
+        const auto text = reader.string();
+        if (auto name = core::parse_participant_name(text.value_or(""))) {
+            out.push_back(std::move(*name));
+        } else if (text) {
+            reader.complain("must match [a-z0-9-]{1,63}");
+        }
+    });
+}
+
 void read_metadata(wire::JsonReader& reader, core::Metadata& out) {
     reader.object([&](std::string_view key) {
         std::string value;

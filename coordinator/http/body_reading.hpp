@@ -46,6 +46,8 @@ void read_duration(wire::JsonReader& reader, std::optional<core::Duration>& out)
 /// `limit` in characters.
 void read_text(wire::JsonReader& reader, std::string& out, std::size_t limit);
 
+/// A list of names.
+void read_participants(wire::JsonReader& reader, std::vector<core::ParticipantName>& out);
 void read_metadata(wire::JsonReader& reader, core::Metadata& out);
 
 template <class Word>

@@ -43,12 +43,13 @@ struct Route {
     bool takes_stamp = false; ///< it is also served under /v1/g/{stamp}
 };
 
-[[nodiscard]] std::span<const Route> transaction_routes() noexcept; ///< transactions/
-[[nodiscard]] std::span<const Route> wait_routes() noexcept;        ///< transactions/
-[[nodiscard]] std::span<const Route> registry_routes() noexcept;    ///< registry/
-[[nodiscard]] std::span<const Route> lock_routes() noexcept;        ///< locks/
-[[nodiscard]] std::span<const Route> cluster_routes() noexcept;     ///< cluster/
-[[nodiscard]] std::span<const Route> cut_routes() noexcept;         ///< cuts/
+[[nodiscard]] std::span<const Route> transaction_routes() noexcept;   ///< transactions/
+[[nodiscard]] std::span<const Route> wait_routes() noexcept;          ///< transactions/
+[[nodiscard]] std::span<const Route> registry_routes() noexcept;      ///< registry/
+[[nodiscard]] std::span<const Route> lock_routes() noexcept;          ///< locks/
+[[nodiscard]] std::span<const Route> cluster_routes() noexcept;       ///< cluster/
+[[nodiscard]] std::span<const Route> cut_routes() noexcept;           ///< cuts/
+[[nodiscard]] std::span<const Route> restore_point_routes() noexcept; ///< cuts/
 /// All of them.
 [[nodiscard]] std::span<const Route> routes() noexcept;
 

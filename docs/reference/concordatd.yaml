@@ -27,6 +27,8 @@ api:
   insecure: "false"
   # File with the callers (tokens by their SHA-256, certificate names) and their roles; empty = every caller may do everything. (a reload takes it)
   access_file: ""
+  # Only the caller that has begun a transaction, and operators, may add to it, commit or abort it; callees still join. Needs api.access_file and level 6.
+  enforce_owners: "false"
   # Serve the console, a page for people, at /console/.
   console: "true"
   # Threads for HTTP, 1 to 64. auto = one for every two processors that the node may use, and at most 4.

@@ -61,6 +61,9 @@ concordat:
     operatorTokenSecret: shop-operator
     viewerTokenSecret: shop-viewer
     groupSecret: shop-group
+  config:
+    api:
+      enforce_owners: true
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {cpu: "2"}

@@ -86,6 +86,21 @@ def test_a_recheck_shows_its_progress_and_does_not_vanish_silently(calm: Shop, l
     expect(card).to_contain_text("No lost commit was found at orders")
 
 
+def test_a_short_recheck_and_a_repair_do_not_read_as_no_loss(calm: Shop, look: Look) -> None:
+    report = {"state": "finished", "checked": 0, "remaining": 0, "complete_since": "2026-01-31T16:00:00Z"}
+    report |= {"lost_count": 0, "lost": [], "reaches_back": False}
+    page = look(
+        f"{calm.url}/console/#/participants",
+        lambda page: page.route("**/recheck", lambda route: route.fulfill(json=report)),
+    )
+    confirm(row_of(page, "orders"), "Recheck…")
+    card = page.get_by_role("region", name="Recheck of orders")
+    expect(card).to_contain_text("orders may have lost older commits")
+    report |= {"reaches_back": True, "repaired_count": 2}
+    confirm(card, "Recheck…")
+    expect(card).to_contain_text(re.compile("of orders are repaired.*2 commits are recorded as repaired"))
+
+
 def test_a_viewer_reads_a_long_list_in_chinese_on_a_phone(calm: Shop, look: Look, packages: Path) -> None:
     time = "2026-01-31T16:00:00Z"
     lost = [{"xid": f"order-{n}", "branch": 0, "decided_at": time} for n in range(10_000)]

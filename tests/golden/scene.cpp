@@ -1,5 +1,6 @@
 #include "tests/golden/scene.hpp"
 
+#include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/transactions/views.hpp"
 #include "coordinator/http/calls/call_payloads.hpp"
 
@@ -219,6 +220,9 @@ std::string text_of(const Command& command) {
                 return "DescribeSession";
             } else if constexpr (std::is_same_v<Fact, RaiseLevel>) {
                 return "RaiseLevel";
+            } else if constexpr (std::is_same_v<Fact, NoteLosses> ||
+                                 std::is_same_v<Fact, RestorePoint>) {
+                return std::string(Declaration<Fact>::name);
             } else if constexpr (std::is_same_v<Fact, StepBegun>) {
                 return "StepBegun " + fact.xid.value() + " " + std::to_string(fact.step);
             } else if constexpr (std::is_same_v<Fact, NoteDone>) {

@@ -331,6 +331,9 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     begin.mode = request.mode;
     begin.joined = request.joined;
     begin.run = state_.stamp().run;
+    if (!request.caller.empty() && !state_.stamp().empty()) {
+        begin.caller = std::move(request.caller);
+    }
     begin.timeout = request.timeout.value_or(options_.default_timeout);
     begin.digest = std::move(request.digest);
     begin.idempotency_key = std::move(request.idempotency_key);

@@ -68,6 +68,11 @@ void Cuts::serve(RequestToken token, BeginCutRequest&& request) {
 /// K4: a later leader may have committed during the hold, unless this one still commits an entry.
 void Cuts::serve(RequestToken token, const EndCutRequest& request) {
     if (hold_ && !hold_->caller && hold_->cut == request.cut) {
+        if (request.caller != hold_->owner && !request.by_operator) {
+            turn_.reject(token, RejectCode::forbidden, "the cut belongs to another caller");
+            return;
+        }
+        ended_by_ = request.caller;
         const auto state = hold_->state;
         unbroken_ = {.cut = request.cut, .held = release()};
         turn_.after_commit([this, cut = request.cut, state] {
@@ -82,6 +87,9 @@ void Cuts::serve(RequestToken token, const EndCutRequest& request) {
         turn_.reject(token, RejectCode::cut_broken,
                      "its limit has passed, or the leader has changed: discard the snapshots, and "
                      "cut again");
+    } else if (ended_by_ != request.caller) { // its snapshots may be later than the end
+        turn_.reject(token, RejectCode::cut_broken,
+                     "another caller has ended it: discard the snapshots, and cut again");
     } else if (turn_.has_room(token)) {
         turn_.after_commit(token, IfLost::nothing, Xid{},
                            [this, token, reply = unbroken_] { turn_.reply(token, reply); });
@@ -141,7 +149,8 @@ void Cuts::begin(const Queued& next) {
              .caller = next.token,
              .began_at = turn_.now(),
              .ends_at = turn_.now() + request.limit,
-             .saves = request.saves});
+             .saves = request.saves,
+             .owner = request.caller});
     const auto choose = [this](const ParticipantName& name) {
         hold_->lanes.emplace_back(&calls_.lane(name))->is_cut = true;
     };

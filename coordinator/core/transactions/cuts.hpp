@@ -51,6 +51,7 @@ private:
         Instant began_at;
         Instant ends_at;
         bool saves = false;
+        std::string owner{};
         std::vector<CallLane*> lanes{};
         std::vector<Xid> draining{}; ///< transactions whose commit was under way at the start
         std::shared_ptr<const SnapshotContent> state{};
@@ -71,8 +72,9 @@ private:
     std::unique_ptr<Hold> hold_;
     Instant next_hold_at_{};
     std::uint64_t sequence_ = 0;
-    CutReply unbroken_; ///< the last cut that its caller has ended in time
-    CutReply saved_;    ///< the last confirmed cut with a state
+    CutReply unbroken_;    ///< the last cut that its caller has ended in time
+    std::string ended_by_; ///< that caller
+    CutReply saved_;       ///< the last confirmed cut with a state
     Instant saved_until_{};
 };
 

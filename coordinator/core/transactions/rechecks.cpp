@@ -1,7 +1,6 @@
 #include "coordinator/core/transactions/rechecks.hpp"
 
-#include "coordinator/core/transactions/saga/steps.hpp"
-#include "coordinator/core/transactions/two_phase/plan.hpp"
+#include "coordinator/core/transactions/saga/plan.hpp"
 
 #include <algorithm>
 
@@ -15,58 +14,10 @@ constexpr Duration probe_pause = std::chrono::seconds{1};
 constexpr int spot_check_tries = 3;
 /// A new leader searches so many records for the last commits of a participant.
 constexpr std::size_t spot_check_records = 2'000;
-constexpr std::size_t max_losses_kept = 100'000;
 constexpr std::size_t max_losses_listed = 10'000;
 
-bool acknowledges_commit(const CallResult& result) {
-    if (result.key.operation == Operation::commit) {
-        return std::holds_alternative<CallResult::Done>(result.answer);
-    }
-    const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
-    return result.key.operation != Operation::pre_commit && decided != nullptr &&
-           decided->outcome == Outcome::committed;
-}
-
-bool tells_of_abort(const CallResult& result) {
-    const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
-    const auto* refused = std::get_if<CallResult::Refused>(&result.answer);
-    return (decided != nullptr && decided->outcome == Outcome::aborted) ||
-           (refused != nullptr && refused->outcome == Outcome::aborted);
-}
-
-bool is_commit(const TransactionRecord& record) {
-    return record.state == TransactionState::committing ||
-           record.state == TransactionState::committed;
-}
-
-/// The branches of a transaction that the participant must have, or will have, as committed. An
-/// unfinished saga relies on the steps that are done, whatever its outcome will be.
-std::vector<CommittedBranch> commits_at(const ParticipantName& participant,
-                                        const TransactionRecord& record, WallTime now) {
-    const Begin& begin = record.begin;
-    std::vector<CommittedBranch> commits;
-    const bool is_running_saga = !record.steps.empty() && !is_finished(record.state);
-    if (!(is_commit(record) || is_running_saga) || now - begin.created_at >= max_recheck_age) {
-        return commits;
-    }
-    const WallTime at = record.decision ? record.decision->at : begin.created_at;
-    for (std::size_t i = 0; i < begin.branches.size(); ++i) {
-        const BranchSpec& branch = begin.branches[i];
-        const BranchNumber number{static_cast<std::uint16_t>(i)};
-        if (branch.participant != participant) {
-            continue;
-        }
-        if (!branch.step) {
-            if (is_one_phase(begin.mode, begin.branches.size()) ||
-                std::ranges::count(decision_of(record).without_effect, number) == 0) {
-                commits.push_back({begin.xid, number, {}, at});
-            }
-        } else if (record.steps[i].how == StepEnd::done && !branch.step->is_plain()) {
-            commits.push_back({begin.xid, number_of({number.value(), false, record.steps[i].run}),
-                               branch.step->name, at});
-        }
-    }
-    return commits;
+bool is_too_old(const TransactionRecord& record, WallTime now) {
+    return now - record.begin.created_at >= max_recheck_age;
 }
 
 /// Earlier commits belong to another service that had this name.
@@ -80,89 +31,70 @@ WallTime last_removal(const RegistryTable& registry, const ParticipantName& part
     return at;
 }
 
+std::size_t count_of(const LossTable::Losses& known) {
+    return known.lost.size() + (known.recheck ? known.recheck->unlisted : 0);
+}
+
 } // namespace
 
-// ------------------------------------------------------------------------------------- rechecks
+// ------------------------------------------------------------------------------------- requests
 
 void Rechecks::serve(RequestToken token, RecheckRequest&& request) {
-    const ParticipantName& name = request.participant;
+    using Action = RecheckRequest::Action;
+    follow_level();
+    const ParticipantName name = request.participant;
+    const Action action = request.action;
     const ParticipantDefinition* known = state_.find_participant(name);
-    const bool starts = request.action == RecheckRequest::Action::start;
-    if (known == nullptr && (starts || !reports_.contains(name))) {
+    if (known == nullptr && (action == Action::start || !known_.all().contains(name))) {
         turn_.reject(token, RejectCode::participant_not_found, "no such participant");
         return;
     }
-    if (starts && known->plain) {
+    if (action == Action::start && known->plain) {
         turn_.reject(token, RejectCode::invalid_request,
                      "a plain service keeps no outcomes that could be checked: compare its books");
         return;
     }
-    if (request.action != RecheckRequest::Action::read) {
-        registry_.audit(std::move(request.who), starts ? "recheck" : "clear-recheck", name.value(),
-                        std::move(request.why));
-        starts ? start_recheck(name) : clear(name);
+    if (is_logged_ && !turn_.has_room(token)) {
+        return;
     }
-    turn_.reply(token, report_of(name));
-}
-
-void Rechecks::start_recheck(const ParticipantName& participant) {
-    Work& work = work_[participant];
-    work.waiting.clear();
-    work.recheck = ++rechecks_;
-    const auto add = [&](const auto& record) {
-        add_probes(participant, *record, work.waiting);
-        return true;
-    };
-    const TransactionTable& table = state_.transactions();
-    for (const std::string_view xid : table.unfinished()) {
-        add(table.find(Xid{std::string{xid}}));
-    }
-    table.finished_in_order().for_each_newest(0, add);
-    const WallTime removed_at = last_removal(state_.registry(), participant);
-    std::erase_if(work.waiting,
-                  [&](const Probe& probe) { return probe.commit.decided_at < removed_at; });
-    reports_[participant].progress = {
-        .participant = participant,
-        .complete_since = std::max<WallTime>(
-            {table.complete_since(), turn_.wall() - max_recheck_age, removed_at}),
-        .remaining = work.waiting.size()};
-}
-
-void Rechecks::clear(const ParticipantName& participant) {
-    RecentCommits& recent = calls_.lane(participant).recent_commits;
-    recent = {.xids = {}, .count = 0, .last_at = turn_.now()}; // they would raise the alarm again
-    reports_.erase(participant);
-    figures_.lost_commits.erase(participant);
-    if (const auto work = work_.find(participant); work != work_.end()) {
-        work->second.waiting.clear();
-        work->second.recheck = ++rechecks_; // answers that are on their way no longer count
-    }
-}
-
-void Rechecks::note(const Sent& sent, bool is_lost) {
-    const CommittedBranch& commit = sent.probe.commit;
-    const BranchName name{commit.xid, commit.branch};
-    auto& lost = reports_[sent.participant].lost;
-    if (!is_lost) {
-        lost.erase(name);
-    } else if (!lost.contains(name)) {
-        ++figures_.heuristic_alarms;
-        losses_.push_back({sent.participant, commit});
-        if (lost.size() < max_losses_kept) {
-            lost.emplace(name, commit);
+    if (action == Action::repair) {
+        if (auto refusal = repair(std::move(request))) {
+            turn_.reply(token, std::move(*refusal));
+            return;
         }
+    } else if (action != Action::read) {
+        registry_.audit(std::move(request.who),
+                        action == Action::start ? "recheck" : "clear-recheck", name.value(),
+                        std::move(request.why));
+        action == Action::start ? start_recheck(name) : clear(name);
     }
-    figures_.lost_commits[sent.participant] = lost.size();
+    if (!is_logged_) {
+        turn_.reply(token, report_of(name));
+        return;
+    }
+    // The report is then durable, and does not come from a leader that was replaced.
+    turn_.after_commit(token, action == Action::read ? IfLost::nothing : IfLost::unknown, Xid{},
+                       [this, token, report = report_of(name)]() mutable {
+                           turn_.reply(token, std::move(report));
+                       });
 }
 
 RecheckReply Rechecks::report_of(const ParticipantName& participant) const {
-    const auto report = reports_.find(participant);
-    if (report == reports_.end()) {
-        return {participant};
+    const LossTable::Losses& known = known_.of(participant);
+    RecheckReply reply{participant};
+    if (known.recheck) {
+        reply.complete_since = known.recheck->complete_since;
+        reply.checked = known.recheck->checked;
+        reply.reaches_back = known.recheck->reaches_back;
     }
-    RecheckReply reply = report->second.progress;
-    reply.lost_count = report->second.lost.size();
-    for (const auto& [name, commit] : report->second.lost) {
+    if (const auto running = progress_.find(participant); running != progress_.end()) {
+        reply.checked = running->second.result.checked;
+        reply.remaining = running->second.remaining;
+        reply.last_error = running->second.last_error;
+    }
+    reply.lost_count = count_of(known);
+    reply.repaired_count = known.repaired.size();
+    for (const auto& [name, commit] : known.lost) {
         if (reply.lost.size() == max_losses_listed) {
             break;
         }
@@ -172,9 +104,179 @@ RecheckReply Rechecks::report_of(const ParticipantName& participant) const {
     return reply;
 }
 
+RecheckWindow Rechecks::window() const {
+    const TransactionTable& table = state_.transactions();
+    const WallTime a_day_ago = turn_.wall() - max_recheck_age;
+    const LastCommits& last = table.last_commits();
+    return {std::max(table.complete_since(), a_day_ago),
+            (last.has_gap() ? table.complete_since() : last.latest_end()) > a_day_ago};
+}
+
+// ------------------------------------------------------------------------------------- rechecks
+
+void Rechecks::start_recheck(const ParticipantName& participant) {
+    drop_old_repairs();
+    Work& work = work_[participant];
+    work.waiting.clear();
+    work.recheck = ++rechecks_;
+    Progress& progress = progress_[participant] = {};
+    plan_recheck(participant, work.waiting, progress);
+    note({.participant = participant, .recheck = progress.result});
+    finish_if_done(participant);
+}
+
+void Rechecks::plan_recheck(const ParticipantName& participant, std::deque<Probe>& probes,
+                            Progress& progress) const {
+    const TransactionTable& table = state_.transactions();
+    const WallTime removed_at = last_removal(state_.registry(), participant);
+    // The newest record with a commit that is forgotten or too old.
+    const TransactionRecord* last = table.last_commits().of(participant);
+    const auto add = [&](const TransactionRecord& record, std::size_t depth) {
+        const std::size_t before = probes.size();
+        if (add_probes(participant, record, is_logged_, probes)) {
+            progress.deepest_absent = std::max(progress.deepest_absent, depth);
+        }
+        for (std::size_t i = before; i < probes.size(); ++i) {
+            probes[i].depth = depth;
+            probes[i].is_old = is_too_old(record, turn_.wall());
+        }
+    };
+    const auto visit = [&](const TransactionRecord& record, std::size_t depth) {
+        if (!is_too_old(record, turn_.wall())) {
+            add(record, depth);
+            return;
+        }
+        for (Probe& probe : probes_of(participant, record, true)) {
+            if (is_logged_ && is_refused(probe.commit)) {
+                probe.metadata = record.begin.metadata;
+                probes.push_back(std::move(probe));
+            } else if (probe.is_certain &&
+                       (last == nullptr || last->begin.created_at < record.begin.created_at)) {
+                last = &record;
+            }
+        }
+    };
+    for (const std::string_view xid : table.unfinished()) {
+        visit(*table.find(Xid{std::string{xid}}), 0);
+    }
+    std::size_t depth = 0;
+    table.finished_in_order().for_each_newest(0, [&](const auto& record) {
+        visit(*record, ++depth);
+        return true;
+    });
+    if (last != nullptr && last->begin.created_at < removed_at) {
+        last = nullptr;
+    }
+    if (last != nullptr && is_logged_) {
+        add(*last, depth + 1);
+    }
+    std::erase_if(probes, [&](const Probe& probe) { return probe.commit.decided_at < removed_at; });
+    const bool has_gap = table.last_commits().has_gap() && table.complete_since() >= removed_at;
+    progress.is_complete = last == nullptr && !has_gap && !state_.may_lack_history(turn_.wall());
+    progress.result.complete_since = std::max(window().since, removed_at);
+    progress.remaining = probes.size();
+}
+
+void Rechecks::count(const Sent& sent, Finding finding) {
+    Progress& progress = progress_.at(sent.participant);
+    ++progress.result.checked;
+    --progress.remaining;
+    progress.last_error.clear();
+    if (finding != Finding::unclear) {
+        std::size_t& deepest =
+            finding == Finding::present ? progress.deepest_present : progress.deepest_absent;
+        deepest = std::max(deepest, sent.probe.depth);
+    }
+    if (finding == Finding::lost) {
+        note_loss(sent);
+    } else if (finding == Finding::present && is_listed(sent)) {
+        note({.participant = sent.participant, .dropped = {sent.probe.commit}});
+    }
+    finish_if_done(sent.participant);
+}
+
+void Rechecks::finish_if_done(const ParticipantName& participant) {
+    Progress& progress = progress_.at(participant);
+    if (progress.remaining == 0) {
+        progress.result.is_finished = true;
+        progress.result.reaches_back =
+            progress.is_complete || progress.deepest_present > progress.deepest_absent;
+        note({.participant = participant, .recheck = progress.result});
+    }
+}
+
+void Rechecks::clear(const ParticipantName& participant) {
+    RecentCommits& recent = calls_.lane(participant).recent_commits;
+    recent = {.xids = {}, .count = 0, .last_at = turn_.now()}; // they would raise the alarm again
+    progress_.erase(participant);
+    if (known_.all().contains(participant)) {
+        note({.participant = participant, .clears = true});
+    }
+    if (const auto work = work_.find(participant); work != work_.end()) {
+        work->second.waiting.clear();
+        work->second.recheck = ++rechecks_; // answers that are on their way no longer count
+    }
+}
+
+// ------------------------------------------------------------------------------------- the list
+
+bool Rechecks::is_listed(const Sent& sent) const {
+    const CommittedBranch& commit = sent.probe.commit;
+    return known_.of(sent.participant).lost.contains(LossTable::name_of(commit.xid, commit.branch));
+}
+
+void Rechecks::note_loss(const Sent& sent) {
+    const CommittedBranch& commit = sent.probe.commit;
+    if (is_listed(sent) ||
+        known_.is_repaired(sent.participant, commit.xid, commit.begun_at, commit.branch)) {
+        return;
+    }
+    ++figures_.heuristic_alarms;
+    losses_.push_back({sent.participant, commit});
+    if (known_.has_room_for_loss(sent.participant)) {
+        note({.participant = sent.participant, .lost = {commit}});
+    } else {
+        ++progress_.at(sent.participant).result.unlisted;
+    }
+}
+
+void Rechecks::note(NoteLosses&& change) {
+    const ParticipantName participant = change.participant;
+    if (is_logged_) {
+        turn_.propose(NoteLosses{change});
+    }
+    known_.take(std::move(change));
+    show_losses(participant);
+}
+
+void Rechecks::show_losses(const ParticipantName& participant) {
+    const LossTable::Losses& known = known_.of(participant);
+    if (known.recheck || !known.lost.empty()) {
+        figures_.lost_commits[participant] = count_of(known);
+    } else {
+        figures_.lost_commits.erase(participant);
+    }
+}
+
+/// When the level is raised, the log gets what this leader has found before.
+void Rechecks::follow_level() {
+    if (!is_logged_ && options_.logs_rechecks && turn_.is_serving() && !state_.stamp().empty()) {
+        is_logged_ = true;
+        for (NoteLosses& found : known_.capture()) {
+            turn_.propose(std::move(found));
+        }
+    }
+}
+
 // ---------------------------------------------------------------------------------- spot checks
 
-void Rechecks::observe(const VolatileBranch& branch, const CallResult& result) {
+void Rechecks::observe(const VolatileBranch& branch, CallResult& result) {
+    if (result.key.operation == Operation::commit &&
+        std::holds_alternative<CallResult::Refused>(result.answer) &&
+        known_.is_repaired(branch.spec.participant, branch.transaction->begin, result.key.branch)) {
+        result.answer = CallResult::Done{};
+        return;
+    }
     if (options_.recheck_after == Duration::zero() || branch.plain ||
         branch.step == StepState::undoing || !acknowledges_commit(result)) {
         return;
@@ -190,16 +292,21 @@ void Rechecks::observe(const VolatileBranch& branch, const CallResult& result) {
 void Rechecks::spot_check(CallLane& lane) {
     RecentCommits& recent = lane.recent_commits;
     std::deque<Probe> probes;
-    if (!recent.last_at && !reports_.contains(lane.participant)) { // this leader is new
+    const auto add = [&](const TransactionRecord& record) {
+        if (!is_too_old(record, turn_.wall())) {
+            add_probes(lane.participant, record, false, probes);
+        }
+    };
+    if (!recent.last_at && !progress_.contains(lane.participant)) { // this leader is new
         std::size_t searched = 0;
         state_.transactions().finished_in_order().for_each_newest(0, [&](const auto& record) {
-            add_probes(lane.participant, *record, probes);
+            add(*record);
             return probes.size() < recent.xids.size() && ++searched < spot_check_records;
         });
     }
     for (std::size_t i = 0; i < std::min(recent.count, recent.xids.size()); ++i) {
         if (const TransactionRecord* record = state_.find(recent.xids[i])) {
-            add_probes(lane.participant, *record, probes);
+            add(*record);
         }
     }
     recent.count = 0;
@@ -210,21 +317,28 @@ void Rechecks::spot_check(CallLane& lane) {
 
 // ---------------------------------------------------------------------------------------- calls
 
-void Rechecks::add_probes(const ParticipantName& participant, const TransactionRecord& record,
-                          std::deque<Probe>& probes) const {
-    for (CommittedBranch& commit : commits_at(participant, record, turn_.wall())) {
+bool Rechecks::add_probes(const ParticipantName& participant, const TransactionRecord& record,
+                          bool with_undos, std::deque<Probe>& probes) const {
+    bool has_repairs = false;
+    for (Probe& probe : probes_of(participant, record, with_undos)) {
+        if (known_.is_repaired(participant, record.begin, probe.commit.branch)) {
+            has_repairs = true;
+            continue;
+        }
+        if (probe.step && known_.is_repaired(participant, record.begin, *probe.step)) {
+            probe.step.reset(); // the data has its effect, although the database has no outcome
+        }
         const ParticipantDefinition* known = state_.find_participant(participant);
-        const bool wants_metadata = known != nullptr && !known->metadata_headers.empty();
-        const Begin& begin = record.begin;
-        const bool was_prepared = record.steps.empty()
-                                      ? !is_one_phase(begin.mode, begin.branches.size())
-                                      : begin.branches[step_run_of(commit.branch).step].step->hold;
-        probes.push_back({std::move(commit), wants_metadata ? begin.metadata : Metadata{},
-                          was_prepared, !is_commit(record)});
+        if (known != nullptr && !known->metadata_headers.empty()) {
+            probe.metadata = record.begin.metadata;
+        }
+        probes.push_back(std::move(probe));
     }
+    return has_repairs;
 }
 
 void Rechecks::take_calls(std::vector<ParticipantCall>& calls) {
+    follow_level();
     for (auto next = work_.begin(); next != work_.end();) {
         auto& [participant, work] = *next;
         if (turn_.now() >= work.not_before) {
@@ -245,18 +359,18 @@ void Rechecks::send(const ParticipantName& participant, Work& work,
     while (!known->second->awaited && !work.waiting.empty() &&
            work.in_flight < max_probes_in_flight &&
            CallScheduler::borrow_slot(calls_.lane(participant))) {
-        const CommittedBranch& commit = work.waiting.front().commit;
+        Probe& probe = work.waiting.front();
         ParticipantCall& call = calls.emplace_back();
-        call.key = {commit.xid, commit.branch, work.waiting.front().operation, recheck_attempt};
+        call.key = {probe.commit.xid, probe.asked(), probe.operation, recheck_attempt};
         call.participant = participant;
         call.target = known->second;
-        call.metadata = work.waiting.front().metadata;
+        call.metadata = probe.metadata;
         call.database = known->second->database;
         call.group = state_.group();
         call.epoch = state_.epoch();
         call.timeout = known->second->call_timeout;
-        sent_.emplace(BranchName{call.key.xid, call.key.branch},
-                      Sent{participant, std::move(work.waiting.front()), work.recheck});
+        sent_.emplace(std::pair{call.key.xid, call.key.branch},
+                      Sent{participant, std::move(probe), work.recheck});
         work.waiting.pop_front();
         ++work.in_flight;
     }
@@ -271,44 +385,20 @@ void Rechecks::answered(const CallResult& result) {
     Work& work = work_.at(sent.participant);
     --work.in_flight;
     calls_.return_slot(calls_.lane(sent.participant));
-    const bool is_undone = sent.probe.may_be_undone && tells_of_abort(result);
-    if (sent.recheck != work.recheck || (!is_undone && follow_up(sent.probe, work, result))) {
+    if (sent.recheck != work.recheck) {
         return;
     }
-    const bool is_lost = !is_undone && std::holds_alternative<CallResult::Refused>(result.answer);
-    if (!is_lost && !is_undone && !acknowledges_commit(result)) {
+    const Finding finding = judge(sent.probe, result, work.recheck == 0);
+    if (finding == Finding::ask_again) {
+        work.waiting.push_front(std::move(sent.probe));
+    } else if (finding == Finding::failed) {
         try_again(std::move(sent), work, result);
     } else if (work.recheck != 0) {
-        RecheckReply& progress = reports_.at(sent.participant).progress;
-        ++progress.checked;
-        --progress.remaining;
-        progress.last_error.clear();
-        note(sent, is_lost);
-    } else if (is_lost) {
+        count(sent, finding);
+    } else if (finding == Finding::lost && !is_listed(sent)) {
         start_recheck(sent.participant);
-        note(sent, true);
+        note_loss(sent);
     }
-}
-
-bool Rechecks::follow_up(Probe& probe, Work& work, const CallResult& result) {
-    const bool has_failed = std::holds_alternative<CallResult::Later>(result.answer) ||
-                            (std::holds_alternative<CallResult::Unknown>(result.answer) &&
-                             (work.recheck == 0 || !result.has_response));
-    StepRun run = step_run_of(probe.commit.branch);
-    if (tells_of_abort(result) && !probe.was_prepared && !probe.commit.step.empty() &&
-        run.run < last_run) {
-        ++run.run; // this run was refused, and the log need not know the one that was done
-        probe.commit.branch = number_of(run);
-    } else if (probe.operation == Operation::commit || acknowledges_commit(result) || has_failed) {
-        return false;
-    } else if (std::holds_alternative<CallResult::NotKnown>(result.answer) && work.recheck == 0 &&
-               !probe.was_prepared) {
-        return true; // a service that only runs steps gets no COMMIT unless an operator asks
-    } else {
-        probe.operation = Operation::commit;
-    }
-    work.waiting.push_front(std::move(probe));
-    return true;
 }
 
 void Rechecks::try_again(Sent&& sent, Work& work, const CallResult& result) {
@@ -316,11 +406,10 @@ void Rechecks::try_again(Sent&& sent, Work& work, const CallResult& result) {
     if (work.recheck != 0) {
         const auto* unknown = std::get_if<CallResult::Unknown>(&result.answer);
         const auto* later = std::get_if<CallResult::Later>(&result.answer);
-        reports_.at(sent.participant).progress.last_error =
-            unknown != nullptr ? unknown->detail
-            : later != nullptr && !later->detail.empty()
-                ? later->detail
-                : "the participant asks to come back later";
+        progress_.at(sent.participant).last_error = unknown != nullptr ? unknown->detail
+                                                    : later != nullptr && !later->detail.empty()
+                                                        ? later->detail
+                                                        : "the participant asks to come back later";
     }
     if (work.recheck != 0 || ++sent.probe.failures < spot_check_tries) {
         work.waiting.push_back(std::move(sent.probe));
@@ -337,10 +426,25 @@ std::optional<Instant> Rechecks::next_timer() const {
     return earliest;
 }
 
+// ----------------------------------------------------------------------------------- leadership
+
+void Rechecks::begin_leadership() {
+    follow_level();
+    known_ = state_.registry().losses();
+    for (const auto& [participant, known] : state_.registry().losses().all()) {
+        show_losses(participant);
+        if (known.recheck && !known.recheck->is_finished) {
+            start_recheck(participant);
+        }
+    }
+}
+
 void Rechecks::end_leadership() {
     work_.clear();
     sent_.clear();
-    reports_.clear();
+    progress_.clear();
+    known_ = {};
+    is_logged_ = false;
     figures_.lost_commits.clear();
 }
 

@@ -1,18 +1,22 @@
 #pragma once
 
 // Finds the commits that a participant has lost, because its database was restored or has failed
-// over. A probe asks for the outcome of a branch, which changes nothing. Unless the answer is
-// "committed", it repeats the COMMIT. A branch that came back prepared then commits. For a lost one
-// the participant answers 409, and records an alarm.
+// over. probes.hpp says how it asks for one.
 //
 //   spot check   when a participant commits again after a pause, its last commits before the pause
 //   recheck      all of its commits in the records; an operator or a failed spot check starts it
+//   repair       an operator has restored a lost branch's effect by hand (repairs.cpp)
 //
-// These calls use only the slots of a lane that transactions leave free. The findings live in the
-// leader's memory.
+// A database loses its newest commits. So a recheck *reaches back* far enough if the database has
+// the oldest commit that is asked for, or if the participant has made no older one.
+//
+// These calls use only the slots of a lane that transactions leave free. From level 6, losses,
+// repairs and the start and end of a recheck are in the log, and a new leader repeats a recheck
+// that has not ended. Below that level they live in the leader's memory.
 
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/probes.hpp"
 
 #include <cstdint>
 #include <deque>
@@ -33,9 +37,12 @@ public:
         : LeaderContext(context), calls_(calls), registry_(registry) {}
 
     void serve(RequestToken token, RecheckRequest&& request);
+    /// Any node answers this from its own state.
+    [[nodiscard]] RecheckWindow window() const;
 
-    /// Gets the answer to each current call of a transaction.
-    void observe(const VolatileBranch& branch, const CallResult& result);
+    /// Gets the answer to each current call of a transaction. The refused COMMIT of a repaired
+    /// branch becomes an acknowledgement.
+    void observe(const VolatileBranch& branch, CallResult& result);
     /// Appends the calls that may leave now.
     void take_calls(std::vector<ParticipantCall>& calls);
     /// Gets the answers with recheck_attempt.
@@ -43,18 +50,10 @@ public:
 
     [[nodiscard]] std::vector<LostCommit> take_losses() { return std::exchange(losses_, {}); }
     [[nodiscard]] std::optional<Instant> next_timer() const;
+    void begin_leadership();
     void end_leadership();
 
 private:
-    using BranchName = std::pair<Xid, BranchNumber>;
-    struct Probe {
-        CommittedBranch commit;
-        Metadata metadata;          ///< a gateway may route by its headers
-        bool was_prepared = false;  ///< so its participant serves COMMIT
-        bool may_be_undone = false; ///< before the probe arrives
-        Operation operation = Operation::learn;
-        int failures = 0; ///< a spot check gives up, and a recheck does not
-    };
     /// The probes of one participant. It exists only while it has any.
     struct Work {
         std::deque<Probe> waiting;
@@ -67,28 +66,55 @@ private:
         Probe probe;
         std::uint64_t recheck = 0;
     };
-    struct Report {
-        RecheckReply progress; ///< without the losses
-        std::map<BranchName, CommittedBranch> lost;
+    /// A recheck that this leader has started.
+    struct Progress {
+        RecheckResult result;
+        std::size_t remaining = 0;
+        std::string last_error{};
+        bool is_complete = false;        ///< the participant has no older commits
+        std::size_t deepest_present = 0; ///< see Probe::depth
+        std::size_t deepest_absent = 0;
     };
 
-    void add_probes(const ParticipantName& participant, const TransactionRecord& record,
-                    std::deque<Probe>& probes) const;
+    /// Leaves out the repaired branches. True if there were any.
+    bool add_probes(const ParticipantName& participant, const TransactionRecord& record,
+                    bool with_undos, std::deque<Probe>& probes) const;
     void spot_check(CallLane& lane);
     void start_recheck(const ParticipantName& participant);
+    /// Fills `probes`, and the part of `progress` that is known before any answer.
+    void plan_recheck(const ParticipantName& participant, std::deque<Probe>& probes,
+                      Progress& progress) const;
+    void count(const Sent& sent, Finding finding);
+    void finish_if_done(const ParticipantName& participant);
     void clear(const ParticipantName& participant);
     void send(const ParticipantName& participant, Work& work, std::vector<ParticipantCall>& calls);
-    /// Goes on to COMMIT, or to the next run of a step. False: the answer is final, or a failure.
-    [[nodiscard]] static bool follow_up(Probe& probe, Work& work, const CallResult& result);
     void try_again(Sent&& sent, Work& work, const CallResult& result);
-    void note(const Sent& sent, bool is_lost);
+    [[nodiscard]] bool is_listed(const Sent& sent) const;
+    void note_loss(const Sent& sent);
+    /// Changes `known_` at once, and the replicated state from level 6.
+    void note(NoteLosses&& change);
+    void follow_level();
+    void show_losses(const ParticipantName& participant);
     [[nodiscard]] RecheckReply report_of(const ParticipantName& participant) const;
+
+    /// Why it is refused; or nothing.
+    [[nodiscard]] std::optional<Rejected> repair(RecheckRequest&& request);
+    [[nodiscard]] std::vector<CommittedBranch> named_by(const RecheckRequest& request) const;
+    /// The transaction is `committing`, and the participant has refused this branch's COMMIT.
+    [[nodiscard]] bool is_refused(const CommittedBranch& commit) const;
+    /// Of transactions whose records are forgotten.
+    void drop_old_repairs();
+    void note_in_parts(const ParticipantName& participant,
+                       const std::vector<CommittedBranch>& branches,
+                       std::vector<CommittedBranch> NoteLosses::* list);
 
     BranchCalls& calls_;
     Registry& registry_;
     std::map<ParticipantName, Work> work_;
-    std::multimap<BranchName, Sent> sent_;
-    std::map<ParticipantName, Report> reports_;
+    std::multimap<std::pair<Xid, BranchNumber>, Sent> sent_;
+    std::map<ParticipantName, Progress> progress_;
+    LossTable known_; ///< the replicated table, with all that this leader has noted since
+    bool is_logged_ = false;
     std::vector<LostCommit> losses_;
     std::uint64_t rechecks_ = 0;
 };

@@ -38,6 +38,18 @@ const VolatileBranch* enlisted_with(const VolatileTransaction& transaction, std:
 
 } // namespace
 
+bool Transactions::is_of_other_caller(RequestToken token, const VolatileTransaction& transaction,
+                                      const std::string& owner) {
+    const std::string& caller = transaction.begin.caller;
+    if (owner.empty() || caller.empty() || owner == caller) {
+        return false;
+    }
+    turn_.reject(token, RejectCode::forbidden,
+                 "the transaction belongs to the caller " + caller + " (api.enforce_owners)",
+                 transaction.xid);
+    return true;
+}
+
 /// Once what was proposed for it is applied.
 void Transactions::answer_later(RequestToken token, const Xid& xid,
                                 std::optional<BranchNumber> enlisted) {
@@ -64,6 +76,9 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
             reject_unknown_xid(turn_, token, request.xid, confirmed,
                                [&] { confirm(token, std::move(request)); });
         }
+        return;
+    }
+    if (is_of_other_caller(token, *transaction, request.owner)) {
         return;
     }
     if (transaction->stage == Stage::queued) {
@@ -108,7 +123,9 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
 
 void Transactions::serve(RequestToken token, DecideRequest&& request, bool confirmed) {
     if (VolatileTransaction* transaction = live_.find(request.xid)) {
-        decide_live(token, std::move(request), *transaction);
+        if (!is_of_other_caller(token, *transaction, request.owner)) {
+            decide_live(token, std::move(request), *transaction);
+        }
         return;
     }
     const TransactionRecord* record = find_or_remember(request.xid);

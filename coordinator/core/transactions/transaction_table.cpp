@@ -37,8 +37,8 @@ bool may_repeat_plain_calls(const TransactionRecord& record) {
 
 } // namespace
 
-TransactionTable::TransactionTable(RetentionLimits limits)
-    : names_(0), plain_names_(0), aborts_(0, 0) {
+TransactionTable::TransactionTable(RetentionLimits limits, bool keeps_last_commits)
+    : names_(0), plain_names_(0), aborts_(0, 0), keeps_last_commits_(keeps_last_commits) {
     set_limits(limits);
     transactions_.max_load_factor(entries_per_bucket);
     by_key_.max_load_factor(entries_per_bucket);
@@ -300,6 +300,11 @@ void TransactionTable::forget_oldest() {
     if (record.state == TransactionState::aborted) {
         aborts_.remember(place->second);
     }
+    if (keeps_last_commits_) {
+        last_commits_.remember(place->second);
+    } else {
+        last_commits_.note_gap();
+    }
     transactions_.erase(place);
 }
 
@@ -369,6 +374,10 @@ void TransactionTable::capture(SnapshotContent& content) const {
     content.names = names_.capture();
     content.plain_names = plain_names_.capture();
     content.aborts = aborts_.capture();
+    if (keeps_last_commits_ && !content.stamp.empty()) {
+        content.last_commits = last_commits_.capture();
+        content.has_all_last_commits = !last_commits_.has_gap();
+    }
 }
 
 void TransactionTable::restore(SnapshotContent& content) {
@@ -393,6 +402,13 @@ void TransactionTable::restore(SnapshotContent& content) {
     names_.restore(std::move(content.names));
     plain_names_.restore(std::move(content.plain_names));
     aborts_.restore(content.aborts);
+    last_commits_ = {};
+    for (const LastCommits::Record& record : content.last_commits) {
+        last_commits_.remember(record);
+    }
+    if (!content.has_all_last_commits && complete_since() != WallTime{}) {
+        last_commits_.note_gap();
+    }
 }
 
 void TransactionTable::restore(const TransactionRecord& captured) {

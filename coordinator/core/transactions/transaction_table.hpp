@@ -8,6 +8,7 @@
 #include "coordinator/core/shared_pages.hpp"
 #include "coordinator/core/transactions/finished_names.hpp"
 #include "coordinator/core/transactions/forgotten_aborts.hpp"
+#include "coordinator/core/transactions/last_commits.hpp"
 
 #include <memory>
 #include <optional>
@@ -122,7 +123,7 @@ using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
 
 class TransactionTable {
 public:
-    explicit TransactionTable(RetentionLimits limits);
+    explicit TransactionTable(RetentionLimits limits, bool keeps_last_commits = false);
 
     // A Decide for a decided transaction, a Begin for a known xid, an End for an undecided one have
     // no effect. Bugs (illegal transitions) end the process. A Decide(aborted) for an unknown xid
@@ -154,6 +155,7 @@ public:
     [[nodiscard]] const FinishedNames& names() const noexcept { return names_; }
     /// Why transactions were aborted whose records are forgotten.
     [[nodiscard]] const ForgottenAborts& forgotten_aborts() const noexcept { return aborts_; }
+    [[nodiscard]] const LastCommits& last_commits() const noexcept { return last_commits_; }
     /// A server-made xid (`g<group>-<epoch>-<sequence>`, see make_server_xid) of an epoch below the
     /// current one, or one whose sequence was already given out, that is not in the table was
     /// forgotten: it is closed, never new. So is one that another group has made with such numbers.
@@ -205,6 +207,8 @@ private:
     /// Of sagas with plain steps again. No participant would keep their repetition from running.
     FinishedNames plain_names_;
     ForgottenAborts aborts_;
+    LastCommits last_commits_;
+    bool keeps_last_commits_;
 };
 
 } // namespace concordat::core

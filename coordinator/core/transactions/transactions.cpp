@@ -191,6 +191,7 @@ void Transactions::begin_leadership() {
     for (const TransactionRecord* record : unfinished) {
         driver_of(record->begin.protocol).resume(*record);
     }
+    rechecks_.begin_leadership();
 }
 
 void Transactions::end_leadership() {

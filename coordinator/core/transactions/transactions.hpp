@@ -100,6 +100,7 @@ public:
     [[nodiscard]] std::optional<Instant> next_timer() const;
     [[nodiscard]] CoordinatorFigures figures() const;
     [[nodiscard]] ParticipantsHealth health();
+    [[nodiscard]] RecheckWindow recheck_window() const { return rechecks_.window(); }
     [[nodiscard]] WaitCensus& census() noexcept { return census_; }
     /// An unfinished one.
     [[nodiscard]] bool has_branch_of(const ParticipantName& participant) const;
@@ -126,6 +127,10 @@ private:
     void create(RequestToken token, BeginRequest&& request);
     [[nodiscard]] Xid next_server_xid();
 
+    /// True: another caller than `owner` has begun it, and the request has its refusal.
+    [[nodiscard]] bool is_of_other_caller(RequestToken token,
+                                          const VolatileTransaction& transaction,
+                                          const std::string& owner);
     [[nodiscard]] bool may_join(RequestToken token, const VolatileTransaction& transaction,
                                 const BranchSpec& step);
     void answer_ended_step(RequestToken token, const StepRequest& request,

@@ -148,6 +148,7 @@ TransactionView make_view(const TransactionRecord& record, const VolatileTransac
     view.protocol = record.begin.protocol;
     view.mode = record.begin.mode;
     view.joined = record.begin.joined;
+    view.caller = record.begin.caller;
     view.state = record.state;
     view.metadata = record.begin.metadata;
     view.created_at = record.begin.created_at;

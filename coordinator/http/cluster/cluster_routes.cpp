@@ -239,6 +239,7 @@ void handle_state(Api& api, const ExchangePtr& exchange) {
 }
 
 void handle_caller(Api& api, const ExchangePtr& exchange) {
+    api.take_refusal_note(*exchange);
     api.answer(*exchange, render_caller(exchange->caller));
 }
 

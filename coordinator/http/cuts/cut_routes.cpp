@@ -11,23 +11,12 @@
 namespace concordat::http {
 namespace {
 
-void read_cut_participants(wire::JsonReader& reader, std::vector<core::ParticipantName>& out) {
-    reader.array([&](auto&&...) {
-        const auto text = reader.string();
-        if (auto name = core::parse_participant_name(text.value_or(""))) {
-            out.push_back(std::move(*name));
-        } else if (text) {
-            reader.complain("must match [a-z0-9-]{1,63}");
-        }
-    });
-}
-
 Decoded<core::BeginCutRequest> decode_cut(std::string_view body) {
     wire::JsonReader reader(or_empty_object(body));
     core::BeginCutRequest out;
     reader.object([&](std::string_view key) {
         if (key == "participants") {
-            read_cut_participants(reader, out.participants);
+            read_participants(reader, out.participants);
         } else if (key == "limit") {
             std::optional<core::Duration> limit;
             read_duration(reader, limit);
@@ -80,12 +69,15 @@ void handle_begin_cut(Api& api, const ExchangePtr& exchange) {
                    {.code = ProblemCode::forbidden, .detail = "\"save\" needs the role operator"});
     } else {
         exchange->wait = core::max_cut_wait + request->limit;
+        request->caller = exchange->caller.listed_name();
         api.ask<render_open_cut>(exchange, std::move(*request));
     }
 }
 
 void handle_end_cut(Api& api, const ExchangePtr& exchange) {
-    api.ask<render_confirmed_cut>(exchange, core::EndCutRequest{exchange->parameter});
+    api.ask<render_confirmed_cut>(
+        exchange, core::EndCutRequest{exchange->parameter, exchange->caller.listed_name(),
+                                      holds(exchange->caller.roles, Role::operations)});
 }
 
 void handle_cut_state(Api& api, const ExchangePtr& exchange) {

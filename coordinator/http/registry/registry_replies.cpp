@@ -1,5 +1,6 @@
 #include "coordinator/http/registry/registry_replies.hpp"
 
+#include "coordinator/core/transactions/saga/plan.hpp"
 #include "coordinator/http/plain/warnings.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
 #include "coordinator/http/reply_text.hpp"
@@ -100,6 +101,9 @@ transport::Response render_participants(const core::ParticipantsReply& reply) {
         append_participant(response.body, item.first, item.second,
                            health == reply.health.end() ? nullptr : &health->second);
     });
+    writer.key("recheck_since");
+    append_time(response.body, reply.recheck_since);
+    writer.boolean("recheck_is_short", reply.recheck_is_short);
     writer.end();
     return response;
 }
@@ -121,6 +125,9 @@ transport::Response render_recheck(const core::RecheckReply& reply) {
         writer.text("state", reply.remaining > 0 ? "running" : "finished");
         writer.key("complete_since");
         append_time(out, *reply.complete_since);
+        if (reply.remaining == 0) {
+            writer.boolean("reaches_back", reply.reaches_back);
+        }
     } else {
         writer.text("state", "none");
     }
@@ -130,12 +137,18 @@ transport::Response render_recheck(const core::RecheckReply& reply) {
         writer.text("last_error", reply.last_error);
     }
     writer.number("lost_count", reply.lost_count);
+    if (reply.repaired_count > 0) {
+        writer.number("repaired_count", reply.repaired_count);
+    }
     append_list(out, writer, "lost", reply.lost, [&out](const core::CommittedBranch& commit) {
         wire::ObjectWriter row(out);
         row.text("xid", commit.xid.value());
         row.number("branch", commit.branch.value());
         if (!commit.step.empty()) {
             row.text("step", commit.step);
+        }
+        if (core::step_run_of(commit.branch).undo) {
+            row.boolean("undo", true);
         }
         row.key("decided_at");
         append_time(out, commit.decided_at);

@@ -103,6 +103,38 @@ Decoded<core::ParticipantDefinition> decode_participant(std::string_view body) {
     return finished(reader, std::move(out));
 }
 
+Decoded<core::RecheckRequest> decode_repair(std::string_view body) {
+    wire::JsonReader reader(or_empty_object(body));
+    core::RecheckRequest out{.participant = {}, .action = core::RecheckRequest::Action::repair};
+    bool names_xid = false;
+    bool wants_all = false;
+    reader.object([&](std::string_view key) {
+        if (key == "xid") {
+            names_xid = true;
+            const auto text = reader.string();
+            out.xid = core::parse_xid(text.value_or(""));
+            if (text && !out.xid) {
+                reader.complain("must match [A-Za-z0-9._-]{1,64}");
+            }
+        } else if (key == "branch") {
+            const auto number = reader.integer(0, UINT16_MAX);
+            out.branch = core::BranchNumber{static_cast<std::uint16_t>(number.value_or(0))};
+        } else if (key == "all") {
+            wants_all = reader.boolean().value_or(false);
+        } else if (key == "reason") {
+            read_text(reader, out.why, max_reason_length);
+        } else {
+            reader.unknown_member();
+        }
+    });
+    if (names_xid == wants_all) {
+        reader.complain_about("xid", "or \"all\": true is required, but not both");
+    } else if (wants_all && out.branch) {
+        reader.complain_about("branch", "needs \"xid\"");
+    }
+    return finished(reader, std::move(out));
+}
+
 void parse_participants_query(std::string_view query, core::ListParticipantsRequest& request,
                               std::vector<Complaint>& complaints) {
     for_each_parameter(query, complaints, [&](const std::string& name, const std::string& value) {

@@ -17,6 +17,9 @@ namespace concordat::http {
 /// {base_url, tls_name?, call_timeout?, max_concurrent_calls?}
 [[nodiscard]] Decoded<core::ParticipantDefinition> decode_participant(std::string_view body);
 
+/// {xid, branch?, reason?} or {all: true, reason?}
+[[nodiscard]] Decoded<core::RecheckRequest> decode_repair(std::string_view body);
+
 /// The parameter `health` of GET /v1/participants.
 void parse_participants_query(std::string_view query, core::ListParticipantsRequest& request,
                               std::vector<Complaint>& complaints);

@@ -209,6 +209,21 @@ void handle_recheck(Api& api, const ExchangePtr& exchange) {
                                                    std::move(*reason)});
 }
 
+void handle_repair(Api& api, const ExchangePtr& exchange) {
+    auto name = path_name(api, *exchange);
+    if (!name) {
+        return;
+    }
+    auto request = decode_repair(exchange->request.body);
+    if (!request) {
+        api.refuse(*exchange, std::move(request.error()));
+        return;
+    }
+    request->participant = std::move(*name);
+    request->who = exchange->caller.name;
+    api.ask<render_recheck>(exchange, std::move(*request));
+}
+
 void handle_audit(Api& api, const ExchangePtr& exchange) {
     core::ListAuditRequest request;
     std::vector<Complaint> complaints;
@@ -233,6 +248,7 @@ constexpr std::array registry_table{
           handle_recheck<core::RecheckRequest::Action::read, render_recheck>},
     Route{"DELETE", "/v1/participants/{name}/recheck", operators,
           handle_recheck<core::RecheckRequest::Action::clear, render_recheck>, true},
+    Route{"POST", "/v1/participants/{name}/repairs", operators, handle_repair},
     Route{"GET", "/v1/audit", observers, handle_audit, true},
 };
 

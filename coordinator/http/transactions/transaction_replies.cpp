@@ -125,6 +125,9 @@ void append_transaction(std::string& out, const core::TransactionView& view, boo
     if (view.joined) {
         writer.boolean("joined", true);
     }
+    if (!view.caller.empty()) {
+        writer.text("caller", view.caller);
+    }
     writer.text("state", name_of(view.state));
     if (view.outcome) {
         writer.text("outcome", name_of(*view.outcome));

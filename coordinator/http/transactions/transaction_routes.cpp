@@ -96,6 +96,12 @@ core::Duration wait_of(const Api& api, const Preferences& preferences) {
     return std::min(preferences.wait.value_or(limit), limit);
 }
 
+/// See core::EnlistRequest.
+std::string owner_of(const Api& api, const Identity& caller) {
+    return api.options.enforces_owners && !holds(caller.roles, Role::operations) ? caller.name
+                                                                                 : std::string();
+}
+
 void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) {
     auto decoded = decode_begin(exchange->request.body);
     std::vector<Complaint> complaints;
@@ -115,10 +121,11 @@ void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) 
     }
     request.xid = std::move(xid);
     request.digest = digest_of(request);
+    if (exchange->caller.proof != Proof::none) {
+        request.caller = exchange->caller.name;
+    }
     if (!key.empty()) {
-        const Identity& caller = exchange->caller;
-        request.key_xid = xid_of_key(
-            key, request.digest, caller.proof == Proof::none ? std::string_view{} : caller.name);
+        request.key_xid = xid_of_key(key, request.digest, request.caller);
     }
     request.idempotency_key = std::move(key);
     auto trace = tracing::read_headers(exchange->request.headers);
@@ -161,6 +168,7 @@ void decide(Api& api, const ExchangePtr& exchange, core::Outcome wanted) {
     request.wanted = wanted;
     request.by_operator = decoded->by_operator;
     request.who = exchange->caller.name;
+    request.owner = owner_of(api, exchange->caller);
     request.why = std::move(decoded->reason);
     request.steps = std::move(decoded->steps);
     request.wait_for = preferences.respond_async ? core::WaitFor::begun : decoded->wait_for;
@@ -257,7 +265,8 @@ void handle_enlist(Api& api, const ExchangePtr& exchange) {
         return;
     }
     branch->enlist_key = enlist_key_of(key, *branch);
-    api.ask<render_enlisted>(exchange, core::EnlistRequest{std::move(*xid), std::move(*branch)});
+    api.ask<render_enlisted>(exchange, core::EnlistRequest{std::move(*xid), std::move(*branch),
+                                                           owner_of(api, exchange->caller)});
 }
 
 void handle_commit(Api& api, const ExchangePtr& exchange) {
@@ -309,6 +318,7 @@ void handle_step(Api& api, const ExchangePtr& exchange) {
         return;
     }
     core::StepRequest request{std::move(*xid), std::move(*step), exchange->wait};
+    request.owner = owner_of(api, caller);
     if ((is_own || caller.proof == Proof::none) && api.options.coordinators) { // nobody else votes
         request.carries_vote = preferences.carries_vote;
         request.vote = preferences.vote;

@@ -123,6 +123,10 @@ struct CommandWriter {
     }
     void operator()(const core::NoteDone& note) const { put(note, *out.mutable_note_done()); }
     void operator()(const core::StepBegun& begun) const { put(begun, *out.mutable_step_begun()); }
+    void operator()(const core::NoteLosses& note) const { put(note, *out.mutable_note_losses()); }
+    void operator()(const core::RestorePoint& point) const {
+        put(point, *out.mutable_restore_point());
+    }
 };
 
 /// Empties `out`. The commands of every transaction keep the buffers of their texts for the next
@@ -213,6 +217,10 @@ core::Command extract(wire::Command& command, Checked& check) {
         return get(command.note_done());
     case wire::Command::kStepBegun:
         return get(command.step_begun(), check);
+    case wire::Command::kNoteLosses:
+        return get(command.note_losses());
+    case wire::Command::kRestorePoint:
+        return get(command.restore_point());
     case wire::Command::KIND_NOT_SET:
         break;
     }

@@ -192,7 +192,7 @@ public:
             return parse(done_names_, bytes,
                          [this] { wire::get(done_names_, content_.done_names, check_); });
         default:
-            return true;
+            return field_for_restores(number, bytes);
         }
     }
     void field(int number, std::uint64_t value) {
@@ -230,6 +230,9 @@ public:
         case wire::Snapshot::kLastTokenFieldNumber:
             content_.last_token = value;
             break;
+        case wire::Snapshot::kHasAllLastCommitsFieldNumber:
+            content_.has_all_last_commits = value != 0;
+            break;
         default:
             break;
         }
@@ -245,6 +248,23 @@ public:
     }
 
 private:
+    bool field_for_restores(int number, const std::string& bytes) {
+        wire::NoteLosses losses;
+        wire::RestorePoint point;
+        switch (number) {
+        case wire::Snapshot::kLossesFieldNumber:
+            return parse(losses, bytes, [&] { content_.losses.push_back(get(losses)); });
+        case wire::Snapshot::kRestorePointFieldNumber:
+            return parse(point, bytes, [&] { content_.restore_point = get(point); });
+        case wire::Snapshot::kLastCommitsFieldNumber:
+            return parse(transaction_, bytes, [this] {
+                content_.last_commits.push_back(
+                    std::make_shared<const core::TransactionRecord>(extract(transaction_, check_)));
+            });
+        default:
+            return true;
+        }
+    }
     template <class Proto, class Take>
     static bool parse(Proto& message, const std::string& bytes, const Take& take) {
         const bool valid = message.ParseFromString(bytes);
@@ -300,6 +320,23 @@ void put_locks(const core::SnapshotContent& content, wire::Snapshot& part,
     });
 }
 
+template <class HandOver>
+void put_for_restores(const core::SnapshotContent& content, wire::Snapshot& part,
+                      const HandOver& hand_over) {
+    for (const core::NoteLosses& losses : content.losses) {
+        put(losses, *part.add_losses());
+        hand_over();
+    }
+    if (content.restore_point) {
+        put(*content.restore_point, *part.mutable_restore_point());
+        hand_over();
+    }
+    for (const auto& record : content.last_commits) {
+        put(*record, *part.add_last_commits());
+        hand_over();
+    }
+}
+
 void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
     part.set_applied_index(content.applied_index.value());
     part.set_epoch(content.epoch.value());
@@ -312,6 +349,7 @@ void put_numbers(const core::SnapshotContent& content, wire::Snapshot& part) {
     part.set_stamp_group(content.stamp.group.value());
     part.set_stamp_run(content.stamp.run.value());
     part.set_restored_at_ms(to_milliseconds(content.restored_at));
+    part.set_has_all_last_commits(content.has_all_last_commits);
     if (content.limits) {
         put(*content.limits, *part.mutable_limits());
     }
@@ -380,6 +418,7 @@ void for_each_part(const core::SnapshotContent& content, const TermStarts& terms
         hand_over();
     });
     put_locks(content, part, hand_over);
+    put_for_restores(content, part, hand_over);
 }
 
 using google::protobuf::io::CodedInputStream;

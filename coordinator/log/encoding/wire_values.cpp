@@ -121,6 +121,30 @@ core::PlainFunction get(const wire::PlainFunction& function) {
             function.seals()};
 }
 
+using WireBranches = google::protobuf::RepeatedPtrField<wire::CommittedBranch>;
+
+void put_branches(const std::vector<core::CommittedBranch>& branches, WireBranches& all) {
+    for (const core::CommittedBranch& commit : branches) {
+        wire::CommittedBranch& out = *all.Add();
+        out.set_xid(commit.xid.value());
+        out.set_branch(commit.branch.value());
+        out.set_step(commit.step);
+        out.set_decided_at_ms(to_milliseconds(commit.decided_at));
+        out.set_begun_at_ms(to_milliseconds(commit.begun_at));
+    }
+}
+
+std::vector<core::CommittedBranch> get_branches(const WireBranches& all) {
+    std::vector<core::CommittedBranch> branches;
+    for (const wire::CommittedBranch& commit : all) {
+        branches.push_back({core::Xid{commit.xid()},
+                            core::BranchNumber{static_cast<std::uint16_t>(commit.branch())},
+                            commit.step(), wall_time(commit.decided_at_ms()),
+                            wall_time(commit.begun_at_ms())});
+    }
+    return branches;
+}
+
 } // namespace
 
 std::uint32_t frame_of(Frame kind, core::Level level) {
@@ -210,6 +234,9 @@ void put(const core::Begin& begin, wire::Begin& out) {
     out.set_joined(begin.joined);
     out.set_run(begin.run.value());
     out.set_nonce(begin.nonce);
+    if (!begin.caller.empty()) {
+        out.set_caller(begin.caller);
+    }
 }
 
 void put(const core::Decide& decide, wire::Decide& out) {
@@ -270,6 +297,67 @@ void put(const core::RetentionLimits& limits, wire::RetentionLimits& out) {
     out.set_finished_transactions(limits.finished_transactions);
     out.set_remembered_names(limits.remembered_names);
     out.set_finished_bytes(limits.finished_bytes);
+}
+
+void put(const core::NoteLosses& note, wire::NoteLosses& out) {
+    out.set_participant(note.participant.value());
+    out.set_clears(note.clears);
+    if (note.recheck) {
+        wire::RecheckResult& recheck = *out.mutable_recheck();
+        recheck.set_complete_since_ms(to_milliseconds(note.recheck->complete_since));
+        recheck.set_finished(note.recheck->is_finished);
+        recheck.set_reaches_back(note.recheck->reaches_back);
+        recheck.set_checked(note.recheck->checked);
+        recheck.set_unlisted(note.recheck->unlisted);
+    }
+    put_branches(note.dropped, *out.mutable_dropped());
+    put_branches(note.repaired, *out.mutable_repaired());
+    put_branches(note.lost, *out.mutable_lost());
+}
+
+void put(const core::RestorePoint& point, wire::RestorePoint& out) {
+    out.set_name(point.name);
+    for (const core::RestorePoint::Database& database : point.databases) {
+        wire::RestorePoint::Database& place = *out.add_databases();
+        for (const core::ParticipantName& name : database.participants) {
+            place.add_participants(name.value());
+        }
+        place.set_system(database.system);
+        place.set_timeline(database.timeline);
+        place.set_lsn(database.lsn);
+    }
+    for (const core::ParticipantName& name : point.without) {
+        out.add_without(name.value());
+    }
+    out.set_at_ms(to_milliseconds(point.at));
+}
+
+core::NoteLosses get(const wire::NoteLosses& note) {
+    core::NoteLosses result{core::ParticipantName{note.participant()},
+                            note.clears(),
+                            std::nullopt,
+                            get_branches(note.dropped()),
+                            get_branches(note.repaired()),
+                            get_branches(note.lost())};
+    if (note.has_recheck()) {
+        const wire::RecheckResult& recheck = note.recheck();
+        result.recheck =
+            core::RecheckResult{wall_time(recheck.complete_since_ms()), recheck.finished(),
+                                recheck.reaches_back(), recheck.checked(), recheck.unlisted()};
+    }
+    return result;
+}
+
+core::RestorePoint get(const wire::RestorePoint& point) {
+    const auto names = [](const auto& texts) {
+        return std::vector<core::ParticipantName>(texts.begin(), texts.end());
+    };
+    core::RestorePoint result{point.name(), {}, names(point.without()), wall_time(point.at_ms())};
+    for (const wire::RestorePoint::Database& place : point.databases()) {
+        result.databases.push_back(
+            {names(place.participants()), place.system(), place.timeline(), place.lsn()});
+    }
+    return result;
 }
 
 core::RetentionLimits get(const wire::RetentionLimits& limits) {
@@ -340,6 +428,9 @@ core::Begin extract(wire::Begin& begin, Checked& check) {
     result.joined = begin.joined();
     result.run = core::RunId{begin.run()};
     result.nonce = begin.nonce();
+    if (!begin.caller().empty()) {
+        result.caller = begin.caller();
+    }
     return result;
 }
 

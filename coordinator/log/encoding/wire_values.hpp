@@ -59,6 +59,10 @@ void put(const core::ParticipantDefinition& definition, wire::ParticipantDefinit
 void put(const core::OperatorAction& action, wire::OperatorAction& out);
 void put(const core::Ballot& ballot, wire::Ballot& out);
 void put(const core::RetentionLimits& limits, wire::RetentionLimits& out);
+void put(const core::NoteLosses& note, wire::NoteLosses& out);
+void put(const core::RestorePoint& point, wire::RestorePoint& out);
+[[nodiscard]] core::NoteLosses get(const wire::NoteLosses& note);
+[[nodiscard]] core::RestorePoint get(const wire::RestorePoint& point);
 [[nodiscard]] core::RetentionLimits get(const wire::RetentionLimits& limits);
 [[nodiscard]] core::StepBegun get(const wire::StepBegun& begun, Checked& check);
 [[nodiscard]] core::StepEnded get(const wire::StepEnded& ended, Checked& check);

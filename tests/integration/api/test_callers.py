@@ -9,7 +9,7 @@ import pytest
 from callers import SUBMISSION, Group
 from fake_participant import FakeParticipant
 from ports import free_ports
-from stack import Program, call, program, register_participant, trust
+from stack import Program, call, program, register_participant, trust, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -35,7 +35,14 @@ def test_every_node_knows_them(group):
         assert group.ask("ops", node, "POST", f"/v1/transactions/by-{node.number}/retry", {"reason": reason}).status == 200
     leader = group.cluster.wait_for_leader()
     trail = group.ask("ops", leader, "GET", "/v1/audit").json["actions"]
-    assert {one["who"] for one in trail} == {"ops"}, trail
+    assert {one["who"] for one in trail if one["action"] != "refused"} == {"ops"}, trail
+
+    def refusals():
+        trail = group.ask("ops", leader, "GET", "/v1/audit").json["actions"]
+        return {(one["who"], one["object"]) for one in trail if one["action"] == "refused"}
+
+    assert group.ask("stock", group.cluster.follower(), "GET", "/v1/audit").status == 403
+    wait_until(lambda: ("stock", "GET /v1/audit") in refusals(), "a follower names the refused certificate")
 
 
 def test_nobody_else_speaks_for_them(group):

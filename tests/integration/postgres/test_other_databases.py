@@ -93,6 +93,19 @@ def test_an_operator_sends_an_undo_to_the_database_that_has_taken_over(bank):
     assert bank.books() == {"debit": -10, "credit": 0, "staging": 10}
 
 
+def test_a_repaired_step_is_refunded(bank):
+    debit_in_an_open_saga(bank)
+    bank.ask("POST", STEPS[1], "/steps")
+    bank.databases["debit"].execute("TRUNCATE concordat_outcome, concordat_branch, concordat_use")
+    assert "pay" in concordat(bank.node, "participant", "recheck", "debit", check=False).stdout
+    concordat(bank.node, "participant", "repaired", "debit", "pay", *CONFIRMED)
+    abort(bank)
+    bank.wait(lambda: bank.ask().member("state") == "aborted", "the saga ends")
+    assert bank.books() == {"debit": 0, "credit": 0}
+    for name in ("debit", "credit"):
+        concordat(bank.node, "participant", "recheck", name)
+
+
 def test_a_lost_step_is_listed_and_not_refunded(bank):
     debit_in_an_open_saga(bank)
     bank.ask("POST", STEPS[1], "/steps")

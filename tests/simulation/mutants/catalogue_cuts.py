@@ -7,7 +7,7 @@ from mutant import Mutant, expression, statement
 CALLS = "coordinator/core/transactions/branch_calls.cpp"
 HOLD = "coordinator/core/transactions/cuts.cpp"
 LIFE = "coordinator/core/transactions/lifecycle.cpp"
-RECHECKS = "coordinator/core/transactions/rechecks.cpp"
+PROBES = "coordinator/core/transactions/probes.cpp"
 
 HALF_TRANSACTION = "a cut has half a transaction"
 HALF_SAGA = "a cut has half a saga"
@@ -113,10 +113,6 @@ CUTS: list[Mutant] = [
         "a recheck reports a commit as lost when its call has no answer",
         "cuts",
         ("a commit is reported as lost",),
-        (
-            expression(
-                RECHECKS, "std::holds_alternative<CallResult::Refused>(result.answer)", "!acknowledges_commit(result)"
-            ),
-        ),
+        (expression(PROBES, "std::holds_alternative<CallResult::Refused>(result.answer)", "true"),),
     ),
 ]

@@ -1,5 +1,6 @@
 // A participant whose database went back in time.
 
+#include "coordinator/core/levels.hpp"
 #include "tests/unit/core/one_node.hpp"
 
 #include <map>
@@ -10,9 +11,11 @@ namespace {
 class Rechecking : public OneNode {
 protected:
     Rechecking() : OneNode(options()) {}
+    void raise_level() { ask(RaiseLevelRequest{"test", ""}); }
     static CoordinatorOptions options() {
         CoordinatorOptions options = defaults();
         options.recheck_after = 1s;
+        options.logs_rechecks = true;
         options.retention.finished_transactions = 20;
         options.retention.remembered_names = 0;
         return options;
@@ -146,6 +149,36 @@ TEST_F(Rechecking, leaves_out_what_the_participant_may_have_pruned) {
     commit("new");
     EXPECT_EQ(recheck(RecheckRequest::Action::start).remaining, 1U);
     EXPECT_EQ(probes, 0);
+}
+
+TEST_F(Rechecking, asks_for_one_older_commit_and_does_not_take_its_absence_for_a_loss) {
+    raise_level();
+    commit("old");
+    pass(25h);
+    for (const bool has_it : {true, false}) {
+        recheck(RecheckRequest::Action::start);
+        serve();
+        EXPECT_EQ(recheck().reaches_back, has_it);
+        EXPECT_EQ(recheck().lost_count, 0U);
+        outcomes.clear();
+    }
+    EXPECT_EQ(probes, 2) << "a COMMIT would raise the participant's alarm";
+}
+
+TEST_F(Rechecking, logs_the_earlier_findings_when_the_level_is_raised) {
+    commit("lost");
+    outcomes.clear();
+    recheck(RecheckRequest::Action::start);
+    serve();
+    EXPECT_TRUE(core.state().registry().losses().all().empty());
+    EXPECT_TRUE(std::holds_alternative<Rejected>(
+        ask(RecheckRequest{ParticipantName{"a"}, RecheckRequest::Action::repair})));
+    EXPECT_TRUE(std::holds_alternative<Rejected>(ask(PutRestorePointRequest{})));
+    EXPECT_LT(core.state().level(), level_of_0_6);
+    raise_level();
+    core.became_leader();
+    turn();
+    EXPECT_EQ(recheck().lost_count, 1U);
 }
 
 TEST_F(Rechecking, keeps_the_limit_of_calls_and_waits_for_a_silent_participant) {

@@ -64,8 +64,26 @@ core::Decide sample_decide() {
             core::WallTime{std::chrono::milliseconds{-5}}};
 }
 
+core::WallTime at_ms(int milliseconds) {
+    return core::WallTime{std::chrono::milliseconds{milliseconds}};
+}
+
+core::NoteLosses sample_losses() {
+    const core::CommittedBranch undo{core::Xid{"x"}, core::BranchNumber{32769}, "pay", at_ms(2),
+                                     at_ms(1)};
+    const core::RecheckResult result{at_ms(3), true, true, 4, 5};
+    return {core::ParticipantName{"p"}, true, result, {undo}, {undo, undo}, {undo, undo, undo}};
+}
+
+core::RestorePoint sample_restore_point() {
+    return {"nightly-1-7",
+            {{{core::ParticipantName{"a"}, core::ParticipantName{"b"}}, "7423", 2, "0/90"}},
+            {core::ParticipantName{"mail"}},
+            at_ms(6)};
+}
+
 std::vector<core::Command> one_of_each_kind() {
-    static_assert(std::variant_size_v<core::Command> == 22, "add the new kind of command here");
+    static_assert(std::variant_size_v<core::Command> == 24, "add the new kind of command here");
     return {
         sample_begin(),
         core::Enlist{core::Xid{"x"}, {core::ParticipantName{"p"}, bytes_of("1"), {}}, {}},
@@ -92,7 +110,9 @@ std::vector<core::Command> one_of_each_kind() {
         core::StepBegun{core::Xid{"x"}, 63, true, 511, core::CallStage::accepted,
                         core::WallTime{std::chrono::milliseconds{8}}},
         core::RaiseLevel{{core::GroupId{3}, core::RunId{4}},
-                         core::WallTime{std::chrono::milliseconds{9}}}};
+                         core::WallTime{std::chrono::milliseconds{9}}},
+        sample_losses(),
+        sample_restore_point()};
 }
 
 TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
@@ -137,6 +157,21 @@ TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
     EXPECT_EQ(std::tuple(begun.step, begun.undo, begun.run, begun.stage,
                          begun.at.time_since_epoch().count()),
               std::tuple(63, true, 511, core::CallStage::accepted, 8));
+    const auto& losses = std::get<core::NoteLosses>(decoded->at(23));
+    EXPECT_EQ(std::tuple(losses.clears, losses.dropped.size(), losses.repaired.size()),
+              std::tuple(true, 1U, 2U));
+    const core::CommittedBranch& lost = losses.lost.at(2);
+    EXPECT_EQ(std::tuple(lost.branch.value(), lost.step, lost.decided_at, lost.begun_at),
+              std::tuple(32769, "pay", at_ms(2), at_ms(1)));
+    const core::RecheckResult recheck = losses.recheck.value();
+    EXPECT_EQ(std::tuple(recheck.complete_since, recheck.is_finished, recheck.reaches_back,
+                         recheck.checked, recheck.unlisted),
+              std::tuple(at_ms(3), true, true, 4U, 5U));
+    const auto& point = std::get<core::RestorePoint>(decoded->at(24));
+    const core::RestorePoint::Database& place = point.databases.at(0);
+    EXPECT_EQ(std::tuple(place.participants.size(), place.system, place.timeline, place.lsn),
+              std::tuple(2U, "7423", 2U, "0/90"));
+    EXPECT_EQ(std::tuple(point.without.size(), point.at), std::tuple(1U, at_ms(6)));
 }
 
 // The encoder uses one message for all commands of an entry.
@@ -226,6 +261,18 @@ TEST(CommandCodec, marks_stamps_with_level_6_but_not_a_kept_run) {
     const std::string kept = encode_commands(std::vector<core::Command>{epoch});
     EXPECT_EQ(kept.substr(0, 4), "CCE1");
     EXPECT_TRUE(std::get<core::LeaderEpoch>(decode_commands(kept).value().front()).keeps_run);
+}
+
+TEST(CommandCodec, marks_losses_callers_and_refusals_with_level_6) {
+    core::Begin begin = sample_begin();
+    begin.caller = "shop";
+    for (const core::Command& command : std::vector<core::Command>{
+             begin, sample_losses(), sample_restore_point(),
+             core::OperatorAction{"shop", std::string(core::refused_action), "", "", {}}}) {
+        EXPECT_EQ(encode_commands(std::span{&command, 1}).substr(0, 4), "CCE6");
+    }
+    const auto decoded = decode_commands(encode_commands(std::vector<core::Command>{begin}));
+    EXPECT_EQ(std::get<core::Begin>(decoded.value().front()).caller, "shop");
 }
 
 TEST(CommandCodec, refuses_a_command_it_does_not_know) {

@@ -111,6 +111,75 @@ TEST(SnapshotCodec, refuses_lists_that_contradict_each_other) {
     EXPECT_TRUE(is_refused([](auto& snapshot) { add_key(snapshot, "a key", "unknown"); }));
 }
 
+/// What a node has that starts from a snapshot of this state.
+core::ReplicatedState restarted(const core::ReplicatedState& state) {
+    core::ReplicatedState copy{{}, true};
+    copy.restore(decode_snapshot(encode_snapshot(state.capture())).value());
+    return copy;
+}
+
+TEST(SnapshotCodec, keeps_a_bounded_list_of_losses_with_repairs_and_the_restore_point) {
+    const core::ParticipantName many{"many"};
+    const core::ParticipantName other{"other"};
+    core::ReplicatedState state{{}};
+    core::NoteLosses note{.participant = many, .recheck = core::RecheckResult{.checked = 7}};
+    for (int i = 0; i < 100'001; ++i) {
+        note.lost.push_back({core::Xid{std::to_string(i)}, core::BranchNumber{0}, "", {}});
+    }
+    const core::CommittedBranch one = note.lost.front();
+    state.apply(core::LogIndex{1}, std::move(note));
+    EXPECT_EQ(state.registry().losses().of(many).lost.size(), 100'000U);
+    state.apply(core::LogIndex{2}, core::NoteLosses{.participant = other, .lost = {one}});
+    state.apply(core::LogIndex{3}, core::NoteLosses{.participant = many, .repaired = {one}});
+    state.apply(core::LogIndex{4}, core::RestorePoint{"nightly"});
+
+    const core::ReplicatedState copy = restarted(state);
+    const core::LossTable& losses = copy.registry().losses();
+    EXPECT_EQ(losses.of(many).lost.size(), 99'999U);
+    EXPECT_EQ(losses.of(many).recheck.value().checked, 7U);
+    EXPECT_EQ(losses.of(other).lost.size(), 1U);
+    EXPECT_TRUE(losses.is_repaired(many, one.xid, one.begun_at, one.branch));
+    EXPECT_FALSE(
+        losses.is_repaired(many, one.xid, one.begun_at + std::chrono::seconds{1}, one.branch));
+    EXPECT_EQ(copy.registry().restore_point().value().name, "nightly");
+}
+
+TEST(SnapshotCodec, keeps_the_last_forgotten_commits_only_from_level_6) {
+    const core::ParticipantName name{"p"};
+    const core::RetentionLimits limits{.finished_transactions = 1};
+    const core::WallTime at{std::chrono::seconds{1}};
+    core::ReplicatedState state{limits, true};
+    for (const char* const xid : {"first", "second", "kept"}) {
+        core::Begin begin;
+        begin.xid = core::Xid{xid};
+        begin.branches.push_back({name, nullptr, std::nullopt});
+        state.apply(core::LogIndex{1}, std::move(begin));
+        state.apply(core::LogIndex{1},
+                    core::Decide{.xid = core::Xid{xid}, .outcome = core::Outcome::committed});
+        state.apply(core::LogIndex{1}, core::End{core::Xid{xid}, at});
+    }
+    EXPECT_TRUE(restarted(state).transactions().last_commits().has_gap());
+    state.apply(core::LogIndex{2},
+                core::RaiseLevel{{core::GroupId{1}, core::RunId{1}}, at, limits});
+    const core::ReplicatedState copy = restarted(state);
+    EXPECT_FALSE(copy.transactions().last_commits().has_gap());
+    ASSERT_NE(copy.transactions().last_commits().of(name), nullptr);
+    EXPECT_EQ(copy.transactions().last_commits().of(name)->begin.xid.value(), "second");
+}
+
+TEST(SnapshotCodec, keeps_the_refusals_of_the_audit_trail_to_their_share) {
+    core::ReplicatedState state{{.audit_entries = 10'000}};
+    state.apply(core::LogIndex{1}, core::OperatorAction{"ada", "abort", "", "", {}});
+    const core::OperatorAction refusal{"shop", std::string(core::refused_action), "", "", {}};
+    for (int i = 0; i < 10'001; ++i) {
+        state.apply(core::LogIndex{2}, refusal);
+    }
+    core::ReplicatedState copy = restarted(state);
+    copy.apply(core::LogIndex{3}, refusal);
+    EXPECT_EQ(copy.registry().audit().size(), 1'001U);
+    EXPECT_EQ(copy.registry().audit().front().second.who, "ada");
+}
+
 TEST(SnapshotTerms, stand_in_the_head_and_leave_the_state_as_it_is) {
     TermStarts terms;
     for (std::uint64_t i = 0; i < TermHistory::most_terms; ++i) {

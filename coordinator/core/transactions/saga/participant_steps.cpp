@@ -40,8 +40,10 @@ void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) const
     } else if (branch.operation == Operation::commit_one_phase) {
         add_payload(branch, call);
         VolatileTransaction& transaction = *branch.transaction;
-        if (undoes(branch) && call.database != DatabaseId{} &&
-            call.database == action_of(transaction, step_of(branch)).spec.database) {
+        const BranchSpec& step = action_of(transaction, step_of(branch)).spec;
+        if (undoes(branch) && call.database != DatabaseId{} && call.database == step.database &&
+            !state_.registry().losses().is_repaired(step.participant, transaction.begin,
+                                                    BranchNumber{step_of(branch)})) {
             std::get<UndoInput>(call.input).step_age =
                 std::max<Duration>(turn_.wall() - transaction.begin.created_at, Duration::zero());
         }

@@ -179,6 +179,10 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
         return;
     }
     const Step& wanted = *request.branch.step;
+    // The callees of a joined transaction are other callers. Its owner commits only their receipts.
+    if (!wanted.joined && is_of_other_caller(token, *transaction, request.owner)) {
+        return;
+    }
     auto step = find_step(*transaction, wanted.name);
     if (step && transaction->branches[2UL * *step].spec.step->digest != wanted.digest) {
         turn_.reject(token, RejectCode::step_reused, other_step, request.xid);

@@ -1,0 +1,61 @@
+#include "coordinator/core/transactions/last_commits.hpp"
+
+#include "coordinator/core/transactions/probes.hpp"
+#include "coordinator/core/transactions/saga/steps.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+namespace concordat::core {
+namespace {
+
+/// Names of removed participants count too.
+constexpr std::size_t most_last_commits = 4'096;
+
+} // namespace
+
+void LastCommits::remember(const Record& record) {
+    const std::vector<BranchSpec>& branches = record->begin.branches;
+    for (std::size_t i = 0; i < branches.size(); ++i) {
+        const bool is_undone = was_undone(*record, i);
+        if (is_undone ? !branches[i].step->is_plain() : has_committed(*record, i)) {
+            remember(branches[i].participant, record);
+        }
+        if (is_undone && !branches[i].step->has_plain_undo()) {
+            remember(who_undoes(branches[i]), record);
+        }
+    }
+}
+
+/// A record that has ended last may have done its work long before, so the begin counts.
+void LastCommits::remember(const ParticipantName& participant, const Record& record) {
+    if (records_.size() > most_last_commits) {
+        records_.clear();
+        has_gap_ = true;
+    }
+    Record& known = records_[participant];
+    if (!known || known->begin.created_at <= record->begin.created_at) {
+        known = record;
+    }
+    latest_end_ = std::max(latest_end_, record->finished_at.value_or(WallTime{}));
+}
+
+const TransactionRecord* LastCommits::of(const ParticipantName& participant) const {
+    const auto found = records_.find(participant);
+    return found == records_.end() ? nullptr : found->second.get();
+}
+
+std::vector<LastCommits::Record> LastCommits::capture() const {
+    std::vector<Record> all;
+    all.reserve(records_.size());
+    for (const auto& [participant, record] : records_) {
+        all.push_back(record);
+    }
+    std::ranges::sort(all, {}, [](const Record& record) {
+        return std::tie(record->changed_index, record->begin.xid);
+    });
+    all.erase(std::ranges::unique(all).begin(), all.end());
+    return all;
+}
+
+} // namespace concordat::core
