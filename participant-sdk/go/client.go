@@ -20,6 +20,8 @@ import (
 type ClientOptions struct {
 	// Token authenticates the client at coordinators that have an access file.
 	Token string
+	// TokenFile names a file whose token takes the place of Token. A change counts within a second.
+	TokenFile string
 	// TLS configures connections to coordinators with https:// URLs.
 	TLS *tls.Config
 	// Deadline limits the time of a call. A saga's Timeout is added to it. The default is 30 s.
@@ -52,7 +54,8 @@ func NewClient(coordinators string, options ClientOptions) *Client {
 	doubts := &shared.Doubts{IsStrict: options.Strict, Log: slog.Default()}
 	return &Client{options: options, doubts: doubts, nodes: &client.Nodes{
 		Coordinators: shared.URLsOf(coordinators), HTTP: shared.NewHTTPClient(options.TLS),
-		Name: options.Name, Token: options.Token, Deadline: options.Deadline, Trace: options.Propagator.trace,
+		Name: options.Name, Token: shared.NewToken(options.Token, options.TokenFile, slog.Default()),
+		Deadline: options.Deadline, Trace: options.Propagator.trace,
 	}}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
@@ -26,6 +27,8 @@ type Options struct {
 	SecretFile string
 	// Token authenticates the service at coordinators that have an access file.
 	Token string
+	// TokenFile names a file whose token takes the place of Token. A change counts within a second.
+	TokenFile string
 	// TLS configures connections to coordinators and participants with https:// URLs.
 	TLS *tls.Config
 	// MaxPrepares limits the functions that run at the same time. The default is 8. The limit is at most the size of
@@ -80,6 +83,12 @@ func (o Options) allGroups() groupList {
 		return o.Groups
 	}
 	return groupList{{Coordinators: o.Coordinators}}
+}
+
+func (o Options) facts() participant.ServiceFacts {
+	return participant.ServiceFacts{
+		Library: "go", Strict: o.Strict, HasSecret: o.SecretFile != "", Groups: len(o.allGroups()),
+	}
 }
 
 func (o Options) checkGroups() {

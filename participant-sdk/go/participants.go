@@ -29,6 +29,8 @@ type Participants[Tx any] struct {
 	hasSecondPool  bool
 	registrations  []*participant.Registration
 	identity       *participant.Identity
+	facts          *participant.Facts
+	token          *shared.Token
 	places         *participant.Places
 	questions      participant.Questions
 	repetitions    participant.Repetitions
@@ -53,7 +55,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	joining.CheckName(options.Name)
 	options.checkGroups()
 	options = options.withDefaults(connectionsOf(store))
-	p := &Participants[Tx]{options: options}
+	p := &Participants[Tx]{options: options, token: shared.NewToken(options.Token, options.TokenFile, options.Log)}
 	p.decisions = adapters.NewDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
 		p.lender = builtin.Lender
@@ -88,10 +90,11 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		IsHolder: p.protocol.tracker.HasXID, Ask: p.questions.Ask,
 	}
 	p.identity = &participant.Identity{DB: p.protocol.db, Log: options.Log}
+	p.facts = &participant.Facts{DB: p.protocol.db, Service: options.facts()}
 	p.background, p.stopBackground = context.WithCancel(context.Background())
 	p.groups = newGroups(options.allGroups(), ClientOptions{
-		Token: options.Token, TLS: options.TLS, Propagator: options.Propagator, Name: options.Name,
-		Strict: options.Strict,
+		Token: options.Token, TokenFile: options.TokenFile, TLS: options.TLS, Propagator: options.Propagator,
+		Name: options.Name, Strict: options.Strict,
 	})
 	if options.Name != "" {
 		p.addRegistration(options.Name)
@@ -124,7 +127,7 @@ func (p *Participants[Tx]) On(name string, work Func[Tx]) *Participants[Tx] {
 func (p *Participants[Tx]) addRegistration(name string) {
 	for _, group := range p.groups.list {
 		if p.options.URL != "" && len(shared.URLsOf(group.Coordinators)) > 0 {
-			one := participant.NewRegistration(name, group.Name, group.Coordinators, p.options.URL, p.options.Token)
+			one := participant.NewRegistration(name, group.Name, group.Coordinators, p.options.URL, p.token)
 			p.registrations = append(p.registrations, one)
 		}
 	}
@@ -182,7 +185,7 @@ func (p *Participants[Tx]) Start() *Participants[Tx] {
 func (p *Participants[Tx]) newRecovery() *recovery.Recovery {
 	o := p.options
 	return recovery.New(p.protocol, p.protocol.db, p.protocol.metrics, recovery.Options{
-		Name: o.Name, Coordinators: o.Coordinators, Token: o.Token, TLS: o.TLS, Grace: o.Grace, Log: o.Log,
+		Name: o.Name, Coordinators: o.Coordinators, Token: p.token, TLS: o.TLS, Grace: o.Grace, Log: o.Log,
 	})
 }
 

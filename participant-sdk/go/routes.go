@@ -24,6 +24,8 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 	var answer string
 	if p.options.Batches && isBatch(request) {
 		status, answer = p.answerBatch(response, request)
+	} else if participant.AsksForFacts(request) {
+		status, answer = p.answerFacts(request)
 	} else {
 		c, err := p.readCall(response, request)
 		// A coordinator that gives up must not interrupt PREPARE TRANSACTION: the driver would close the connection.
@@ -37,6 +39,13 @@ func (p *Participants[Tx]) ServeHTTP(response http.ResponseWriter, request *http
 	response.Header().Set("Content-Length", strconv.Itoa(len(answer)))
 	response.WriteHeader(status)
 	_, _ = io.WriteString(response, answer)
+}
+
+func (p *Participants[Tx]) answerFacts(request *http.Request) (status int, answer string) {
+	if err := p.authenticate(request.Header.Get("Authorization")); err != nil {
+		return p.answerCall(request.Context(), &participant.Call{Operation: "facts"}, err)
+	}
+	return http.StatusOK, p.facts.Answer()
 }
 
 // answerCall carries a call out, unless reading it has failed with err.

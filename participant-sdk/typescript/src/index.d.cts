@@ -58,6 +58,8 @@ export interface ParticipantOptions {
   secretFile?: string | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;
+  /** A file whose token takes its place. A change counts within a second. */
+  tokenFile?: string | undefined;
   /** Certificates for coordinators and participants behind https://. */
   tls?: SecureContextOptions | undefined;
   /** How many functions run at the same time. Default: 8. The limit is the size of the pool less 2. */
@@ -179,7 +181,7 @@ export function withRecovery<T>(
   task: () => PromiseLike<T>,
   options?: Pick<
     ParticipantOptions,
-    "coordinators" | "token" | "tls" | "grace" | "decisions" | "preparedTransactions" | "log"
+    "coordinators" | "token" | "tokenFile" | "tls" | "grace" | "decisions" | "preparedTransactions" | "log"
   >,
 ): Promise<T>;
 
@@ -484,6 +486,8 @@ export interface ClientOptions {
   strict?: boolean | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;
+  /** A file whose token takes its place. A change counts within a second. */
+  tokenFile?: string | undefined;
   /** Certificates for coordinators behind https://. */
   tls?: SecureContextOptions | undefined;
   /** Milliseconds that a call may take, beyond the timeout of a saga. Default: 30,000. */

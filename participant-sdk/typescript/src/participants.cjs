@@ -3,6 +3,7 @@ const { JoinedWork } = require("./joining/joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining/joining.cjs");
 const { Batches, isBatch } = require("./participant/batches.cjs");
 const { sharedQuestion } = require("./participant/blockers.cjs");
+const { Facts, asksForFacts } = require("./participant/facts.cjs");
 const { Places } = require("./participant/places.cjs");
 const { nameOf } = require("./participant/prepared_branches.cjs");
 const { Protocol } = require("./participant/protocol.cjs");
@@ -68,6 +69,7 @@ class Participants {
   #reservations;
   #recovery;
   #batches;
+  #facts;
   #replyHeaders;
   #works = new Pending();
   #repetitions = new Repetitions();
@@ -90,6 +92,7 @@ class Participants {
     const mayTakeSparePlace = (/** @type {string} */ xid) => !database.sharesPool && prepared.hasBranchOf(xid);
     this.#places = new Places(maxPrepares, options.maxQueued ?? 1024, mayTakeSparePlace, blockers);
     this.#reservations = new Reservations(this.#protocol);
+    this.#facts = new Facts(database, options);
     this.#recovery = new Recovery(this.#protocol, this.#options, this.#groups);
     this.#batches = options.batches
       ? new Batches(
@@ -129,11 +132,11 @@ class Participants {
 
   /** @param {string} name @param {{ deadline?: number | undefined }} [options] */
   joining(name, { deadline } = {}) {
-    const { coordinators, token, tls } = this.#options;
+    const { coordinators, token, tokenFile, tls } = this.#options;
     const group =
       coordinators.length > 0
-        ? new Interactive(new Exchange(coordinators, { token, tls, deadline }))
-        : this.#groups?.joinedRequests({ token, tls, deadline });
+        ? new Interactive(new Exchange(coordinators, { token, tokenFile, tls, deadline }))
+        : this.#groups?.joinedRequests({ token, tokenFile, tls, deadline });
     const local = new JoinedWork(
       this.#protocol,
       (xid, task) => this.#inPlace(xid, task),
@@ -251,14 +254,16 @@ class Participants {
    * @returns {Promise<Reply>}
    */
   async serve(method, path, headers, body = "") {
-    if (!this.#batches || !isBatch(method, path)) return this.#serveCall(method, path, headers, body, false);
+    const batches = isBatch(method, path) ? this.#batches : undefined;
+    if (!batches && !asksForFacts(method, path)) return this.#serveCall(method, path, headers, body, false);
     try {
       if (!(await isAuthorized(this.#secretFile, headers.authorization ?? ""))) return notAuthorized();
     } catch (error) {
       this.#protocol.log.error(`concordat: ${describe(error)}`);
       return reply(500, describe(error));
     }
-    return (await this.#protocol.identity.rejection(headers)) ?? this.#batches.serve(body);
+    if (!batches) return this.#facts.answer();
+    return (await this.#protocol.identity.rejection(headers)) ?? batches.serve(body);
   }
 
   /**

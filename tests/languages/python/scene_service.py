@@ -74,7 +74,7 @@ def fail(kind, detail=None):
 
 
 class Scenes:
-    def __init__(self, application, name, coordinators, http, strict, **several):
+    def __init__(self, application, name, coordinators, http, strict, files, **several):
         self.application, self.kept, self.detached = application, None, []
         is_async = application.is_async
         self.service = (sdk.AsyncParticipants if is_async else sdk.Participants)(
@@ -86,9 +86,12 @@ class Scenes:
             **({"max_queued": 64} if is_async else {"max_queued": 16, "max_parts": 24}),
             name=name,
             strict=strict,
+            **files,
             **several or {"coordinators": coordinators},
         )
-        self.client = (sdk.AsyncClient if is_async else sdk.Client)(coordinators, name=name, strict=strict)
+        self.client = (sdk.AsyncClient if is_async else sdk.Client)(
+            coordinators, name=name, strict=strict, token_file=files.get("token_file")
+        )
         self.http, self.blocks = http, Blocks(self, name, coordinators)
         self.events = (sdk.AsyncEvents if is_async else sdk.Events)(application.store, strict=strict)
         self.service.on(name)(self.function(lambda payload: payload.get("payload", payload)["do"]))
@@ -287,12 +290,12 @@ def serve_wsgi(scenes, app, port):
     make_server("127.0.0.1", port, app, Server, Quiet).serve_forever()
 
 
-async def serve(name, port, database, participant, coordinators, groups=(), strict=False):
+async def serve(name, port, database, participant, coordinators, groups=(), strict=False, **files):
     kind = kind_of(name)
     application = APPLICATIONS[kind](name, database)
     several = {"groups": [sdk.Group(**one) for one in groups], "url": f"http://127.0.0.1:{port}"} if groups else {}
     http = http_client(kind, application.is_async, strict)
-    scenes = Scenes(application, participant, coordinators, http, strict, **several)
+    scenes = Scenes(application, participant, coordinators, http, strict, files, **several)
     if kind in WSGI:
         threading.Thread(target=serve_wsgi, args=(scenes, WSGI[kind](scenes), port), daemon=True).start()
         await asyncio.Event().wait()

@@ -182,7 +182,11 @@ async function callClient({
   }
 }
 
-async function serve(store: string, { port, database, participant, coordinators, groups, strict = false }: any) {
+async function serve(
+  store: string,
+  { port, database, participant, coordinators, groups, strict = false, ...files }: any,
+) {
+  const { secret_file: secretFile, token_file: tokenFile } = files;
   const [name = "", server] = store.split("-");
   const open = () => (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
   const actor = new Actor(open, callerOf(name, strict), new Locks(coordinators, { owner: participant, ttl: 60_000 }));
@@ -198,9 +202,11 @@ async function serve(store: string, { port, database, participant, coordinators,
     maxQueued: 64,
     batches: true,
     strict,
+    secretFile,
+    tokenFile,
   };
   const { service, joining, endpoints } = await serverOf(name, settings, actor.handle);
-  const withoutDatabase = new Client(coordinators, { strict }).joining(participant);
+  const withoutDatabase = new Client(coordinators, { strict, tokenFile }).joining(participant);
   actor.joining = joining;
   addFunctions(service, actor, participant);
   const routes: Record<string, (body: any) => unknown> = {

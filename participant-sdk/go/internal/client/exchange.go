@@ -33,7 +33,8 @@ var (
 // Nodes is one group of coordinators, with the settings of a client.
 type Nodes struct {
 	Coordinators []string
-	Name, Token  string
+	Name         string
+	Token        *shared.Token
 	Deadline     time.Duration
 	Trace        func(context.Context) map[string]string
 	HTTP         shared.HTTPClient
@@ -153,7 +154,7 @@ func (e *Exchange) repeat(
 func (e *Exchange) Send(ctx context.Context, wait, timeout time.Duration) (shared.HTTPResponse, *Document) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	header := shared.Bearer(e.Nodes.Token)
+	header := e.Nodes.Token.Header()
 	if e.body != nil || wait > 0 {
 		header.Set("Prefer", strings.TrimSuffix(fmt.Sprintf("wait=%d, %s", wait/time.Second, e.Prefer), ", "))
 	}

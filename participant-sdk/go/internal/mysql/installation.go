@@ -53,12 +53,8 @@ func (db *Database) IsCurrent() bool { return db.Known() != nil }
 
 func (db *Database) CheckDatabase(ctx context.Context) error {
 	var info participant.SchemaInfo
-	prepares, ignored := min(1, db.MaxPrepares), shared.MustJSON(append([]string{}, db.IgnoredTables...))
 	err := db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
-		if err := db.Decisions.procedures.read(ctx, adapters.QueryMySQL(conn)); err != nil {
-			return err
-		}
-		info, err = decoded[participant.SchemaInfo](db.Decisions.converse(ctx, conn, "ready", prepares, ignored, nil))
+		info, err = decoded[participant.SchemaInfo](db.inspect(ctx, conn, "ready"))
 		if info.Problem != "" { // only a new session sees the remedy
 			adapters.Discard(conn)
 		}
@@ -92,4 +88,21 @@ func explainMySQL(err error) error {
 		return errors.New("the DSN names no database: write it as user:password@tcp(host)/database")
 	}
 	return fmt.Errorf("the database does not answer: %w", err)
+}
+
+func (db *Database) Facts(ctx context.Context) (facts string, err error) {
+	err = db.Decisions.withConn(ctx, func(ctx context.Context, conn *sql.Conn) (err error) {
+		facts, err = db.inspect(ctx, conn, "facts")
+		return err
+	})
+	return facts, err
+}
+
+// inspect reads the revisions, and calls a procedure that has the arguments of concordat_ready().
+func (db *Database) inspect(ctx context.Context, conn *sql.Conn, procedure string) (string, error) {
+	if err := db.Decisions.procedures.read(ctx, adapters.QueryMySQL(conn)); err != nil {
+		return "", err
+	}
+	ignored := shared.MustJSON(append([]string{}, db.IgnoredTables...))
+	return db.Decisions.converse(ctx, conn, procedure, min(1, db.MaxPrepares), ignored, nil)
 }

@@ -47,6 +47,8 @@ type installation interface {
 	IsCurrent() bool
 	// Identify returns the ids, joined by commas. An empty table gets the first of the earlier ones, or a new one.
 	Identify(ctx context.Context, earlier string) (string, error)
+	// Facts returns the result of concordat_facts().
+	Facts(ctx context.Context) (string, error)
 }
 
 // branchCalls surround the work of a branch. A nil WorkEnding means that the work must not run or be prepared.

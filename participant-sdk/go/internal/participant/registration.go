@@ -19,7 +19,8 @@ const maxRoundsBetweenAttempts = 5
 type Registration struct {
 	name                string
 	group, coordinators string
-	url, token          string
+	url                 string
+	token               *shared.Token
 	// Why the service is not ready. Empty while the group is down, because ballots must still reach the service.
 	Problem                 atomic.Value
 	isRegistered, isRemoved bool
@@ -28,7 +29,7 @@ type Registration struct {
 
 type requestFunc func(ctx context.Context, method, address string, header http.Header, body []byte) shared.HTTPResponse
 
-func NewRegistration(name, group, coordinators, url, token string) *Registration {
+func NewRegistration(name, group, coordinators, url string, token *shared.Token) *Registration {
 	r := &Registration{name: name, group: group, coordinators: coordinators, url: url, token: token, pause: 1}
 	r.Problem.Store(name + " is not registered yet")
 	return r
@@ -64,7 +65,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 	}
 	for _, coordinator := range shared.URLsOf(r.coordinators) {
 		address := coordinator + "/v1/participants/" + r.name
-		response := request(ctx, "PUT", address+query, NameDatabase(shared.Bearer(r.token), ids), body)
+		response := request(ctx, "PUT", address+query, NameDatabase(r.token.Header(), ids), body)
 		if response.Accepted() {
 			r.isRegistered = true
 			r.Problem.Store("")
@@ -81,7 +82,7 @@ func (r *Registration) Attempt(ctx context.Context, request requestFunc, ids str
 			refusal = fmt.Sprintf("%s answers %d: %s", coordinator, response.Status, why)
 		}
 		if response.Status == http.StatusForbidden && !isKnown { // an operator may have registered the participant
-			isKnown = request(ctx, "GET", address, shared.Bearer(r.token), nil).Accepted()
+			isKnown = request(ctx, "GET", address, r.token.Header(), nil).Accepted()
 		}
 	}
 	if refusal == "" || isKnown {

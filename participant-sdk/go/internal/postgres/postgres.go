@@ -104,6 +104,10 @@ func (db *Database) Identify(ctx context.Context, earlier string) (string, error
 	return db.text(ctx, db.Decide, "identify", earlier)
 }
 
+func (db *Database) Facts(ctx context.Context) (string, error) {
+	return db.text(ctx, db.Decide, "facts")
+}
+
 // heeds is true if the call has the member, and the database has the functions for it.
 func (db *Database) heeds(c *participant.Call, member string) bool {
 	return c.Body[member] != nil && db.Known().Identity

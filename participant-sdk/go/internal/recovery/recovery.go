@@ -55,10 +55,11 @@ type service interface {
 
 // Options has those of the service's options that apply here.
 type Options struct {
-	Name, Coordinators, Token string
-	TLS                       *tls.Config
-	Grace                     time.Duration
-	Log                       *slog.Logger
+	Name, Coordinators string
+	Token              *shared.Token
+	TLS                *tls.Config
+	Grace              time.Duration
+	Log                *slog.Logger
 }
 
 // Recovery ends branches that have voted yes and get no decision. One goroutine uses it, one round at a time.
@@ -280,7 +281,7 @@ func (r *Recovery) inquire(ctx context.Context, branch participant.Doubt, peersA
 
 // groupHeader has the branch's age, which keeps the group from presuming the abort of a forgotten transaction.
 func (r *Recovery) groupHeader(branch participant.Doubt) http.Header {
-	header := shared.Bearer(r.options.Token)
+	header := r.options.Token.Header()
 	header.Set("Concordat-Branch-Age", strconv.FormatInt(max(0, branch.AgeMS/1000), 10))
 	return header
 }

@@ -62,14 +62,6 @@ func (c HTTPClient) Request(ctx context.Context, method, url string, header http
 	return result
 }
 
-// Bearer returns new headers with the token, if there is one.
-func Bearer(token string) http.Header {
-	if token == "" {
-		return http.Header{}
-	}
-	return http.Header{"Authorization": {"Bearer " + token}}
-}
-
 // URLsOf splits a list of base URLs at its commas.
 func URLsOf(text string) []string {
 	urls := []string{}

@@ -10,6 +10,7 @@ from typing import Any, TypeVar, Unpack
 
 from concordat_sdk import http_calls
 from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.token import Token
 from concordat_sdk.concurrency import run
 from concordat_sdk.cuts import Cut, cut_request, run_cut
 from concordat_sdk.exchange import Exchange, Submission, Transaction, transaction_of
@@ -40,7 +41,8 @@ class Client:
 
     `coordinators` has the base URLs of all nodes. `token` is for coordinators with an access file, and `tls` for those
     behind https://. A call takes at most `deadline` seconds, plus the timeout of a saga. Raises ValueError or TypeError
-    for invalid URLs. Operators see `name` as the caller of joined transactions.
+    for invalid URLs. Operators see `name` as the caller of joined transactions. The token in `token_file` takes the
+    place of `token`, and a change counts within a second.
 
     Set `reserve_retry_xids` if any client uses `conflict_retries`. Then no new xid may end like `.2`, and `status` and
     `abort` follow the runs. With `require_outside`, a submission or saga inside joined work raises NotBegun.
@@ -52,6 +54,7 @@ class Client:
         coordinators: Iterable[str],
         *,
         token: str | None = None,
+        token_file: str | None = None,
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
@@ -59,7 +62,7 @@ class Client:
         require_outside: bool = False,
         strict: bool = False,
     ) -> None:
-        self._exchange = Exchange(coordinators, token, tls, deadline, _request, _pause)
+        self._exchange = Exchange(coordinators, Token(token, token_file), tls, deadline, _request, _pause)
         self._exchange._reserves_runs = reserve_retry_xids
         self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, False, lambda _: self._exchange)
@@ -151,6 +154,7 @@ class AsyncClient:
         coordinators: Iterable[str],
         *,
         token: str | None = None,
+        token_file: str | None = None,
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
@@ -158,7 +162,9 @@ class AsyncClient:
         require_outside: bool = False,
         strict: bool = False,
     ) -> None:
-        self._exchange = Exchange(coordinators, token, tls, deadline, http_calls.request_async, asyncio.sleep)
+        self._exchange = Exchange(
+            coordinators, Token(token, token_file), tls, deadline, http_calls.request_async, asyncio.sleep
+        )
         self._exchange._reserves_runs = reserve_retry_xids
         self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, True, lambda _: self._exchange)

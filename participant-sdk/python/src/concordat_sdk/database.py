@@ -148,6 +148,10 @@ class Database(ABC):
             await self._read_info()  # a migration may have run
         return str(await self._decide("identify", earlier)) if (await self.schema_info()).identity else None
 
+    async def _facts(self) -> str:
+        """Returns the result of concordat_facts()."""
+        return str(await self._decide("facts"))
+
     async def _check_abort(self, call: Call) -> Reply | None:
         """Returns the reply if an abort must not go on. MySQL's procedures check that as they abort."""
         return None

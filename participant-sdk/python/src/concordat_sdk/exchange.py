@@ -15,7 +15,8 @@ from typing import Any, TypedDict
 
 from concordat_sdk import codec, tracing
 from concordat_sdk._internal import runs
-from concordat_sdk.http_calls import Response, base_urls, bearer
+from concordat_sdk._internal.token import Token
+from concordat_sdk.http_calls import Response, base_urls
 from concordat_sdk.joining.scope import current_xid
 from concordat_sdk.results import Committed, NotBegun, OutcomeUnknown, Status, read_status, result_of
 
@@ -137,7 +138,7 @@ class Exchange:
     def __init__(
         self,
         coordinators: Iterable[str],
-        token: str | None,
+        token: str | Token | None,
         tls: ssl.SSLContext | None,
         deadline: float,
         request: Callable[..., Awaitable[Response]],
@@ -146,7 +147,7 @@ class Exchange:
         self._coordinators = base_urls(coordinators)
         if not self._coordinators:
             raise ValueError("a client needs the URL of a coordinator")
-        self._headers = bearer(token)
+        self._token = token if isinstance(token, Token) else Token(token)
         self._tls = tls
         self.deadline = deadline
         self._transport = request
@@ -259,7 +260,7 @@ class Exchange:
         """
         end = time.monotonic() + (self.deadline if seconds is None else seconds)
         preferences = f"wait={hold}, {prefer}" if prefer else f"wait={hold}"
-        sent = {**self._headers, **tracing.trace_headers(headers), "Prefer": preferences}
+        sent = {**self._token.header(), **tracing.trace_headers(headers), "Prefer": preferences}
         node, failures, why = self._first, 0, "there was no time"
         while (left := end - time.monotonic()) > 0 and is_wanted():
             url = self._coordinators[node] + path
@@ -319,7 +320,7 @@ class Exchange:
         return progress
 
     async def _send(self, node: int, method: str, path: str, body: str | None, hold: int, seconds: float) -> Response:
-        headers = self._headers | tracing.trace_headers() | ({} if body is None else {"Prefer": f"wait={hold}"})
+        headers = self._token.header() | tracing.trace_headers() | ({} if body is None else {"Prefer": f"wait={hold}"})
         url = f"{self._coordinators[node]}/v1/transactions/{path}"
         return await self._transport(method, url, headers, body, timeout=seconds, tls=self._tls)
 

@@ -52,6 +52,7 @@ class _Groups(Generic[C]):
         groups: Iterable[Group],
         *,
         token: str | None = None,
+        token_file: str | None = None,
         tls: ssl.SSLContext | None = None,
         deadline: float = 30,
         name: str | None = None,
@@ -64,6 +65,7 @@ class _Groups(Generic[C]):
             group: self._kind(
                 group.coordinators,
                 token=token,
+                token_file=token_file,
                 tls=tls,
                 deadline=deadline,
                 reserve_retry_xids=reserve_retry_xids,

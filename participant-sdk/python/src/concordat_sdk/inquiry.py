@@ -11,7 +11,7 @@ from concordat_sdk import metrics
 from concordat_sdk._internal.identity import database_header
 from concordat_sdk.concurrency import Scheduler
 from concordat_sdk.database import Database
-from concordat_sdk.http_calls import TIMEOUT, Response, base_urls, bearer
+from concordat_sdk.http_calls import TIMEOUT, Response, base_urls
 from concordat_sdk.options import Settings
 
 OUTCOMES = ("committed", "aborted")
@@ -69,7 +69,7 @@ class Inquiry:
 
     def _group_headers(self, branch: Mapping[str, Any]) -> dict[str, str]:
         """The age keeps the group from presuming the abort of a transaction that it has forgotten."""
-        return {**bearer(self._settings.token), "Concordat-Branch-Age": str(max(0, branch["age_ms"] // 1000))}
+        return {**self._settings._token.header(), "Concordat-Branch-Age": str(max(0, branch["age_ms"] // 1000))}
 
     async def _query_coordinators(self, branch: Mapping[str, Any], more: Mapping[str, str]) -> str:
         """Returns committed, aborted, undecided, unknown (the group was restored, or has forgotten) or silent."""

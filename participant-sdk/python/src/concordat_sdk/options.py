@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import functools
 import ssl
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
+from concordat_sdk._internal.token import Token
 from concordat_sdk.group_list import Group, checked
 from concordat_sdk.http_calls import base_urls
 from concordat_sdk.store import AsyncStore, Store
@@ -22,6 +24,7 @@ class Options(TypedDict, total=False):
     secret_file: a file with the output of `concordat participant secret NAME`, one secret a line. Without it, any
         client that reaches the service can commit and abort.
     token: the token for coordinators with an access file.
+    token_file: a file whose token takes its place. A change counts within a second.
     tls: the context for coordinators and participants behind https://.
     max_prepares: how many branches do their work at the same time. Transactions that hold rows may exceed it, so give
         the pool two more connections. Default: 8.
@@ -48,6 +51,7 @@ class Options(TypedDict, total=False):
     url: str | None
     secret_file: str | None
     token: str | None
+    token_file: str | None
     tls: ssl.SSLContext | None
     max_prepares: int
     max_queued: int | None
@@ -84,6 +88,7 @@ class Settings:
     max_queued: int | None = None
     batches: bool = False
     strict: bool = False
+    token_file: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.ignored_tables, str):
@@ -95,6 +100,10 @@ class Settings:
             object.__setattr__(self, "groups", checked(self.groups))
             if base_urls(self.coordinators):
                 raise ValueError("set either coordinators or groups, not both")
+
+    @functools.cached_property
+    def _token(self) -> Token:
+        return Token(self.token, self.token_file)
 
     def nodes_by_group(self) -> dict[str, list[str]]:
         """Returns the URLs of each group. The group of `coordinators` has an empty name."""

@@ -13,6 +13,7 @@ from typing import Any, Unpack
 from concordat_sdk import web
 from concordat_sdk._internal import forks
 from concordat_sdk._internal.call_threads import CallThreads
+from concordat_sdk._internal.facts import asks_for_facts
 from concordat_sdk._internal.inner.statements import checked_level
 from concordat_sdk.batches import INTERRUPTED, Batches
 from concordat_sdk.calls import Call, Reply
@@ -114,6 +115,8 @@ class Participants(Service[Tx]):
     def serve(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answers a request below /v1/branches, for any framework. The names of the headers must be in lower case."""
         self._resume_after_fork()
+        if asks_for_facts(method, path):
+            return run(self._serve_facts(headers))
         incoming = run(self._check_database(self._read(method, path, headers, body), headers))
         return run(self._serve_incoming(incoming, self._batches))
 
@@ -131,6 +134,8 @@ class Participants(Service[Tx]):
 
     async def _serve_on_thread(self, method: str, path: str, headers: Mapping[str, str], body: bytes) -> Reply:
         self._resume_after_fork()
+        if asks_for_facts(method, path):
+            return await self._serve_facts(headers, in_loop=True)
         incoming = self._read(method, path, headers, body)
         if self._doubts_database(incoming, headers):
             checked = self._threads.decisions.submit(run, self._check_database(incoming, headers))
@@ -231,6 +236,8 @@ class AsyncParticipants(Service[Tx]):
 
         If the caller is cancelled, the call goes on. So its connection returns to the pool, and its hooks run.
         """
+        if asks_for_facts(method, path):
+            return await self._serve_facts(headers)
         incoming = self._read(method, path, headers, body)
         if self._doubts_database(incoming, headers):
             incoming = await uninterrupted(self._check_database(incoming, headers))

@@ -8,7 +8,8 @@ from collections.abc import Awaitable, Callable
 from urllib.parse import urlsplit
 
 from concordat_sdk._internal.identity import database_header
-from concordat_sdk.http_calls import Response, bearer
+from concordat_sdk._internal.token import Token
+from concordat_sdk.http_calls import Response
 
 LONGEST_PAUSE = 5  # polls between two attempts
 
@@ -34,13 +35,13 @@ def check_url(url: str | None, coordinators: list[str]) -> None:
 class Registration:
     """The first registration replaces what the group has. Renewals never undo what an operator has done."""
 
-    def __init__(self, name: str, url: str, coordinators: list[str], token: str | None) -> None:
+    def __init__(self, name: str, url: str, coordinators: list[str], token: str | Token | None) -> None:
         # Why the service is not ready. None while the group is down, because ballots must still reach the service.
         self.problem: str | None = f"{name} is not registered yet"
         self._name = name
         self._body = json.dumps({"base_url": url})
         self._coordinators = coordinators
-        self._headers = bearer(token)
+        self._token = token if isinstance(token, Token) else Token(token)
         self._ids = ""  # of the database
         self._is_registered = False
         self._is_removed = False
@@ -59,7 +60,7 @@ class Registration:
         """Registers or renews at the first coordinator that accepts it. Raises an error if none does."""
         why = refusal = ""
         is_known = self._is_registered
-        headers = {**self._headers, **database_header(self._ids)}
+        headers = {**self._token.header(), **database_header(self._ids)}
         for coordinator in self._coordinators:
             url = f"{coordinator}/v1/participants/{self._name}"
             response = await request("PUT", url + ("?renew=true" if self._is_registered else ""), headers, self._body)
@@ -73,7 +74,7 @@ class Registration:
             if 0 < response.status < 500 and response.status not in (408, 429):
                 refusal = f"{coordinator} answers {response.status}: {why}"
             if response.status == 403 and not is_known:  # an operator may have registered the participant
-                is_known = (await request("GET", url, self._headers)).status == 200
+                is_known = (await request("GET", url, self._token.header())).status == 200
         self.problem = f"{self._name} is not registered: {refusal}" if refusal and not is_known else None
         verb = "renews" if self._is_registered else "registers"
         raise ConnectionError(f"no coordinator {verb} this participant: {refusal or why}")

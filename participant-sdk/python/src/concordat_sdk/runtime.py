@@ -8,6 +8,7 @@ import threading
 from concordat_sdk._internal.admissions import Admissions
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.facts import Facts
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, pause
 from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.database import Database
@@ -42,6 +43,7 @@ class Runtime:
         self.max_queued = default_queued if settings.max_queued is None else settings.max_queued
         self.branches = OpenBranches(store, self.scheduler, settings.max_prepares, self.max_queued)
         self.branches._blockers.read = self._read_blockers
+        self._facts = Facts(settings, self.scheduler, self._read_facts)
         default_parts = MAX_ASYNC_PARTS if store.is_async else 3 * settings.max_prepares
         self.parts = threading.Semaphore(settings.max_parts or default_parts)  # it is only tried, so it never blocks
 
@@ -73,6 +75,12 @@ class Runtime:
         finally:
             self._store.release_thread()
 
+    async def _read_facts(self) -> str:
+        try:
+            return await self.database._facts()
+        finally:
+            self._store.release_thread()
+
     def exchange(self, xid: str) -> Exchange | None:
         """Returns the client for a joined transaction, or None without coordinators."""
         return self._exchanges.get(joined_owner(self.settings.groups, xid).name if self.settings.groups else "")
@@ -81,6 +89,6 @@ class Runtime:
     def _exchanges(self) -> dict[str, Exchange]:
         settings, wait = self.settings, functools.partial(pause, self.scheduler)
         return {
-            name: Exchange(urls, settings.token, settings.tls, settings.deadline, self.scheduler.request, wait)
+            name: Exchange(urls, settings._token, settings.tls, settings.deadline, self.scheduler.request, wait)
             for name, urls in settings.nodes_by_group().items()
         }

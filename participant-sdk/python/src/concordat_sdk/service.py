@@ -216,6 +216,10 @@ class Service(Generic[Tx]):
                 return rejected
         return read_batch(body) if has_several else read_call(method, path, headers, body)
 
+    async def _serve_facts(self, headers: Mapping[str, str], *, in_loop: bool = False) -> Reply:
+        rejected = secret.check_secret(self._settings.secret_file, headers.get("authorization", ""))
+        return rejected or await self._runtime._facts.answer(in_loop=in_loop)
+
     def _doubts_database(self, incoming: Incoming, headers: Mapping[str, str]) -> bool:
         wanted = headers.get(HEADER.lower(), "")
         return not isinstance(incoming, Reply) and not self._runtime.database._identity.accepts(wanted)

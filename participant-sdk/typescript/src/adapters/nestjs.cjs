@@ -51,17 +51,17 @@ const lifeCycleOf = (service, host) => ({
 });
 
 /** @param {ConcordatOptions} options */
-function clientOf({ coordinators = [], token, tls, json, strict, client }) {
+function clientOf({ coordinators = [], token, tokenFile, tls, json, strict, client }) {
   const urls = [...coordinators];
-  if (urls.length > 0) return new Client(urls, { token, tls, json, strict, ...client });
+  if (urls.length > 0) return new Client(urls, { token, tokenFile, tls, json, strict, ...client });
   // A test of the participants needs no coordinators, although its controllers inject a client.
   const fail = () => Promise.reject(new TypeError("a client needs the URL of a coordinator: set `coordinators`"));
   return { submit: fail, start: fail, status: fail, abort: fail, saga: fail };
 }
 
 /** @param {ConcordatOptions} options */
-const groupsOf = ({ groups, token, tls, json, strict, client }) =>
-  groups?.length ? new Groups(groups, { token, tls, json, strict, ...client }) : null;
+const groupsOf = ({ groups, token, tokenFile, tls, json, strict, client }) =>
+  groups?.length ? new Groups(groups, { token, tokenFile, tls, json, strict, ...client }) : null;
 
 /** @param {ConcordatOptions} options @param {Service} service @param {unknown} client @param {Groups | null} groups */
 function joiningOf({ name, strict, client: options }, service, client, groups) {

@@ -6,7 +6,7 @@ export interface ConcordatOptions extends ParticipantOptions {
   store?: Store<any>;
   /** The participant's name in joined transactions. `@Joins` and `@GlobalTransactional` need it. */
   name?: string;
-  /** Options of the client. It shares `coordinators`, `token`, `tls`, `json` and `strict` with the participants. */
+  /** Options of the client. It shares `coordinators`, the token, `tls`, `json` and `strict` with the participants. */
   client?: ClientOptions;
 }
 

@@ -60,11 +60,11 @@ class Locks {
 
   /** @param {Iterable<string>} coordinators @param {LocksOptions} options */
   constructor(coordinators, options) {
-    const { owner, ttl = 15_000, deadline = 30_000, token, tls } = options ?? {};
+    const { owner, ttl = 15_000, deadline = 30_000, token, tokenFile, tls } = options ?? {};
     if (typeof owner !== "string" || !NAME.test(owner)) throw new TypeError("owner must match [A-Za-z0-9._:/-]{1,128}");
     if (!(ttl >= 1000 && ttl <= 60_000)) throw new TypeError("ttl must be from 1000 to 60000 milliseconds");
     // Each request has its own limit, and even the last moment of a lease is worth an attempt.
-    this.#exchange = new Exchange(coordinators, { token, tls, deadline: 0 });
+    this.#exchange = new Exchange(coordinators, { token, tokenFile, tls, deadline: 0 });
     this.#options = { ...options, ttl, deadline };
   }
 

@@ -21,7 +21,7 @@ const { revisionsOf } = require("./revisions.cjs");
 /** @typedef {{ tag: string, xa: boolean, identity?: boolean } & Remarks} Readiness */
 
 const MOST_CALLS = 8;
-const WITH_HEARD = ["ready", "answer", "serve", "in_doubt", "propose", "tally"];
+const WITH_HEARD = ["ready", "facts", "answer", "serve", "in_doubt", "propose", "tally"];
 const FAILS_IF_READ_ONLY = "SELECT EXP(IF(CONCAT(@@read_only) IN ('0', 'OFF'), 0, 1000))";
 const INSTALL = "run concordat schema apply --database URL, or on a new database the migrations";
 const PROBLEMS = new Map([
@@ -108,13 +108,23 @@ class MysqlDatabase {
     return this.#revisions.read((sql) => this.#decisions.query(sql, []));
   }
 
+  /** Reads the revisions, and calls a procedure that has the arguments of concordat_ready(). @param {string} name */
+  async #inspect(name) {
+    const { preparedTransactions = true, ignoredTables = [] } = this.#settings;
+    await this.#readRevisions();
+    return this.call(name, [Number(preparedTransactions), JSON.stringify(ignoredTables)]);
+  }
+
+  facts() {
+    return this.#inspect("facts");
+  }
+
   async #refresh() {
-    const { preparedTransactions = true, ignoredTables = [], log } = this.#settings;
+    const { log } = this.#settings;
     const problem = this.store.check?.().problem;
     if (problem) throw new Error(problem);
-    await this.#readRevisions();
     /** @type {Readiness} */
-    const info = JSON.parse(await this.call("ready", [Number(preparedTransactions), JSON.stringify(ignoredTables)]));
+    const info = JSON.parse(await this.#inspect("ready"));
     if (info.warning && info.warning !== this.#info?.warning) log.warn(`concordat: ${info.warning}`);
     this.#info = info;
     if (info.problem) await this.#decisions.closeIdle();

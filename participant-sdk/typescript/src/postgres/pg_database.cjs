@@ -160,6 +160,11 @@ class PgDatabase {
     }
   }
 
+  /** Returns the result of concordat_facts(). */
+  facts() {
+    return this.call("facts", [], this.#decideWithoutValues);
+  }
+
   /** Returns what keeps endpoints from joining, with the remedy. An upgrade needs no restart. */
   async joiningProblem() {
     try {

@@ -1,10 +1,11 @@
 // Finds the outcomes of branches in doubt: from coordinators, from the other participants, or by a ballot.
 const { databaseHeader } = require("../participant/identity.cjs");
-const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.cjs");
+const { baseUrls, noResponse, request } = require("../shared/http_calls.cjs");
 
 /** @import { HttpResponse } from "../shared/http_calls.cjs" */
 /** @import { ParticipantOptions } from "../index.cjs" */
 /** @import { Protocol } from "../participant/protocol.cjs" */
+/** @import { Token } from "../shared/token.cjs" */
 
 /**
  * @typedef {object} Doubt
@@ -14,7 +15,7 @@ const { baseUrls, bearer, noResponse, request } = require("../shared/http_calls.
  * @property {Record<string, any> | null} context the call that prepared the branch
  * @property {string | null} [outcome] of a reservation that was refused, and needs its release
  */
-/** @typedef {Pick<ParticipantOptions, "token" | "tls"> & { coordinators: string[], grace: number }} Settings */
+/** @typedef {Pick<ParticipantOptions, "tls"> & { token: Token, coordinators: string[], grace: number }} Settings */
 /** @typedef {{ outcome: string, by: "coordinator" | "peers" | "ballot" }} Decision */
 
 const REGISTRATION = { timeout: 5000 }; // the node may first ask the holder of the name for 3 s
@@ -87,7 +88,7 @@ class Inquiry {
 
   /** The age keeps the group from presuming the abort of a transaction that it has forgotten. @param {Doubt} doubt */
   #groupHeaders({ age_ms: age }) {
-    return { ...bearer(this.#settings.token), "Concordat-Branch-Age": String(Math.max(0, Math.floor(age / 1000))) };
+    return { ...this.#settings.token.header(), "Concordat-Branch-Age": String(Math.max(0, Math.floor(age / 1000))) };
   }
 
   /**

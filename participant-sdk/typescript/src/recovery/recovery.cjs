@@ -4,6 +4,7 @@ const { Reservations } = require("../participant/reservations.cjs");
 const { outsideBranch } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
 const { baseUrls } = require("../shared/http_calls.cjs");
+const { Token } = require("../shared/token.cjs");
 const { untraced } = require("../shared/tracing.cjs");
 const { repeat } = require("../shared/waiting.cjs");
 const { Inquiry } = require("./inquiry.cjs");
@@ -46,10 +47,10 @@ class Recovery {
    * @param {import("../shared/coordinators/group_list.cjs").GroupList} [groups]
    */
   constructor(protocol, options, groups) {
-    const { token, tls, grace = 5000 } = options;
+    const { tls, grace = 5000 } = options;
     this.#protocol = protocol;
     this.#options = options;
-    this.#settings = { token, tls, grace, coordinators: baseUrls(options.coordinators ?? []) };
+    this.#settings = { token: new Token(options), tls, grace, coordinators: baseUrls(options.coordinators ?? []) };
     this.#groups = groups?.all ?? [{ name: "", coordinators: this.#settings.coordinators }];
     for (const { coordinators } of this.#groups) checkUrl(options.url, coordinators);
   }
@@ -87,7 +88,10 @@ class Recovery {
       for (const name of [...functions.names(), ...functions.joined]) {
         const subject = group ? `${name} in the group ${group}` : name;
         if (coordinators.length > 0 && !this.#registrations.has(subject))
-          this.#registrations.set(subject, new Registration(name, this.#options, coordinators));
+          this.#registrations.set(
+            subject,
+            new Registration(name, { url: this.#options.url, token: this.#settings.token }, coordinators),
+          );
       }
   }
 

@@ -1,9 +1,10 @@
 // Registers a participant, and checks from then on that the group still knows it.
 const { databaseHeader } = require("../participant/identity.cjs");
-const { bearer } = require("../shared/http_calls.cjs");
 
 /** @import { Inquiry } from "./inquiry.cjs" */
-/** @import { ParticipantOptions } from "../index.cjs" */
+/** @import { Token } from "../shared/token.cjs" */
+
+/** @typedef {{ url: string | undefined, token: Token }} Options */
 
 const LONGEST_PAUSE = 5; // polls between two attempts
 const UNSPECIFIED = /^(0\.0\.0\.0|\[::\])$/;
@@ -39,7 +40,7 @@ class Registration {
   #pause = 1;
   #pollsLeft = 0;
 
-  /** @param {string} name @param {ParticipantOptions} options @param {string[]} coordinators */
+  /** @param {string} name @param {Options} options @param {string[]} coordinators */
   constructor(name, options, coordinators) {
     this.problem = `${name} is not registered yet`;
     this.#name = name;
@@ -58,7 +59,7 @@ class Registration {
 
   /** @param {Inquiry["request"]} request @param {string} ids of the database */
   async attempt(request, ids) {
-    const headers = { ...bearer(this.#options.token), ...databaseHeader(ids) };
+    const headers = { ...this.#options.token.header(), ...databaseHeader(ids) };
     const body = JSON.stringify({ base_url: this.#options.url });
     let why = "";
     let refusal = "";

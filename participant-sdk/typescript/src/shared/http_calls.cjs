@@ -76,9 +76,6 @@ async function readResponse(incoming, host) {
   return { status, text, body: parseObject(text), why: `${host} answered ${status}`, isSent: true };
 }
 
-/** @param {string | undefined} token @returns {Record<string, string>} */
-const bearer = (token) => (token ? { Authorization: `Bearer ${token}` } : {});
-
 /** Checks base URLs, and removes their last slashes. @param {Iterable<string>} urls */
 const baseUrls = (urls) =>
   [...urls].map((url) => {
@@ -87,6 +84,5 @@ const baseUrls = (urls) =>
   });
 
 exports.baseUrls = baseUrls;
-exports.bearer = bearer;
 exports.noResponse = noResponse;
 exports.request = request;

@@ -34,6 +34,8 @@ type settings struct {
 	Coordinators          []string
 	Groups                groupList
 	Strict                bool
+	SecretFile            string `json:"secret_file"`
+	TokenFile             string `json:"token_file"`
 }
 
 func (s settings) isPostgres() bool { return strings.HasPrefix(s.Database, "postgres") }

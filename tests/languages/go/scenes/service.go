@@ -39,7 +39,9 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	options.MaxPrepares, options.Batches, options.Strict = places, true, settings.Strict
 	options.MaxQueued = 64
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
-	s.client = concordat.NewClient(options.Coordinators, concordat.ClientOptions{Strict: settings.Strict})
+	options.SecretFile, options.TokenFile = settings.SecretFile, settings.TokenFile
+	ofClient := concordat.ClientOptions{Strict: settings.Strict, TokenFile: settings.TokenFile}
+	s.client = concordat.NewClient(options.Coordinators, ofClient)
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
 	s.http = &http.Client{Transport: &concordat.Transport{Strict: settings.Strict}, Timeout: 30 * time.Second}
 	if settings.Groups != nil {

@@ -105,11 +105,18 @@ class Mysql(Database):
     async def forget(self) -> bool:
         return int(await self._decide("forget", KEEP_DAYS)) >= 1000
 
-    async def _read_info(self) -> str | None:
+    async def _inspect(self, procedure: str) -> str:
+        """Reads the revisions, and calls a procedure that has the arguments of concordat_ready()."""
         values = (int(self._settings.prepared_transactions), json.dumps(list(self._settings.ignored_tables)))
+        await self._revisions.read(self._connections.query)
+        return str(await self._connections.use(_Dialogue(self._revisions, procedure, values).run))
+
+    async def _facts(self) -> str:
+        return await self._inspect("facts")
+
+    async def _read_info(self) -> str | None:
         try:
-            await self._revisions.read(self._connections.query)
-            ready = json.loads(await self._connections.use(_Dialogue(self._revisions, "ready", values).run))
+            ready = json.loads(await self._inspect("ready"))
         except Exception as error:  # noqa: BLE001 - each driver has its own errors
             return PROBLEMS.get(error_number(error)) or f"the database does not answer: {message(error)}"
         if ready["warning"] and not self._has_warned:

@@ -1,5 +1,6 @@
 // Sends one request to a group of coordinators, again and again: node after node, with pauses, until a deadline.
-const { baseUrls, bearer, noResponse, request } = require("../http_calls.cjs");
+const { baseUrls, noResponse, request } = require("../http_calls.cjs");
+const { Token } = require("../token.cjs");
 const { traceHeaders } = require("../tracing.cjs");
 
 /** @import { HttpResponse } from "../http_calls.cjs" */
@@ -45,17 +46,17 @@ function backOff(round, end) {
 
 class Exchange {
   #nodes;
-  #headers;
+  #token;
   #tls;
   #shortestAttempt;
   #preferred = 0; // the node that accepted the last request
 
   /** @param {Iterable<string>} coordinators @param {ClientOptions} options */
-  constructor(coordinators, { token, tls, deadline = 30_000 }) {
+  constructor(coordinators, { token, tokenFile, tls, deadline = 30_000 }) {
     this.deadline = deadline;
     this.#nodes = baseUrls(coordinators);
     if (this.#nodes.length === 0) throw new TypeError("a client needs the URL of a coordinator");
-    this.#headers = bearer(token);
+    this.#token = new Token({ token, tokenFile });
     this.#tls = tls;
     this.#shortestAttempt = Math.min(SHORTEST_ATTEMPT, deadline / 4);
   }
@@ -66,7 +67,11 @@ class Exchange {
    * @param {{ wait: number, timeout: number, node?: number }} how
    */
   async send({ method, path, body, expects, prefer, signal }, { wait, timeout, node = this.#preferred }) {
-    const headers = { ...this.#headers, ...traceHeaders(), Prefer: `wait=${wait}${prefer ? `, ${prefer}` : ""}` };
+    const headers = {
+      ...this.#token.header(),
+      ...traceHeaders(),
+      Prefer: `wait=${wait}${prefer ? `, ${prefer}` : ""}`,
+    };
     const response = await request(method, this.#nodes[node] + path, {
       headers,
       body,

@@ -86,6 +86,8 @@ final class JdbcStore {
                         .maxPrepares(4)
                         .batches(true)
                         .strict(settings.strict())
+                        .secretFile(settings.secretFile())
+                        .tokenFile(settings.tokenFile())
                         .stopTimeout(Duration.ofMinutes(1))
                         .json(SceneService.JSON)
                         .transactions(store.transactions())
@@ -102,7 +104,11 @@ final class JdbcStore {
                 (connection, order) -> Store.Receipt.of(order));
         service.reservation(settings.participant() + "-seats", JsonNode.class, new Seats(store));
         Joining joining = service.joining(settings.participant());
-        Client client = Client.builder(settings.coordinators()).strict(settings.strict()).build();
+        Client client =
+                Client.builder(settings.coordinators())
+                        .strict(settings.strict())
+                        .tokenFile(settings.tokenFile())
+                        .build();
         store.join(new JoinedCalls(store, joining, client, sender), service);
         service.startRecovery();
         migrate(store.pool);

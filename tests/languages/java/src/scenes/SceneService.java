@@ -1,5 +1,6 @@
 package scenes;
 
+import com.fasterxml.jackson.annotation.JsonProperty;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.SerializationFeature;
 
@@ -8,6 +9,7 @@ import concordat.Group;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 
 import java.net.URI;
+import java.nio.file.Path;
 import java.util.List;
 
 /** The scene service that tests/scenes/README.md specifies. One JVM serves all stores. */
@@ -23,7 +25,9 @@ public final class SceneService {
             String participant,
             String[] coordinators,
             List<Group> groups,
-            boolean strict) {
+            boolean strict,
+            @JsonProperty("secret_file") Path secretFile,
+            @JsonProperty("token_file") Path tokenFile) {
         boolean isPostgres() {
             return database.startsWith("postgres");
         }

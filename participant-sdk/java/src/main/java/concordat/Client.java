@@ -15,9 +15,11 @@ import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
+import concordat.internal.shared.Token;
 import concordat.internal.shared.Urls;
 
 import java.lang.System.Logger.Level;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -67,7 +69,7 @@ public final class Client {
         group =
                 new Exchange.Group(
                         options.coordinators,
-                        new Requests(options.token, options.tls),
+                        new Requests(new Token(options.token, options.tokenFile), options.tls),
                         options.deadline,
                         new AtomicInteger(),
                         EXCEPTIONS);
@@ -341,6 +343,7 @@ public final class Client {
     public static final class Builder {
         private final List<String> coordinators;
         private String token;
+        private Path tokenFile;
         private boolean reservesRuns;
         private boolean requiresOutside;
         private boolean isStrict;
@@ -358,6 +361,12 @@ public final class Client {
         /** Sets the token for coordinators with an access file. */
         public Builder token(String value) {
             token = value;
+            return this;
+        }
+
+        /** Sets a file whose token takes its place. A change counts within a second. */
+        public Builder tokenFile(Path file) {
+            tokenFile = file;
             return this;
         }
 

@@ -18,6 +18,7 @@ import concordat.internal.participant.DecisionConnections;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Dialects;
 import concordat.internal.participant.Dispatcher;
+import concordat.internal.participant.Facts;
 import concordat.internal.participant.Functions;
 import concordat.internal.participant.Hooks;
 import concordat.internal.participant.Identity;
@@ -36,6 +37,7 @@ import concordat.internal.shared.JacksonCodec;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Requests;
+import concordat.internal.shared.Token;
 import concordat.internal.shared.Urls;
 
 import java.io.InputStream;
@@ -166,7 +168,7 @@ public final class Participants implements AutoCloseable {
         group =
                 new Exchange.Group(
                         options.coordinators,
-                        new Requests(options.token, options.tls),
+                        new Requests(new Token(options.token, options.tokenFile), options.tls),
                         options.deadline,
                         new AtomicInteger(),
                         Client.EXCEPTIONS);
@@ -187,6 +189,11 @@ public final class Participants implements AutoCloseable {
                 new Routes(
                         secrets,
                         identity,
+                        new Facts(
+                                database,
+                                options.isStrict,
+                                secrets,
+                                groups == null ? 1 : groups.all().size()),
                         dispatcher,
                         options.takesBatches ? new Batches(dispatcher, blockers) : null);
     }
@@ -458,6 +465,7 @@ public final class Participants implements AutoCloseable {
         private String url;
         private Path secretFile;
         private String token;
+        private Path tokenFile;
         private SSLContext tls;
         private int maxPrepares = 8;
         private int maxQueued = 64;
@@ -519,6 +527,12 @@ public final class Participants implements AutoCloseable {
         /** Sets the token for coordinators with an access file. */
         public Builder token(String value) {
             token = value;
+            return this;
+        }
+
+        /** Sets a file whose token takes its place. A change counts within a second. */
+        public Builder tokenFile(Path file) {
+            tokenFile = file;
             return this;
         }
 

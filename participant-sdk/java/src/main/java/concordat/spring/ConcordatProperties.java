@@ -27,6 +27,7 @@ record ConcordatProperties(
         String url,
         String secretFile,
         String token,
+        String tokenFile,
         String caFile,
         @DefaultValue("8") int maxPrepares,
         @DefaultValue("64") int maxQueued,
@@ -47,6 +48,7 @@ record ConcordatProperties(
                 .url(url)
                 .secretFile(secretFile == null ? null : Path.of(secretFile))
                 .token(token)
+                .tokenFile(tokenPath())
                 .tls(tls())
                 .maxPrepares(maxPrepares)
                 .maxQueued(maxQueued)
@@ -63,6 +65,7 @@ record ConcordatProperties(
     Client.Builder clientBuilder() {
         return Client.builder(coordinators.toArray(String[]::new))
                 .token(token)
+                .tokenFile(tokenPath())
                 .tls(tls())
                 .reserveRetryXids(reserveRetryXids)
                 .requireOutside(requireOutside)
@@ -75,12 +78,17 @@ record ConcordatProperties(
                 groups,
                 client ->
                         client.token(token)
+                                .tokenFile(tokenPath())
                                 .tls(tls())
                                 .deadline(deadline)
                                 .reserveRetryXids(reserveRetryXids)
                                 .requireOutside(requireOutside)
                                 .strict(strict)
                                 .codec(codec));
+    }
+
+    private Path tokenPath() {
+        return tokenFile == null || tokenFile.isEmpty() ? null : Path.of(tokenFile);
     }
 
     /** Returns null where Java's own authorities are trusted. */

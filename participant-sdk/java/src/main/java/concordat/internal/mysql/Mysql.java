@@ -118,11 +118,21 @@ public final class Mysql implements Dialect {
         return Optional.ofNullable(found.problem);
     }
 
+    @Override
+    public String facts() throws Exception {
+        return inspect("facts");
+    }
+
+    /** Reads the revisions, and calls a procedure that has the arguments of `ready`. */
+    private String inspect(String procedure) throws Exception {
+        decisions.use(procedures::readRevisions);
+        return converse(
+                procedure, mayPrepare ? 1 : 0, Json.MAPPER.writeValueAsString(ignoredTables));
+    }
+
     private JsonNode ready() throws Exception {
-        String ignored = Json.MAPPER.writeValueAsString(ignoredTables);
         try {
-            decisions.use(procedures::readRevisions);
-            return Json.parse(converse("ready", mayPrepare ? 1 : 0, ignored));
+            return Json.parse(inspect("ready"));
         } catch (SQLException e) {
             if (!REMEDIES.containsKey(e.getErrorCode())) {
                 throw e;

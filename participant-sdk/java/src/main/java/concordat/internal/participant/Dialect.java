@@ -46,6 +46,9 @@ public interface Dialect {
      */
     String identify(String earlier) throws Exception;
 
+    /** Returns the result of concordat_facts(). */
+    String facts() throws Exception;
+
     /** Returns true while a repair of the database would enable more features. */
     boolean awaitsRepair();
 

@@ -21,7 +21,8 @@ import java.util.regex.Matcher;
  * Checks the path, the secret and the body of an HTTP request, and passes it on as a call.
  * `batches` is null if the service takes none. Thread-safe.
  */
-public record Routes(Secrets secrets, Identity identity, Dispatcher dispatcher, Batches batches) {
+public record Routes(
+        Secrets secrets, Identity identity, Facts facts, Dispatcher dispatcher, Batches batches) {
     private static final int MOST_BYTES = 1 << 20;
     private static final Reply NO_PATH = Replies.refusal(404, "no such path");
     private static final Reply WRONG_METHOD = Replies.refusal(405, "another method is needed");
@@ -55,13 +56,18 @@ public record Routes(Secrets secrets, Identity identity, Dispatcher dispatcher, 
 
     public Reply serve(String method, String path, UnaryOperator<String> header, InputStream body) {
         boolean isBatch = batches != null && Batches.isBatch(method, path);
+        boolean isFacts = Facts.areAskedFor(method, path);
         Route route = Route.of(path);
-        if (!isBatch && (route == null || !method.equals(route.method()))) {
+        if (!isBatch && !isFacts && (route == null || !method.equals(route.method()))) {
             return route == null ? NO_PATH : WRONG_METHOD;
         }
         try {
-            if ((isBatch || route.isOrder()) && !secrets.accept(header.apply("Authorization"))) {
+            if ((isBatch || isFacts || route.isOrder())
+                    && !secrets.accept(header.apply("Authorization"))) {
                 return Replies.refusal(401, "the secret is missing or wrong");
+            }
+            if (isFacts) {
+                return facts.answer();
             }
             byte[] text = body.readNBytes(MOST_BYTES + 1);
             if (text.length > MOST_BYTES) {

@@ -178,6 +178,11 @@ public final class Postgres implements Dialect {
     }
 
     @Override
+    public String facts() throws Exception {
+        return decide("facts");
+    }
+
+    @Override
     public boolean needsConfirmation() {
         return info.confirm;
     }

@@ -92,12 +92,12 @@ public final class Requests {
     }
 
     private final SSLContext tls; // or null
-    private final String authorization; // or null
+    private final Token token;
     private HttpClient http;
 
-    public Requests(String token, SSLContext tls) {
+    public Requests(Token token, SSLContext tls) {
         this.tls = tls;
-        this.authorization = token == null || token.isBlank() ? null : "Bearer " + token.strip();
+        this.token = token;
     }
 
     /** Creates the client for the first request, because that reads all certificates. */
@@ -117,9 +117,7 @@ public final class Requests {
     /** Asks a coordinator, with the token. The future does not fail. */
     public CompletableFuture<Response> coordinatorAsync(Request request) {
         Map<String, String> headers = new HashMap<>(request.headers);
-        if (authorization != null) {
-            headers.put("Authorization", authorization);
-        }
+        token.authorization().ifPresent(value -> headers.put("Authorization", value));
         return send(
                 new Request(request.method, request.url, headers, request.body, request.timeout));
     }

@@ -1,0 +1,98 @@
+package participant
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"example.org/concordat.git/participant-sdk/go/internal/shared"
+)
+
+const (
+	factsTimeout = 3 * time.Second
+	factsAreLate = "the database has not answered within 3 s: check the server and its connections"
+	factsMissing = "concordat_facts() is missing or not granted: run `concordat schema apply`, " +
+		"and GRANT EXECUTE to the service's user"
+)
+
+// ServiceFacts is what a service reports about itself.
+type ServiceFacts struct {
+	Library   string `json:"library"`
+	Strict    bool   `json:"strict"`
+	HasSecret bool   `json:"has_secret"`
+	Groups    int    `json:"groups"`
+}
+
+// Facts answers GET /v1/branches/facts, from which `concordat check` judges a service and its database. Requests share
+// the read that is under way, so a silent database costs one connection for decisions.
+type Facts struct {
+	DB      Database
+	Service ServiceFacts
+
+	mutex sync.Mutex
+	open  *factsRead // nil while no read is under way
+}
+
+type factsRead struct {
+	done   chan struct{}
+	answer factsAnswer
+}
+
+type factsAnswer struct {
+	Status   int             `json:"status"`
+	Service  ServiceFacts    `json:"service"`
+	Database json.RawMessage `json:"database,omitempty"`
+	Problem  string          `json:"problem,omitempty"`
+}
+
+// AsksForFacts also accepts a path whose prefix the application has removed.
+func AsksForFacts(request *http.Request) bool {
+	path := request.URL.Path
+	return request.Method == http.MethodGet && (path == "/facts" || strings.HasSuffix(path, "/branches/facts"))
+}
+
+// Answer returns the body within factsTimeout.
+func (f *Facts) Answer() string {
+	answer, read := factsAnswer{Problem: factsAreLate}, f.share()
+	select {
+	case <-read.done:
+		answer = read.answer
+	case <-time.After(factsTimeout):
+	}
+	answer.Status, answer.Service = http.StatusOK, f.Service
+	return shared.MustJSON(answer)
+}
+
+func (f *Facts) share() *factsRead {
+	f.mutex.Lock()
+	defer f.mutex.Unlock()
+	if f.open == nil {
+		f.open = &factsRead{done: make(chan struct{})}
+		go f.finish(f.open)
+	}
+	return f.open
+}
+
+// finish ends with the time-out of the connections for decisions, at the latest.
+func (f *Facts) finish(read *factsRead) {
+	text, err := f.DB.Facts(context.Background())
+	if err == nil && !json.Valid([]byte(text)) {
+		err = errors.New("the result is no JSON")
+	}
+	switch number, state := shared.MySQLErrorOf(err).Number, shared.SQLState(err); {
+	case err == nil:
+		read.answer.Database = json.RawMessage(text)
+	case number == shared.MySQLNoProcedure || number == shared.MySQLNoRightToExecute, state == "42883", state == "42501":
+		read.answer.Problem = factsMissing
+	default:
+		read.answer.Problem = "the facts cannot be read: " + shared.FirstLine(err.Error())
+	}
+	f.mutex.Lock()
+	defer f.mutex.Unlock()
+	f.open = nil
+	close(read.done)
+}
