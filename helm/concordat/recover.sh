@@ -91,13 +91,15 @@ on_node() {
 stop_nodes() {
     delete_job
     trap delete_job EXIT
+    kube annotate statefulset "$name" --overwrite "concordat/resume=$replicas" >/dev/null # for a repetition
     kube scale statefulset "$name" --replicas=0
     kube wait pod "$name"-{1..5} --for=delete --timeout=10m
 }
 
 start_nodes() {
     kube scale statefulset "$name" --replicas="$replicas"
-    if [[ $(from_chart resize) == jobs ]]; then
+    kube annotate statefulset "$name" concordat/resume- >/dev/null
+    if [[ $resize == jobs ]]; then
         echo "Run helm upgrade now. Its job adds the other nodes to the group."
     else
         kube wait statefulset "$name" --for="jsonpath={.status.readyReplicas}=$replicas" --timeout=10m
@@ -148,9 +150,10 @@ done
 name=$1 action=$2 first=$3
 shift 3
 
-installed=$(from_chart replicas) || fail "$name is no group of a chart from 0.6.0 on. Check the namespace, or upgrade the chart"
+resize=$(from_chart resize) || fail "$name is no group of a chart from 0.6.0 on. Check the namespace, or upgrade the chart"
 [[ -n $replicas ]] || replicas=$(kube get statefulset "$name" --output 'jsonpath={.spec.replicas}')
-((replicas > 0)) || replicas=$installed
+((replicas > 0)) || replicas=$(kube get statefulset "$name" --output 'jsonpath={.metadata.annotations.concordat/resume}')
+[[ $replicas == [1-5] ]] || fail "the group is paused. Say with --replicas how many nodes shall start"
 # Without the restored node, the others would found an empty group.
 if [[ $action != set-aside ]] && ((first > replicas)); then
     fail "node $first would not start with $replicas replicas. Give a larger number with --replicas"

@@ -27,18 +27,20 @@ clusterName: ""
 # 6 raises an upgraded group to that level, which ends the way back. Needs an image from 0.6.0 on.
 level: ""
 
-# Certificates of the nodes, for the hosts *.NAMESPACE.svc and localhost.
+# Certificates for localhost and the nodes' six services.
 tls:
   # A secret with tls.crt, tls.key and ca.crt.
   existingSecret: ""
   # Or let cert-manager make them: its issuer, e.g. {name: company, kind: ClusterIssuer}.
   issuerRef: {}
-  # Its certificate is also valid for *.NAMESPACE.svc in this domain. Empty: only for the short names.
+  # Its certificate also names the hosts in this domain.
   clusterDomain: cluster.local
+  # True: it names *.NAMESPACE.svc instead. Empty: as before the upgrade.
+  wildcard: ""
   # Switches TLS on in a running release, with one upgrade for each phase: accept, prefer, require (docs/operating/kubernetes.md). Empty: require.
   phase: ""
-# Without certificates nothing between clients, nodes and participants is encrypted. Say true only for a network that
-# is trusted as a whole; the chart refuses to render otherwise.
+# Without certificates nothing between clients, nodes and participants is encrypted. The chart then requires true.
+# Use it only in a trusted network.
 acceptUnencryptedTraffic: false
 
 # Callers and their roles.
@@ -106,7 +108,7 @@ storage:
   retention:
     # What `helm uninstall` does with the volumes: Retain or Delete.
     whenDeleted: Retain
-    # Has no effect: volumes stay when the number of pods falls. It is accepted for the values of earlier charts.
+    # Ignored: volumes stay when the number of pods falls.
     whenScaled: ""
 
 backup:
@@ -125,8 +127,10 @@ backup:
   image: busybox:1.37
   # A backup is held in memory.
   memoryLimit: 1Gi
+  # Containers that run after each backup, and see /backups.
+  extraContainers: []
 restore:
-  # A backup on that claim, for a release without volumes. No node runs while this is set. Prefer recover.sh.
+  # A backup for a release without volumes. No node runs meanwhile. Prefer recover.sh.
   file: ""
 
 # Who adds nodes to the group and removes them when the number of pods changes.
@@ -164,8 +168,9 @@ probes:
   liveness: {}
   readiness: {}
 
-# What differs from the chart's own security context of all pods; {runAsUser: null, runAsGroup: null, fsGroup: null} where the
-# platform chooses (OpenShift).
+# True where the platform chooses user and group (OpenShift).
+omitUserIds: false
+# What differs from the chart's own security context of all pods.
 podSecurityContext: {}
 # What differs from the chart's own security context of all containers.
 containerSecurityContext: {}

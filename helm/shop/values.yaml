@@ -9,12 +9,16 @@ imagePullSecrets: []
 
 # Passwords and tokens are derived from this text. Empty: a random one, which upgrades keep.
 seed: ""
+# True: the chart makes no Secrets, because they exist. See the README.
+existingSecrets: false
 
 # Each service has a libpq connection string or URL as `database`. The key `password` of its `existingSecret` holds the password.
 order:
   replicas: 2
   database: postgresql://orders@shop-postgres/orders
   existingSecret: shop-orders-database
+  # A Secret with tls.crt, tls.key and ca.crt for shop-order.NAMESPACE.svc. Empty: the chart or cert-manager makes one.
+  tlsSecret: ""
   resources: &service
     requests: {cpu: 50m, memory: 64Mi}
     limits: {cpu: "1", memory: 256Mi}
@@ -22,6 +26,7 @@ inventory:
   replicas: 2
   database: postgresql://inventory@shop-postgres/inventory
   existingSecret: shop-inventory-database
+  tlsSecret: ""
   resources: *service
 shipping:
   replicas: 1

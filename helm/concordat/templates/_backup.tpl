@@ -44,6 +44,18 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 {{- $spec := include "concordat.askingPod" (dict "root" . "name" "save" "pod" $pod "arguments" (list "--timeout" "300")) | fromYaml -}}
 {{- $save := first $spec.containers -}}
 {{- $others := rest $spec.containers -}}
+{{- range .Values.backup.extraContainers -}}
+{{- /* Another image gets the backups, but not the operator's token. */ -}}
+{{- $usual := deepCopy $save -}}
+{{- if .image -}}
+{{- $usual = set (pick $usual "securityContext" "resources") "volumeMounts" $pod.extraVolumeMounts -}}
+{{- end -}}
+{{- $own := mergeOverwrite (deepCopy $usual) (deepCopy .) -}}
+{{- range $list := list "env" "envFrom" "volumeMounts" -}}
+{{- if and (get $usual $list) (ne (toJson (get $usual $list)) (toJson (get $own $list))) }}{{ $_ := set $own $list (concat (get $usual $list) (get $own $list)) }}{{ end -}}
+{{- end -}}
+{{- $others = append $others $own -}}
+{{- end -}}
 {{- $arguments := list "cluster" "save" (printf "/backups/%s-latest.state" (include "concordat.name" .)) -}}
 {{- if not (include "concordat.lacksRecovery" .) -}}
 {{- $arguments = concat $arguments (list "--keep" (toString (int .Values.backup.keep))) -}}

@@ -40,6 +40,16 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- if .Values.tls.existingSecret }}{{ .Values.tls.existingSecret }}{{ else if .Values.tls.issuerRef }}{{ include "concordat.name" . }}-certificates{{ end -}}
 {{- end -}}
 
+{{/* "true" when cert-manager is asked for *.NAMESPACE.svc. A certificate of an earlier chart keeps that name, because services may use it. */}}
+{{- define "concordat.hasWildcard" -}}
+{{- if kindIs "bool" .Values.tls.wildcard -}}
+{{- if .Values.tls.wildcard }}true{{ end -}}
+{{- else if and .Values.tls.issuerRef (not .Values.tls.existingSecret) -}}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "concordat.tlsSecret" .) -}}
+{{- if contains "*" (dig "metadata" "annotations" "cert-manager.io/alt-names" "" $secret) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* How nodes, probes, jobs and monitors call a node. In the phase `accept` some nodes may not speak TLS yet. */}}
 {{- define "concordat.scheme" -}}
 {{ if and (include "concordat.tlsSecret" .) (ne (.Values.tls.phase | default "") "accept") }}https{{ else }}http{{ end }}

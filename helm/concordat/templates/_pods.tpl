@@ -14,6 +14,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- define "concordat.podSpec" -}}
 {{- $values := .root.Values -}}
 {{- $security := dict "runAsNonRoot" true "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- if $values.omitUserIds }}{{ $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}{{ end -}}
 {{- $spec := mergeOverwrite (dict "automountServiceAccountToken" false) .usual -}}
 {{- $_ := set $spec "securityContext" (mergeOverwrite $security $values.podSecurityContext) -}}
 {{- range $name := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "serviceAccountName" -}}

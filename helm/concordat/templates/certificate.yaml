@@ -6,9 +6,16 @@ spec:
   secretName: {{ include "concordat.tlsSecret" . }}
   issuerRef: {{- toYaml .Values.tls.issuerRef | nindent 4 }}
   dnsNames:
-    - "*.{{ .Release.Namespace }}.svc"
-    {{- with dig "clusterDomain" "cluster.local" .Values.tls }}
-    - "*.{{ $.Release.Namespace }}.svc.{{ . }}"
+    {{- $services := list (include "concordat.name" .) }}
+    {{- range until 5 }}{{ $services = append $services (printf "%s-%d" (first $services) (add1 .)) }}{{ end }}
+    {{- range include "concordat.relays" . | fromYamlArray }}{{ if .relay.tls }}{{ $services = append $services .name }}{{ end }}{{ end }}
+    {{- if include "concordat.hasWildcard" . }}{{ $services = list "*" }}{{ end }}
+    {{- range $services }}
+    {{- $host := printf "%s.%s.svc" . $.Release.Namespace }}
+    - "{{ $host }}"
+    {{- with dig "clusterDomain" "cluster.local" $.Values.tls }}
+    - "{{ $host }}.{{ . }}"
+    {{- end }}
     {{- end }}
     - localhost
   # Nodes show it to each other, too.

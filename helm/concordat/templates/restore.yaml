@@ -11,7 +11,6 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "concordat.metadata" (dict "root" . "name" (print $name "-recovery")) | nindent 2 }}
 data:
-  replicas: {{ include "concordat.pods" . | quote }}
   resize: {{ .Values.resize.by | default "nodes" }}
   backups: {{ include "concordat.backupClaim" . | quote }}
   claim: |

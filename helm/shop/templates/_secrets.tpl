@@ -16,7 +16,25 @@
 
 {{/* An annotation that replaces pods when the passwords change. */}}
 {{- define "shop.passwordsChecksum" -}}
-checksum/passwords: {{ include "shop.secret" (dict "root" . "name" "checksum") | quote }}
+checksum/passwords: {{ if .Values.existingSecrets }}existing{{ else }}{{ include "shop.secret" (dict "root" . "name" "checksum") | quote }}{{ end }}
+{{- end -}}
+
+{{/* The Secret with a service's certificate and key: root, name. The service shares the nodes' Secret only if the chart cannot get it one:
+the nodes' certificate is the user's, or chart 0.5.0 has made it and dropped the authority's key. */}}
+{{- define "shop.tlsSecret" -}}
+{{- $values := .root.Values -}}
+{{- $nodes := $values.concordat.tls.existingSecret -}}
+{{- $own := printf "shop-%s-tls" .name -}}
+{{- $namespace := .root.Release.Namespace -}}
+{{- if (get $values .name).tlsSecret -}}
+{{- (get $values .name).tlsSecret -}}
+{{- else if not $nodes -}}
+{{- $own -}}
+{{- else if or (ne $nodes "shop-certificates") (and (lookup "v1" "Secret" $namespace $nodes) (not (lookup "v1" "Secret" $namespace $own))) -}}
+{{- $nodes -}}
+{{- else -}}
+{{- $own -}}
+{{- end -}}
 {{- end -}}
 
 {{/* HMAC-SHA256 (RFC 2104), which Helm lacks: text, and a key of 64 hexadecimal digits, which fill one block. Helm has no XOR either,

@@ -11,6 +11,9 @@
 {{- fail (printf "The chart makes the credentials of the shop's services: set concordat.access.%s to %q" $name $made) }}
 {{- end }}
 {{- end }}
+{{- if and .Values.existingSecrets (dig "metadata" "annotations" "meta.helm.sh/release-name" "" (lookup "v1" "Secret" .Release.Namespace "shop-seed")) }}
+{{- fail "Helm has made the shop's Secrets, and would now delete them: set existingSecrets to false" }}
+{{- end }}
 {{- if and .Values.seed (lt (len .Values.seed) 16) }}
 {{- fail "seed is too easy to guess: give it 16 characters or more, or remove it" }}
 {{- end }}

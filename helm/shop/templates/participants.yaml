@@ -5,6 +5,22 @@
 {{- $own := get $.Values $name }}
 ---
 {{ include "shop.service" (merge (dict "port" 8080) $part) }}
+{{- if not (or $group.Values.tls.existingSecret $own.tlsSecret) }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {{- include "shop.metadata" $part | nindent 2 }}
+spec:
+  secretName: {{ include "shop.tlsSecret" $part }}
+  issuerRef: {{- toYaml $group.Values.tls.issuerRef | nindent 4 }}
+  dnsNames:
+    - shop-{{ $name }}.{{ $.Release.Namespace }}.svc
+    {{- with $group.Values.tls.clusterDomain }}
+    - shop-{{ $name }}.{{ $.Release.Namespace }}.svc.{{ . }}
+    {{- end }}
+    - localhost
+  usages: [server auth, client auth]
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -72,7 +88,7 @@ spec:
             - {name: own, mountPath: /etc/shop/own, readOnly: true}
       volumes:
         - name: tls
-          secret: {secretName: {{ include "concordat.tlsSecret" $group }}, defaultMode: 0440}
+          secret: {secretName: {{ include "shop.tlsSecret" $part }}, defaultMode: 0440}
         - name: own
           secret: {secretName: shop-{{ $name }}, defaultMode: 0440}
 {{- end }}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 
+import manual
 import pytest
 import yaml
 from rendering import CHART, named, of_kind, pods, render, run
@@ -53,6 +54,21 @@ def test_sidecars_start_before_a_backup_and_other_containers_after_it():
     pod = backup_pod(render({**BACKUP, "jobs": jobs}))
     assert [container["name"] for container in pod["initContainers"]] == ["proxy", "save"]
     assert [container["name"] for container in pod["containers"]] == ["upload"]
+
+
+def test_containers_for_backups_run_only_there_and_only_ours_gets_the_token():
+    values = yaml.safe_load(manual.block("docs/operating/kubernetes.md", "extraContainers"))
+    access = {"existingSecret": "callers", "operatorTokenSecret": "operator"}
+    items = render({**PLAIN, **values, "access": access, "jobs": {"extraEnv": [{"name": "TZ", "value": "UTC"}]}})
+    assert [name for name, pod in pods(items) if "upload" in yaml.safe_dump(pod)] == ["CronJob shop-backup"]
+    [save], (upload, point) = backup_pod(items)["initContainers"], backup_pod(items)["containers"]
+    assert [mount["mountPath"] for mount in upload["volumeMounts"]] == ["/backups"]
+    assert "command" not in upload and upload["securityContext"] == save["securityContext"]
+    assert [point[part] for part in ("image", "command", "volumeMounts")] == [
+        save[part] for part in ("image", "command", "volumeMounts")
+    ]
+    assert point["args"][0] == "restore-point"
+    assert [variable["name"] for variable in point["env"]] == ["TZ", "POD", "ORDERS"]
 
 
 def test_the_command_prunes_unless_the_image_is_too_old(tmp_path):

@@ -106,12 +106,25 @@ def test_further_objects_may_use_the_names_of_the_release():
     assert named(items, "ConfigMap", "shop-more")
 
 
-@pytest.mark.parametrize(("domain", "names"), [
-    ({}, ["*.shop.svc.cluster.local"]), ({"clusterDomain": "north"}, ["*.shop.svc.north"]), ({"clusterDomain": ""}, []),
+HOSTS = [f"{name}.shop.svc" for name in ("shop", "shop-1", "shop-2", "shop-3", "shop-4", "shop-5")]
+ISSUED = {"issuerRef": {"name": "company"}, "clusterDomain": ""}
+
+
+@pytest.mark.parametrize(("values", "names"), [
+    ({"tls": ISSUED, "relay": RELAY}, HOSTS),
+    ({"tls": {"issuerRef": ISSUED["issuerRef"]}}, [*HOSTS, *(f"{host}.cluster.local" for host in HOSTS)]),
+    ({"tls": ISSUED, "relay": {**RELAY, "tls": True}}, [*HOSTS, "shop-relay.shop.svc"]),
+    ({"tls": {**ISSUED, "wildcard": True, "clusterDomain": "north"}}, ["*.shop.svc", "*.shop.svc.north"]),
 ])
-def test_the_certificate_has_the_full_names_of_the_services(domain, names):
-    certificate = named(render({"tls": {"issuerRef": {"name": "company"}, **domain}}), "Certificate")
-    assert certificate["spec"]["dnsNames"] == ["*.shop.svc", *names, "localhost"]
+def test_the_certificate_names_only_the_hosts_that_use_it(values, names):
+    assert set(named(render(values), "Certificate")["spec"]["dnsNames"]) == {*names, "localhost"}
+
+
+def test_a_wildcard_of_an_earlier_chart_stays_until_the_values_end_it(cluster):
+    issued = {"name": "shop-certificates", "annotations": {"cert-manager.io/alt-names": "*.shop.svc,localhost"}}
+    cluster.hold([{"apiVersion": "v1", "kind": "Secret", "metadata": issued}])
+    for wish, names in (({}, ["*.shop.svc"]), ({"wildcard": False}, HOSTS)):
+        assert named(cluster.upgrade({"tls": {**ISSUED, **wish}}), "Certificate")["spec"]["dnsNames"] == [*names, "localhost"]
 
 
 def test_helm_test_asks_the_service_and_every_pod():

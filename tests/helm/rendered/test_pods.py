@@ -109,6 +109,16 @@ def test_the_platform_may_choose_the_user():
         assert pod["spec"]["securityContext"]["runAsNonRoot"] is True, name
 
 
+def test_one_switch_omits_all_ids_in_a_wrapping_chart():
+    """Helm 4 does not pass a null on to a subchart."""
+    for name, pod in pods(render({"concordat": {"omitUserIds": True}}, chart=SHOP)):
+        assert pod["spec"]["securityContext"].keys().isdisjoint({"runAsUser", "runAsGroup", "fsGroup"}), name
+
+
+def test_the_pod_of_helm_test_stays_for_its_logs():
+    assert made(ALL)["Pod shop-selftest"]["metadata"]["annotations"]["helm.sh/hook-delete-policy"] == "before-hook-creation"
+
+
 def test_a_container_may_write_when_the_values_say_so():
     for name, pod in made({**ALL, "containerSecurityContext": {"readOnlyRootFilesystem": False}}).items():
         assert pod["spec"]["containers"][0]["securityContext"]["readOnlyRootFilesystem"] is False, name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -63,7 +64,8 @@ def test_an_upgrade_with_old_values_changes_nothing_that_is_fixed(upgrades):
 
 
 def names(items: list[dict]) -> set[tuple[str, str]]:
-    return {(item["kind"], item["metadata"]["name"]) for item in items}
+    """Without the digest in a job's name, which changes with its pod, and so with every image."""
+    return {(item["kind"], re.sub(r"-[0-9a-f]{8}$", "", item["metadata"]["name"])) for item in items}
 
 
 def test_old_values_keep_every_object(upgrades):

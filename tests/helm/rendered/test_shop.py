@@ -84,7 +84,8 @@ def test_no_two_secrets_are_alike(shop):
         text
         for items in (shop, render({}, chart=SHOP))
         for secret in secrets(items).values()
-        for text in secret.values()
+        for key, text in secret.items()
+        if key != "ca.crt"
     ]
     assert len(set(texts)) == len(texts)
 
@@ -100,6 +101,54 @@ def test_with_a_seed_and_certificates_it_renders_alike_without_a_cluster():
     """As Argo CD does it."""
     values = {"seed": "sixteen-letters!", "concordat": {"tls": {"existingSecret": "own"}}}
     assert render(values, chart=SHOP) == render(values, chart=SHOP)
+
+
+def test_with_existing_secrets_it_renders_alike_and_needs_no_seed(shop):
+    items = render({"existingSecrets": True}, chart=SHOP)
+    assert items == render({"existingSecrets": True}, chart=SHOP)
+    assert not secrets(items)
+    assert needed_secrets(items) <= set(secrets(render({}, "--show-only", "templates/secrets.yaml", chart=SHOP)))
+
+
+def test_helm_does_not_delete_the_secrets_that_it_has_made(cluster):
+    metadata = {"name": "shop-seed", "annotations": {"meta.helm.sh/release-name": "shop"}}
+    cluster.hold([{"apiVersion": "v1", "kind": "Secret", "metadata": metadata}])
+    with pytest.raises(AssertionError, match="set existingSecrets to false"):
+        cluster.upgrade({"existingSecrets": True}, SHOP)
+
+
+def holders(items: list[dict], secret: str) -> set[str]:
+    """The pods that can read the key in this Secret."""
+    return {
+        name
+        for name, pod in pods(items)
+        for volume in pod["spec"].get("volumes", [])
+        if volume.get("secret", {}).get("secretName") == secret
+        and volume["secret"].get("items") != [{"key": "ca.crt", "path": "ca.crt"}]
+    }
+
+
+def test_only_nodes_have_their_key_and_their_names(shop):
+    issued = render({"concordat": {"tls": {"existingSecret": "", "issuerRef": {"name": "company"}}}}, chart=SHOP)
+    for items in (shop, issued):
+        assert holders(items, "shop-certificates") == {"StatefulSet shop"}
+        assert holders(items, "shop-order-tls") == {"Deployment shop-order"}
+    assert named(issued, "Certificate", "shop-order")["spec"]["secretName"] == "shop-order-tls"
+    for secret, own, other in (("certificates", "shop-5", "shop-order"), ("order-tls", "shop-order", "shop-5")):
+        text = run(
+            "openssl", "x509", "-noout", "-ext", "subjectAltName", text=secrets(shop)[f"shop-{secret}"]["tls.crt"]
+        )
+        assert f"DNS:{own}.shop.svc" in text and other not in text and "*" not in text
+
+
+def test_services_keep_a_certificate_that_the_chart_cannot_replace(cluster, shop):
+    """That of chart 0.5.0, or the user's."""
+    cluster.hold([named(shop, "Secret", "shop-certificates")])
+    upgraded = cluster.upgrade({}, SHOP)
+    assert "Deployment shop-order" in holders(upgraded, "shop-certificates")
+    assert needed_secrets(upgraded) <= set(secrets(upgraded))
+    own = render({"order": {"tlsSecret": "orders"}, "concordat": {"tls": {"existingSecret": "own"}}}, chart=SHOP)
+    assert holders(own, "own") == {"StatefulSet shop", "Deployment shop-inventory"}
 
 
 def test_new_passwords_reach_the_server_and_its_clients(shop):
