@@ -88,6 +88,11 @@ void define_flags_for_stopped_nodes(CLI::App& parser, Flags& flags) {
         ->needs(restore);
     parser
         .add_option_function<std::string>(
+            "--point", [&flags](const std::string& name) { flags.restore.point = name; },
+            "Refuse a file that is not the state of this restore point")
+        ->needs(restore);
+    parser
+        .add_option_function<std::string>(
             "--set-aside", [&flags](const std::string& state) { flags.set_aside_for = state; },
             "Move this node's log into a folder former-N, unless it is newer than the state that "
             "--restore has printed; 'any' moves every log")

@@ -2,6 +2,7 @@
 
 #include "coordinator/app/log_swap.hpp"
 #include "coordinator/app/restore_source.hpp"
+#include "coordinator/log/backup_file.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 
@@ -218,6 +219,10 @@ log::SavedOrNot make_next_log(const Configuration& configuration, const FoundSta
 } // namespace
 
 log::SavedOrNot restore_node(const Configuration& configuration, const RestoreOrder& order) {
+    auto point = log::check_point(order.source, order.point);
+    if (!point) {
+        return point;
+    }
     LogSwap swap{configuration.data_directory};
     std::string warnings;
     const auto source = verify_source(configuration, order, swap, warnings);
@@ -237,9 +242,9 @@ log::SavedOrNot restore_node(const Configuration& configuration, const RestoreOr
     }
     // The chart's recover.sh reads the last word.
     return fmt::format(
-        "{}\n{}source: {}\n{}before any node starts, run on each other node: concordatd "
+        "{}\n{}{}source: {}\n{}before any node starts, run on each other node: concordatd "
         "--set-aside {}",
-        *made, warnings, source->description,
+        *made, *point, warnings, source->description,
         former->empty() ? "" : fmt::format("the old files are in {}\n", former->string()),
         order.forces ? "any" : source->place.text());
 }

@@ -13,14 +13,17 @@
 #include "coordinator/log/saved_state.hpp"
 
 #include <filesystem>
+#include <optional>
+#include <string>
 #include <string_view>
 
 namespace concordat::app {
 
 struct RestoreOrder {
-    std::filesystem::path source; ///< a backup, a folder of backups, or a data directory
-    bool replaces = false;        ///< the node's log may be set aside
-    bool forces = false;          ///< also if it may hold more than the source
+    std::filesystem::path source;       ///< a backup, a folder of backups, or a data directory
+    bool replaces = false;              ///< the node's log may be set aside
+    bool forces = false;                ///< also if it may hold more than the source
+    std::optional<std::string> point{}; ///< the source must be this restore point's state
 };
 
 /// Refuses while a node of node.members has a leader. Silent nodes delay it by a few seconds.

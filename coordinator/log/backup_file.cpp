@@ -301,6 +301,36 @@ std::string with_point(std::string state, const RestorePoint& point) {
     return state;
 }
 
+std::expected<std::string, std::string> check_point(const std::filesystem::path& file,
+                                                    const std::optional<std::string>& wanted) {
+    if (std::error_code error; !std::filesystem::is_regular_file(file, error)) {
+        if (wanted) {
+            return std::unexpected(file.string() +
+                                   ": there is no such file, and --point needs one");
+        }
+        return std::string();
+    }
+    const auto facts = check_backup_file(file);
+    if (facts && facts->point) {
+        if (wanted && *wanted != facts->point->name) {
+            return std::unexpected(fmt::format("{} is the state of the restore point {}, and not "
+                                               "of '{}'. Use the state of the point "
+                                               "to which the databases were recovered",
+                                               file.string(), printable(facts->point->name),
+                                               printable(*wanted)));
+        }
+        return fmt::format("{}\n", fmt::join(describe(*facts->point), "\n"));
+    }
+    if (!wanted) {
+        return std::string();
+    }
+    return std::unexpected(
+        facts
+            ? file.string() + " names no restore point: it is an ordinary backup, or concordat "
+                              "0.5.0 has written it. If it is that point's state, leave --point out"
+            : file.string() + ": " + facts.error());
+}
+
 std::expected<std::string, std::string> keep_former_backup(const std::filesystem::path& file,
                                                            const BackupFacts& next) {
     std::error_code error;

@@ -58,6 +58,12 @@ check_backup_file(const std::filesystem::path& file);
 /// Adds the point to a state that check_backup() has accepted. Released versions skip it.
 [[nodiscard]] std::string with_point(std::string state, const RestorePoint& point);
 
+/// Returns lines about the file's restore point, each with its end. With a `wanted` name, it
+/// refuses the state of any other point, or of none. Without one it leaves errors to the file's
+/// reader.
+[[nodiscard]] std::expected<std::string, std::string>
+check_point(const std::filesystem::path& file, const std::optional<std::string>& wanted);
+
 /// Call it before `next` replaces `file`. If the file may hold decisions that `next` lacks, it gets
 /// a second name in its folder. Returns a warning, or an empty text. After an error the caller must
 /// not replace the file.

@@ -399,7 +399,7 @@ def test_a_server_without_an_archiver_needs_a_slot_or_consent(bank, shell, tmp_p
     wait_until(lambda: server.execute("postgres", drop), "the slot is dropped")
 
 
-def test_the_state_names_its_point(bank, shell):
+def test_the_state_names_its_point_and_no_other_is_restored(bank, shell, tmp_path):
     server = bank.servers["orders"]
     [(before,)] = server.execute("postgres", "SELECT pg_current_wal_insert_lsn()::text")
     point = json.loads(shell(point_command({"orders": server.url()})).stdout)
@@ -412,6 +412,18 @@ def test_the_state_names_its_point(bank, shell):
         f"restore point {name} of {point['at']}\n" in inspected and "not in the point: inventory, payments" in inspected
     )
     assert f"(system {mark['system']}, timeline {mark['timeline']}, LSN {mark['lsn']})" in inspected
+
+    shell("concordat cluster save backup")
+    for arguments, status, words in (
+        (f"--restore state --point {name}0", 65, f"the state of the restore point {name},"),
+        ("--restore state --point ''", 65, "and not of ''"),
+        (f"--restore backup --point {name}", 65, "names no restore point"),
+        (f"--restore . --point {name}", 65, "--point needs one"),
+        (f"--point {name}", 2, "--restore"),
+    ):
+        assert words in shell(f"concordatd --data data {arguments}", status).stderr
+        assert not (tmp_path / "data").exists()
+    assert f"restore point {name} " in shell("concordatd --data data --restore state").stdout
 
 
 def test_a_standby_is_refused(bank, shell):
