@@ -173,6 +173,20 @@ Json databases_of(const log::RestorePoint& point) {
     return databases;
 }
 
+/// The point is usable without this record, which older groups cannot store.
+void record_point(Session& session, const log::RestorePoint& point) {
+    const Json body{
+        {"name", point.name}, {"databases", databases_of(point)}, {"without", point.without}};
+    const auto answer =
+        ask_any(session, {.method = "PUT", .target = "/v1/restore-point", .body = body.dump()});
+    if (!answer) {
+        fmt::print(stderr,
+                   "concordat: note: the point is complete, but the group has not recorded it, "
+                   "which needs level 6: {}\n",
+                   answer.error());
+    }
+}
+
 void print_point(const log::RestorePoint& point, const Cut& cut, const std::string& file,
                  const PointScope& scope, bool json) {
     Json document{{"restore_point", point.name},
@@ -250,6 +264,7 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
         !stored) {
         return stored;
     }
+    record_point(session, made);
     print_point(made, *cut, point.state_file, *scope, session.settings().json);
     return {};
 }

@@ -27,7 +27,7 @@ struct RestorePointOptions {
 /// A check for CLI11: the complaint about a name, or an empty text.
 [[nodiscard]] std::string check_point_name(const std::string& name);
 
-/// Prints the full name of the point once the state is on disk and the WAL is archived.
+/// Once the WAL is archived and the state is on disk, records the point in the group and prints it.
 [[nodiscard]] CutResult<> create_restore_point(Session& session, Databases& databases,
                                                CutOptions options,
                                                const RestorePointOptions& point);

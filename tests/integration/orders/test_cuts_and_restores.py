@@ -327,6 +327,10 @@ def test_the_printed_grants_are_enough(bank, shell):
     assert json.loads(shell(f"{point} --strict").stdout)["unchecked"] == []
 
 
+def newest_point(bank):
+    return call("GET", f"{bank.cluster.urls[0]}/v1/restore-point").json
+
+
 def cuts_so_far(bank):
     return [
         line for line in call("GET", f"{bank.cluster.urls[0]}/metrics").text.splitlines() if "concordat_cut" in line
@@ -364,7 +368,7 @@ def test_the_database_of_a_plain_service_needs_no_tables(bank, shell):
 
 
 def test_a_point_that_is_not_archived_fails_without_a_state(bank, shell, tmp_path):
-    server = bank.servers["payments"]
+    server, before = bank.servers["payments"], newest_point(bank).get("name")
     with server.archiving_by("false"):
         server.execute("postgres", "SELECT pg_create_restore_point('fails'), pg_switch_wal()")
         wait_until(
@@ -373,6 +377,7 @@ def test_a_point_that_is_not_archived_fails_without_a_state(bank, shell, tmp_pat
         done = shell(point_command({"payments": server.url()}, "--wait=1"), 7)
     expected = rf"127.0.0.1:{server.port} of payments has not archived \w{{24}}: the archiver fails at \w{{24}}"
     assert re.search(expected, done.stderr) and done.stdout == "" and list(tmp_path.iterdir()) == []
+    assert newest_point(bank).get("name") == before
     point = json.loads(shell(point_command(bank.urls)).stdout)
     assert all((bank.servers[name].archive / point["wal_files"][name]).exists() for name in NAMES)
 
@@ -407,6 +412,8 @@ def test_the_state_names_its_point_and_no_other_is_restored(bank, shell, tmp_pat
     facts = f"""SELECT system_identifier::text, timeline_id, '{mark["lsn"]}'::pg_lsn > '{before}',
         pg_walfile_name('{mark["lsn"]}') FROM pg_control_system(), pg_control_checkpoint()"""
     assert server.execute("postgres", facts) == [(mark["system"], mark["timeline"], True, point["wal_files"]["orders"])]
+    recorded = newest_point(bank)
+    assert (recorded["name"], recorded["databases"], recorded["without"]) == (name, [mark], ["inventory", "payments"])
     inspected = shell(block(RESTORE, "--inspect")).stdout
     assert (
         f"restore point {name} of {point['at']}\n" in inspected and "not in the point: inventory, payments" in inspected
