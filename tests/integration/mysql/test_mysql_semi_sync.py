@@ -5,7 +5,7 @@ import functools
 
 import pymysql
 import pytest
-from mysql_branches import Database, work
+from mysql_branches import Database, new_name, work
 from mysql_outbox import Outbox
 from mysql_server import PASSWORD, UNSYNCED, MysqlServer
 from page_participant import Participant, call_on
@@ -172,3 +172,33 @@ def test_the_facts_show_the_replica_to_a_user_without_global_rights(pair, tmp_pa
     pair.primary.create_user(name, "USAGE")
     pair.primary.execute(None, f"GRANT SELECT, EXECUTE ON {name}.* TO {name}")
     wait_until(lambda: facts() == ("ON", 1), "the replica is connected", explain=lambda: str(facts()))
+
+
+def test_a_replica_that_omits_the_database_follows_once_it_has_an_empty_one(pair):
+    """Table filters do not apply to CREATE PROCEDURE. docs/guides/mysql.md has the remedy, which also works afterwards."""
+
+    def copy_only(*patterns):
+        listed = ", ".join(f"'{one}'" for one in patterns)
+        setting = (f"CHANGE REPLICATION FILTER REPLICATE_WILD_DO_TABLE = ({listed})" if pair.replica.kind == "mysql"
+                   else f"SET GLOBAL replicate_wild_do_table = '{','.join(patterns)}'")
+        pair.replica.execute(None, "STOP REPLICA", setting, "START REPLICA")
+
+    def catch_up():
+        name = f"copied{new_name()}"
+        pair.primary.create_database(name)
+        pair.replica.wait_until_equal(pair.primary, name, 90)
+
+    catch_up()
+    copy_only("copied%.%")
+    try:
+        early, late = new_name(), new_name()
+        pair.replica.execute(None, "SET sql_log_bin = 0", f"CREATE DATABASE {early}")
+        for name in (early, late):
+            pair.primary.create_database(name)
+            pair.primary.apply_schema(name)
+        wait_until(pair.replica.replication_error, "the replica stops")
+        wait_until(lambda: f"Unknown database '{late}'" in pair.replica.log_text(), "it logs the cause", explain=pair.replica.log_tail)
+        pair.replica.execute(None, "SET sql_log_bin = 0", f"CREATE DATABASE {late}", "START REPLICA")
+        catch_up()
+    finally:
+        copy_only()
