@@ -41,6 +41,10 @@ void add_global_options(CommandLine& line) {
     parser.add_option("--token-file", line.settings.token_file, "File with a bearer token")
         ->envname("CONCORDAT_TOKEN_FILE");
     parser
+        .add_option("--relay-token-file", line.settings.relay_token_file,
+                    "File with the token for a relay's repairs")
+        ->envname("CONCORDAT_RELAY_TOKEN_FILE");
+    parser
         .add_option("--ca", line.settings.tls.ca_file,
                     "PEM file with the authorities of https servers; without it, the system's")
         ->envname("CONCORDAT_CA");

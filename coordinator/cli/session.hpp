@@ -26,6 +26,7 @@ struct Settings {
     std::vector<std::string> servers{"http://127.0.0.1:8700"};
     std::vector<std::string> relays{"http://127.0.0.1:9464"}; ///< of the outbox commands
     std::string token_file;                                   ///< bearer token; empty = none
+    std::string relay_token_file{};                           ///< the same for the relays
     transport::TlsFiles tls;                                  ///< for https servers
     double timeout_seconds = 70.0;
     bool json = false; ///< -o json: answers as they are

@@ -233,7 +233,7 @@ networkPolicy:
   enabled: true
   # Clients that may call the API, as peers of a NetworkPolicy, e.g. podSelector: {matchLabels: {app: shop}}. Empty: all.
   clients: []
-  # Clients that may call the relay's endpoint, which has no authentication. Empty: all.
+  # Clients that may call the relay's endpoint. Empty: all.
   relayClients: []
   # More rules for connections to nodes and relays, e.g. for the port of a service mesh: {ports: [{port: 15008}]}.
   extraIngress: []
@@ -274,6 +274,8 @@ relay:
   config: {}
   # A secret whose keys become files below /etc/concordat/secrets, for *_file settings.
   existingSecret: ""
+  # A secret whose key `token` protects repairs.
+  tokenSecret: ""
   port: 9464
   # Whether its endpoint speaks TLS with the certificates of the nodes.
   tls: false

@@ -77,6 +77,7 @@ concordat:
   relay:
     enabled: true
     existingSecret: shop-orders-database
+    tokenSecret: shop-relay
     config:
       database:
         conninfo: postgresql://orders@shop-postgres/orders

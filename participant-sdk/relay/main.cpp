@@ -6,6 +6,7 @@
 #include "participant-sdk/base/daemon/trace_export.hpp"
 #include "participant-sdk/base/transport/descriptors.hpp"
 #include "participant-sdk/base/transport/passing_trouble.hpp"
+#include "participant-sdk/base/transport/secrets.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
 #include "participant-sdk/relay/engine/engine.hpp"
 #include "participant-sdk/relay/engine/lease_keeper.hpp"
@@ -99,6 +100,11 @@ std::string complaint_about(const Options& options, const Database& database) {
     if (const auto kafka = make_kafka_configuration(options.kafka); !kafka) {
         return kafka.error();
     }
+    if (!options.http.token_file.empty()) {
+        if (const auto tokens = transport::read_secrets(options.http.token_file); !tokens) {
+            return "http.token_file: " + tokens.error();
+        }
+    }
     const auto certificate = load_certificate(options.http);
     return certificate ? std::string() : certificate.error();
 }
@@ -152,11 +158,11 @@ int serve(const Options& options, const std::function<void()>& reload_settings) 
     daemon::log_event(
         daemon::Severity::info, "started",
         {{"version", CONCORDAT_VERSION}, {"instance", instance}, {"http_port", http.port()}});
-    if (options.http.admin && !options.http.address.starts_with("127.") &&
-        options.http.address != "::1") {
+    if (options.http.admin && options.http.token_file.empty() &&
+        !options.http.address.starts_with("127.") && options.http.address != "::1") {
         daemon::log_event(daemon::Severity::warning, "open_to_all",
                           {{"message", "whoever reaches " + options.http.address +
-                                           " may change the outbox: http.admin is on"}});
+                                           " may change the outbox: set http.token_file"}});
     }
     bool complete = false;
     {

@@ -160,6 +160,8 @@ constexpr daemon::Setting<Options> option_table[] = {
      daemon::count<0, 65'535, &Options::http, &Options::Http::port>},
     {"http.admin", "false", "offer the routes that change the outbox or show payloads",
      parsed<daemon::parse_bool, &Options::http, &Options::Http::admin>},
+    {"http.token_file", "", "file with the tokens that these routes need, one a line",
+     text<&Options::http, &Options::Http::token_file>},
     {"http.certificate_file", "",
      "PEM file with the relay's certificate and those that signed it: metrics, health and outbox "
      "routes speak TLS then",

@@ -85,6 +85,7 @@ struct Options {
         std::string address = "127.0.0.1";
         std::uint16_t port = 9464;
         bool admin = false; // the routes that change something
+        std::string token_file;
         std::string certificate_file;
         std::string key_file;
     } http;

@@ -1,6 +1,8 @@
 #include "participant-sdk/relay/status_server.hpp"
 
 #include "participant-sdk/base/transport/other_site.hpp"
+#include "participant-sdk/base/transport/secrets.hpp"
+#include "participant-sdk/base/wire/equal_secrets.hpp"
 #include "participant-sdk/base/wire/hex.hpp"
 #include "participant-sdk/base/wire/problem_document.hpp"
 
@@ -139,9 +141,29 @@ std::string_view allowed_at(std::string_view path) {
     return is_shown ? "GET, HEAD" : "";
 }
 
-transport::Response admin_is_off() {
-    return problem(403, "Forbidden",
-                   "http.admin is off: this relay only shows; start it with --http.admin=true");
+// Why a request may not repair, or see a payload. Nothing: it may.
+std::optional<transport::Response> refusal_of_admin(const Options::Http& options,
+                                                    const transport::Request& request) {
+    if (!options.admin) {
+        return problem(403, "Forbidden",
+                       "http.admin is off: this relay only shows; start it with --http.admin=true");
+    }
+    if (options.token_file.empty()) {
+        return std::nullopt;
+    }
+    const auto tokens = transport::read_secrets(options.token_file);
+    if (!tokens) {
+        return problem(503, "Service Unavailable", "http.token_file: " + tokens.error());
+    }
+    const auto shown = transport::bearer_of(request.headers.find("authorization").value_or(""));
+    const auto is_shown = [shown](const auto& one) { return wire::are_equal_secrets(one, shown); };
+    if (std::ranges::count_if(*tokens, is_shown) > 0) { // all, so that the time says nothing
+        return std::nullopt;
+    }
+    transport::Response response = problem(
+        401, "Unauthorized", "the relay's token is missing or wrong: pass --relay-token-file");
+    response.headers.add("WWW-Authenticate", "Bearer");
+    return response;
 }
 
 } // namespace
@@ -233,7 +255,7 @@ void StatusServer::handle_get(const transport::Request& request, transport::Resp
     } else if (path == "/v1/outbox/leases") {
         pass_on({.kind = AdminRequest::Kind::list_leases}, std::move(respond));
     } else if (path.starts_with(dead_row_prefix)) {
-        show_dead_row(path.substr(dead_row_prefix.size()), std::move(respond));
+        show_dead_row(request, std::move(respond));
     } else if (path == "/v1/outbox/parked" || path == "/v1/outbox/dead") {
         const auto after = query_number(request.query(), "after", 0);
         const auto limit = query_number(request.query(), "limit", 100);
@@ -251,13 +273,14 @@ void StatusServer::handle_get(const transport::Request& request, transport::Resp
     }
 }
 
-void StatusServer::show_dead_row(std::string_view id, transport::Responder respond) {
+void StatusServer::show_dead_row(const transport::Request& request, transport::Responder respond) {
+    const std::string_view id = request.path().substr(dead_row_prefix.size());
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), number);
     if (error != std::errc{} || end != id.data() + id.size()) {
         respond(not_found());
-    } else if (!options_.http.admin) {
-        respond(admin_is_off()); // a payload is nobody else's business
+    } else if (auto refusal = refusal_of_admin(options_.http, request)) {
+        respond(std::move(*refusal)); // a payload is nobody else's business
     } else {
         pass_on({.kind = AdminRequest::Kind::show_dead, .id = number}, std::move(respond));
     }
@@ -268,8 +291,8 @@ void StatusServer::handle_post(const transport::Request& request, transport::Res
         respond(problem(403, "Forbidden", transport::another_site_may_not));
         return;
     }
-    if (!options_.http.admin) {
-        respond(admin_is_off());
+    if (auto refusal = refusal_of_admin(options_.http, request)) {
+        respond(std::move(*refusal));
         return;
     }
     const auto change = parse_change(*change_at(request.path()), request.body);

@@ -13,7 +13,8 @@
 //   POST /v1/outbox/dead/replay    {"id"}
 //   POST /v1/outbox/dead/drop      {"id"}: for ever
 //
-// The POST routes and the payloads exist only with http.admin. A change may carry "by" and
+// The POST routes and the payloads exist only with http.admin. With http.token_file they need a
+// bearer token; the file is read for each such request. A change may carry "by" and
 // "reason"; both go into the log with what was changed. Errors are problem documents (RFC 9457).
 //
 // With a certificate the server speaks TLS; new files are taken while it runs.
@@ -61,7 +62,7 @@ private:
     void handle(transport::Request&& request, transport::Responder respond);
     void handle_get(const transport::Request& request, transport::Responder respond);
     void handle_post(const transport::Request& request, transport::Responder respond);
-    void show_dead_row(std::string_view id, transport::Responder respond);
+    void show_dead_row(const transport::Request& request, transport::Responder respond);
     void pass_on(AdminRequest request, transport::Responder respond);
     // By subject. Those that may stop the relay's work are the reasons why it is not ready.
     [[nodiscard]] std::map<std::string, std::string> troubles() const;

@@ -22,7 +22,7 @@ namespace {
 /// The relays instead of the coordinators. The coordinators' token is none of their business.
 Settings relay_settings(Settings settings) {
     settings.servers = std::move(settings.relays);
-    settings.token_file.clear();
+    settings.token_file = settings.relay_token_file;
     return settings;
 }
 

@@ -24,6 +24,9 @@
 {{- $_ := set $http "certificate_file" "/etc/concordat/tls/tls.crt" -}}
 {{- $_ = set $http "key_file" "/etc/concordat/tls/tls.key" -}}
 {{- end -}}
+{{- if .relay.tokenSecret -}}
+{{- $_ := set $http "token_file" "/etc/concordat/relay-token/token" -}}
+{{- end -}}
 {{- toYaml (mergeOverwrite (deepCopy .relay.config) (dict "http" $http)) -}}
 {{- end -}}
 
@@ -48,6 +51,9 @@ topologySpreadConstraints:
 {{- define "concordat.relaySecrets" -}}
 {{- with .relay.existingSecret }}
 - {name: secrets, secret: {{ . }}, path: /etc/concordat/secrets}
+{{- end }}
+{{- with .relay.tokenSecret }}
+- {name: relay-token, secret: {{ . }}, path: /etc/concordat/relay-token}
 {{- end }}
 {{- if .relay.tls }}
 - {name: tls, secret: {{ include "concordat.tlsSecret" .root }}, path: /etc/concordat/tls}

@@ -36,7 +36,7 @@ spec:
 {{- range include "concordat.relays" . | fromYamlArray }}
 {{- if $.Values.networkPolicy.relayClients }}
 ---
-# The relay's endpoint has no authentication.
+# Reads at the relay's endpoint need no token.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "concordat.metadata" (dict "root" $ "name" .name) | nindent 2 }}

@@ -3,6 +3,7 @@
 
 {{- $group := include "shop.secret" (dict "root" . "name" "group") }}
 {{- $_ := set $secrets "group" (dict "secret" $group) }}
+{{- $_ = set $secrets "relay" (dict "token" (include "shop.secret" (dict "root" . "name" "token of the relays"))) }}
 
 {{- $callers := "" }}
 {{- range $name, $roles := dict "operator" "operator" "viewer" "viewer" "order" "client,participant" "inventory" "participant" }}

@@ -37,6 +37,16 @@ def test_a_relay_has_its_own_values_and_the_defaults_of_the_first(three):
     assert [named(three, "Deployment", name)["spec"]["replicas"] for name in NAMES] == [2, 2, 0]
 
 
+def test_a_relay_reads_its_token_from_the_secret_that_the_values_name(three):
+    assert "token_file" not in settings_of(three, "shop-relay", "relay.yaml")["http"]
+    objects = render({**THREE, "relay": {**THREE["relay"], "tokenSecret": "repairs"}})
+    for name in NAMES:
+        pod = named(objects, "Deployment", name)["spec"]["template"]["spec"]
+        [volume] = [one["name"] for one in pod["volumes"] if one.get("secret", {}).get("secretName") == "repairs"]
+        [folder] = [one["mountPath"] for one in pod["containers"][0]["volumeMounts"] if one["name"] == volume]
+        assert settings_of(objects, name, "relay.yaml")["http"]["token_file"] == f"{folder}/token"
+
+
 def test_a_relay_can_switch_a_default_off_or_be_switched_off():
     items = render(
         {**THREE, "relays": {"orders": {**ALONE["relays"]["orders"], "tls": False}, "off": {"enabled": False}}}

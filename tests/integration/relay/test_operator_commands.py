@@ -342,3 +342,47 @@ def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
         outbox.wait_empty()
         assert relay.told("operator_change")["rows"] == 500
     assert_in_order(outbox.records(topic), 1100)
+
+
+def test_repairs_and_payloads_need_the_token_and_other_reads_do_not(outbox, tmp_path):
+    """The relay follows its file, and repairs nothing while it cannot read it."""
+    accepted, own, other = (tmp_path / name for name in ("accepted", "own", "other"))
+    for file, text in ((accepted, "a" * 32), (own, "a" * 32), (other, "b" * 32)):
+        file.write_text(f"{text}\n")
+    outbox.execute("INSERT INTO concordat_outbox_dead (row_id, event_id, created_at, topic, type, reason) "
+                   "SELECT n, gen_random_uuid(), now(), 't', '', '' FROM generate_series(1, 2) n")
+    with outbox.relay(http__token_file=accepted) as relay:
+        relay.wait_ready()
+
+        def drop(row, *options):
+            return concordat(*options, "outbox", "dead", "drop", row, "--yes", "--reason", "old", relay=relay)
+
+        assert [relay.get(path)[0] for path in ("/v1/outbox", "/v1/outbox/dead", "/v1/outbox/dead/1")] == [200, 200, 401]
+        routes = ("parked/replay", "parked/skip", "dead/replay", "dead/drop")
+        assert [relay.post(f"/v1/outbox/{route}", {"id": 1})[0] for route in routes] == [401] * 4
+        for options in ((), ("--token-file", own), ("--relay-token-file", other)):
+            refused = drop(1, *options)
+            assert refused.returncode != OK and "--relay-token-file" in refused.stderr, refused.stderr
+        assert drop(1, "--relay-token-file", own).returncode == OK
+        accepted.write_text("")
+        assert relay.post("/v1/outbox/dead/drop", {"id": 2})[0] == 503
+        accepted.write_text(f"{'c' * 32}\n{'b' * 32}\n")
+        assert [drop(2, "--relay-token-file", file).returncode == OK for file in (own, other)] == [False, True]
+    assert outbox.execute("SELECT 1 FROM concordat_outbox_dead") == []
+
+
+def test_a_relay_refuses_a_token_that_can_be_guessed(tmp_path):
+    (tmp_path / "token").write_text("short")
+    settings = ("--database.conninfo=dbname=a", "--kafka.bootstrap_servers=127.0.0.1:1", f"--http.token_file={tmp_path}/token")
+    done = subprocess.run([program("concordat-relay"), "--check-config", *settings], capture_output=True, text=True,
+                          timeout=60, check=False)
+    assert done.returncode == USAGE and "http.token_file" in done.stderr and "16 characters" in done.stderr, done.stderr
+
+
+def test_a_relay_warns_if_other_machines_can_repair_without_a_token(outbox, tmp_path):
+    (tmp_path / "token").write_text("a" * 32)
+    for options, warnings in (({}, 1), ({"http__token_file": tmp_path / "token"}, 0)):
+        with outbox.relay(http__address="0.0.0.0", **options) as relay:
+            relay.wait_ready()
+            relay.terminate()
+            assert len(relay.events("open_to_all")) == warnings
