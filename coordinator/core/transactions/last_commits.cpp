@@ -16,6 +16,10 @@ constexpr std::size_t most_last_commits = 4'096;
 
 void LastCommits::remember(const Record& record) {
     const std::vector<BranchSpec>& branches = record->begin.branches;
+    if (record->begin.run == RunId{} && !branches.empty()) {
+        has_gap_ = true; // a snapshot below level 6 would lack it, and nodes would differ
+        return;
+    }
     for (std::size_t i = 0; i < branches.size(); ++i) {
         const bool is_undone = was_undone(*record, i);
         if (is_undone ? !branches[i].step->is_plain() : has_committed(*record, i)) {
@@ -34,7 +38,8 @@ void LastCommits::remember(const ParticipantName& participant, const Record& rec
         has_gap_ = true;
     }
     Record& known = records_[participant];
-    if (!known || known->begin.created_at <= record->begin.created_at) {
+    if (!known || std::tie(known->begin.created_at, known->begun_index, known->begin.xid) <
+                      std::tie(record->begin.created_at, record->begun_index, record->begin.xid)) {
         known = record;
     }
     latest_end_ = std::max(latest_end_, record->finished_at.value_or(WallTime{}));

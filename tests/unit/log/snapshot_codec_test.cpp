@@ -144,27 +144,38 @@ TEST(SnapshotCodec, keeps_a_bounded_list_of_losses_with_repairs_and_the_restore_
     EXPECT_EQ(copy.registry().restore_point().value().name, "nightly");
 }
 
-TEST(SnapshotCodec, keeps_the_last_forgotten_commits_only_from_level_6) {
-    const core::ParticipantName name{"p"};
+/// A group at level 6 that keeps one record, after three commits at "p" that have this run.
+core::ReplicatedState forgetful_state(core::RunId run) {
     const core::RetentionLimits limits{.finished_transactions = 1};
     const core::WallTime at{std::chrono::seconds{1}};
     core::ReplicatedState state{limits, true};
-    for (const char* const xid : {"first", "second", "kept"}) {
-        core::Begin begin;
-        begin.xid = core::Xid{xid};
-        begin.branches.push_back({name, nullptr, std::nullopt});
-        state.apply(core::LogIndex{1}, std::move(begin));
-        state.apply(core::LogIndex{1},
-                    core::Decide{.xid = core::Xid{xid}, .outcome = core::Outcome::committed});
-        state.apply(core::LogIndex{1}, core::End{core::Xid{xid}, at});
-    }
-    EXPECT_TRUE(restarted(state).transactions().last_commits().has_gap());
-    state.apply(core::LogIndex{2},
+    state.apply(core::LogIndex{1},
                 core::RaiseLevel{{core::GroupId{1}, core::RunId{1}}, at, limits});
-    const core::ReplicatedState copy = restarted(state);
-    EXPECT_FALSE(copy.transactions().last_commits().has_gap());
-    ASSERT_NE(copy.transactions().last_commits().of(name), nullptr);
-    EXPECT_EQ(copy.transactions().last_commits().of(name)->begin.xid.value(), "second");
+    std::uint64_t last = 1;
+    for (const char* const name : {"oldest", "forgotten", "kept"}) {
+        const core::LogIndex index{++last};
+        core::Begin begin;
+        begin.xid = core::Xid{name};
+        begin.run = run;
+        begin.branches.push_back({core::ParticipantName{"p"}, nullptr, std::nullopt});
+        state.apply(index, std::move(begin));
+        state.apply(index,
+                    core::Decide{.xid = core::Xid{name}, .outcome = core::Outcome::committed});
+        state.apply(index, core::End{core::Xid{name}, at});
+    }
+    return state;
+}
+
+TEST(SnapshotCodec, keeps_the_last_forgotten_commits_of_level_6) {
+    const core::ReplicatedState copy = restarted(forgetful_state(core::RunId{1}));
+    const core::LastCommits& last = copy.transactions().last_commits();
+    EXPECT_FALSE(last.has_gap());
+    ASSERT_NE(last.of(core::ParticipantName{"p"}), nullptr);
+    EXPECT_EQ(last.of(core::ParticipantName{"p"})->begin.xid.value(), "forgotten");
+
+    const core::ReplicatedState upgraded = forgetful_state({});
+    EXPECT_TRUE(upgraded.transactions().last_commits().has_gap());
+    EXPECT_TRUE(restarted(upgraded).transactions().last_commits().has_gap());
 }
 
 TEST(SnapshotCodec, keeps_the_refusals_of_the_audit_trail_to_their_share) {
