@@ -4334,6 +4334,96 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/Unavailable'
+  /v1/check:
+    get:
+      operationId: checkGuarantees
+      summary: Which guarantees hold, with cause and remedy for the others
+      description: The leader asks every node and every service for its facts, and answers within five seconds. A check changes
+        nothing. At most four run at once.
+      tags:
+      - cluster
+      x-roles:
+      - operator
+      - viewer
+      parameters:
+      - name: accept
+        in: query
+        description: Guarantees and conditions to do without, separated by commas. They add to the setting check.accept.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The result, also if a guarantee fails.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Check'
+              examples:
+                fsync:
+                  value:
+                    verdict: fails
+                    checked_at: '2026-01-31T08:00:00.000Z'
+                    guarantees:
+                    - name: survives-crash
+                      verdict: fails
+                      findings:
+                      - condition: fsync
+                        verdict: fails
+                        subjects:
+                        - inventory
+                        cause: fsync is off, so a power cut loses votes and commits
+                        remedy: ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/node/facts:
+    get:
+      operationId: getNodeFacts
+      summary: The settings of this node that the leader's check judges
+      tags:
+      - cluster
+      security: []
+      responses:
+        '200':
+          description: The facts.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/NodeFacts'
+              examples:
+                sound:
+                  value:
+                    has_fsync: true
+                    has_access_file: true
+                    is_on_loopback: false
+                    lacks_tls: false
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
   /v1/node/drain:
     post:
       operationId: drainNode
@@ -7146,6 +7236,155 @@ components:
           description: Participants that did not say whether they have an outcome.
           items:
             $ref: '#/components/schemas/ParticipantName'
+    Check:
+      type: object
+      required:
+      - verdict
+      - checked_at
+      - guarantees
+      properties:
+        verdict:
+          $ref: '#/components/schemas/CheckVerdict'
+        checked_at:
+          $ref: '#/components/schemas/Time'
+        guarantees:
+          type: array
+          items:
+            $ref: '#/components/schemas/CheckedGuarantee'
+    CheckedGuarantee:
+      type: object
+      required:
+      - name
+      - verdict
+      - findings
+      properties:
+        name:
+          $ref: '#/components/schemas/GuaranteeName'
+        verdict:
+          $ref: '#/components/schemas/CheckVerdict'
+        detail:
+          type: string
+          description: What the verdict covers.
+        findings:
+          type: array
+          items:
+            $ref: '#/components/schemas/CheckFinding'
+    CheckFinding:
+      type: object
+      required:
+      - condition
+      - verdict
+      - subjects
+      - cause
+      - remedy
+      properties:
+        condition:
+          $ref: '#/components/schemas/CheckCondition'
+        verdict:
+          $ref: '#/components/schemas/CheckVerdict'
+        subjects:
+          type: array
+          description: Participants or nodes. It is empty for the whole group.
+          items:
+            type: string
+        cause:
+          type: string
+          description: It may quote a service.
+        remedy:
+          type: string
+    CheckVerdict:
+      type: string
+      description: >-
+        The worst of its findings. From best to worst, one of holds, accepted, unknown or fails. Later versions may add
+        values.
+      x-known-values:
+      - holds
+      - accepted
+      - unknown
+      - fails
+    GuaranteeName:
+      type: string
+      description: >-
+        One of one-outcome, survives-crash, survives-failover, nothing-in-doubt, can-be-restored, losses-are-found,
+        events-arrive or only-known-callers. Later versions may add values.
+      x-known-values:
+      - one-outcome
+      - survives-crash
+      - survives-failover
+      - nothing-in-doubt
+      - can-be-restored
+      - losses-are-found
+      - events-arrive
+      - only-known-callers
+    CheckCondition:
+      type: string
+      description: >-
+        One of no-facts, no-node-facts, no-outbox-facts, lost-commits, alarms, other-database, no-database-id, other-group,
+        level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite, unsafe-table,
+        no-spare-node, no-standby, standby-away, forgotten-branch, prepared-slots, database-problem, waits, saga-needs-help,
+        no-archive, archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point,
+        short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, no-access-file, no-tls, no-secret
+        or participant-without-tls. Later versions may add values.
+      x-known-values:
+      - no-facts
+      - no-node-facts
+      - no-outbox-facts
+      - lost-commits
+      - alarms
+      - other-database
+      - no-database-id
+      - other-group
+      - level
+      - not-strict
+      - log-fsync
+      - fsync
+      - full-page-writes
+      - innodb-flush
+      - sync-binlog
+      - doublewrite
+      - unsafe-table
+      - no-spare-node
+      - no-standby
+      - standby-away
+      - forgotten-branch
+      - prepared-slots
+      - database-problem
+      - waits
+      - saga-needs-help
+      - no-archive
+      - archiver-fails
+      - commit-blocks-cuts
+      - no-restore-point
+      - old-restore-point
+      - not-in-restore-point
+      - short-recheck
+      - no-spot-checks
+      - no-relay
+      - old-events
+      - parked-events
+      - dead-events
+      - no-access-file
+      - no-tls
+      - no-secret
+      - participant-without-tls
+    NodeFacts:
+      type: object
+      required:
+      - has_fsync
+      - has_access_file
+      - is_on_loopback
+      - lacks_tls
+      properties:
+        has_fsync:
+          type: boolean
+        has_access_file:
+          type: boolean
+        is_on_loopback:
+          type: boolean
+          description: No other machine reaches its API.
+        lacks_tls:
+          type: boolean
+          description: A listener that other machines reach takes connections without TLS.
     LevelRequest:
       type: object
       additionalProperties: false

@@ -4,6 +4,7 @@
 #include "coordinator/app/settings.hpp"
 #include "coordinator/app/tls_settings.hpp"
 #include "coordinator/http/plain/answers.hpp"
+#include "participant-sdk/base/transport/addresses.hpp"
 
 #include <fmt/format.h>
 
@@ -25,24 +26,29 @@ const daemon::Catalogue& catalogue() {
     return all;
 }
 
-bool is_loopback(const std::string& host) {
-    return host == "localhost" || host == "::1" || host.starts_with("127.");
+using transport::is_loopback;
+
+bool is_api_plain(const Configuration& c) {
+    return (!c.serves_tls() || c.tls_accepts_plain) && !is_loopback(c.api_listen.host);
+}
+
+/// The host of the listener for peers, if other machines reach it without TLS.
+std::optional<std::string> plain_peer_host(const Configuration& c) {
+    const auto peer = daemon::parse_host_port(c.log.peer_listen_address);
+    const bool is_plain = !c.log.peer_listen_address.empty() && peer &&
+                          (!c.has_tls_peers() || c.tls_accepts_plain) && !is_loopback(peer->host);
+    return is_plain ? std::optional(peer->host) : std::nullopt;
 }
 
 void check_listeners(const Configuration& c, std::vector<std::string>& errors) {
-    const bool all_tls = c.serves_tls() && !c.tls_accepts_plain;
-    if (!c.insecure && !all_tls && !is_loopback(c.api_listen.host)) {
+    if (!c.insecure && is_api_plain(c)) {
         errors.push_back("api.listen: " + c.api_listen.host + " is not a loopback address and " +
                          (c.serves_tls() ? "tls.accept_plain lets in who speaks no TLS"
                                          : "there is no TLS (tls.certificate_file)") +
                          "; set api.insecure (--insecure) only inside a trusted network");
     }
-    if (c.log.peer_listen_address.empty()) {
-        return;
-    }
-    const auto peer = daemon::parse_host_port(c.log.peer_listen_address);
-    if (peer && !c.insecure && !(c.has_tls_peers() && all_tls) && !is_loopback(peer->host)) {
-        errors.push_back("log.peer_listen: " + peer->host + " is not a loopback address and " +
+    if (const auto host = plain_peer_host(c); host && !c.insecure) {
+        errors.push_back("log.peer_listen: " + *host + " is not a loopback address and " +
                          (c.has_tls_peers() ? "tls.accept_plain lets in who speaks no TLS"
                                             : "there is no TLS between nodes (tls.certificate_file "
                                               "and tls.ca_file)") +
@@ -132,6 +138,10 @@ void distribute(Configuration& c) {
     c.transactions.plain_reading = &http::plain::reading;
     c.tracing.ca_file = c.tls_files.ca_file;
     c.api.tls = c.tls;
+    c.api.check.node = {.has_fsync = c.log.fsync,
+                        .is_on_loopback = is_loopback(c.api_listen.host),
+                        .lacks_tls = is_api_plain(c) || plain_peer_host(c).has_value()};
+    c.api.check.has_spot_checks = c.transactions.recheck_after != core::Duration::zero();
     c.server.tls = c.serves_tls() ? c.tls : nullptr;
     c.server.accepts_plain = c.tls_accepts_plain;
     c.server.address = c.api_listen.host == "localhost" ? "127.0.0.1" : c.api_listen.host;

@@ -174,6 +174,16 @@ void add_cuts_and_losses(Exposition& out, const core::CoordinatorFigures& figure
     }
 }
 
+void add_guarantees(Exposition& out, const http::check::Report& report) {
+    out.family("concordat_guarantee_holds",
+               "0 if the leader's last check found that the guarantee fails or is unknown.",
+               prometheus::MetricType::Gauge);
+    for (const auto guarantee : vocabulary::all<http::check::Guarantee>) {
+        out.value(report.line(guarantee).verdict() <= http::check::Verdict::accepted ? 1 : 0,
+                  {{"guarantee", std::string(vocabulary::name_of(guarantee))}});
+    }
+}
+
 void add_calls(Exposition& out, const NodeFigures& figures) {
     const auto& core = figures.transactions;
     out.family("concordat_branch_calls_total", "Calls to participants, by operation.",
@@ -363,6 +373,9 @@ std::string render_metrics(const NodeFigures& figures) {
         out.gauge("concordat_pods_unknown",
                   "1 while the Kubernetes API server does not tell this node the number of pods.",
                   *figures.pods_unknown ? 1 : 0);
+    }
+    if (figures.check) {
+        add_guarantees(out, *figures.check);
     }
     if (figures.tls) {
         add_certificates(out, *figures.tls);

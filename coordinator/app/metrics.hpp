@@ -6,6 +6,7 @@
 #include "coordinator/app/allocator.hpp"
 #include "coordinator/core/coordinator_figures.hpp"
 #include "coordinator/http/calls/participant_caller.hpp"
+#include "coordinator/http/check/report.hpp"
 #include "coordinator/log/decision_log.hpp"
 #include "participant-sdk/base/transport/server.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
@@ -36,7 +37,8 @@ struct NodeFigures {
     std::optional<bool> pods_unknown; ///< empty on a node that does not ask Kubernetes
     std::optional<AllocatorFigures> memory;
     std::size_t io_threads = 0;
-    std::size_t refused_files = 0; ///< of callers, the group's secret and headers
+    std::size_t refused_files = 0;            ///< of callers, the group's secret and headers
+    std::optional<http::check::Report> check; ///< the last one of a serving leader
     std::string version;
     std::shared_ptr<const transport::TlsContext> tls; ///< null without
 };

@@ -148,6 +148,7 @@ http::ApiOptions Node::make_api_options() {
     http::ApiOptions api_options = configuration_.api;
     api_options.connections = [this] { return server_->statistics().connections_open; };
     api_options.coordinators = [caller = caller_] { return caller->coordinators(); };
+    api_options.check.ask = std::bind_front(&http::ParticipantCaller::ask, caller_);
     api_options.probe.changed = log_leader_probe;
     api_options.refused = [this](const auto& request) { return request_refused(request); };
     return api_options;
@@ -206,6 +207,7 @@ bool Node::take(const Configuration& wanted) {
     caller_->replace_secret_headers(wanted.participants.secret_headers);
     loop_->take_limits(wanted.transactions);
     server_->take_limits(wanted.server);
+    api_->inspector->take(wanted.api.check);
     const bool takes_tls = !switches_tls(configuration_, wanted);
     if (takes_tls && wanted.tls) {
         configuration_.tls->replace_by(*wanted.tls);
@@ -367,6 +369,7 @@ std::string Node::metrics() const {
     figures.version = version;
     figures.refused_files = credentials_->refused() + caller_->refused_header_files();
     figures.tls = configuration_.tls;
+    figures.check = api_->inspector->latest();
     if (pods_) {
         figures.pods_unknown = !pods_->known().trouble.empty();
     }

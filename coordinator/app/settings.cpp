@@ -255,6 +255,19 @@ constexpr Setting transaction_settings[] = {
            &RetentionLimits::remembered_names>},
 };
 
+constexpr Setting check_settings[] = {
+    {"check.interval", "5m",
+     "How often the leader runs concordat check for its metric; 0s: only when somebody asks.",
+     duration<&Configuration::api, &ApiOptions::check, &http::check::Options::interval>},
+    {"check.accept", "",
+     "Guarantees and conditions of concordat check that you do without, separated by ','.",
+     parsed<http::check::parse_accepted, &Configuration::api, &ApiOptions::check,
+            &http::check::Options::accepted>,
+     OnReload::taken},
+    {"check.restore_point_age", "36h", "The check fails if the last restore point is older.",
+     duration<&Configuration::api, &ApiOptions::check, &http::check::Options::restore_point_age>},
+};
+
 constexpr Setting other_settings[] = {
     {"participants.answer_limit", "64KiB", "Largest answer of a participant.",
      size<1024, &Configuration::participants, &CallerOptions::max_answer_bytes>},
@@ -336,6 +349,7 @@ const std::vector<Setting>& all_settings() {
         add(log_settings);
         add(kubernetes_settings);
         add(transaction_settings);
+        add(check_settings);
         add(other_settings);
         return joined;
     }();

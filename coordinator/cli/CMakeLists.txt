@@ -16,6 +16,7 @@ concordat_add_library(
     SOURCES access_command.cpp
             arguments.cpp
             audit_command.cpp
+            check_command.cpp
             child_command.cpp
             cluster_commands.cpp
             completion_command.cpp

@@ -48,6 +48,7 @@ void add_lock_watch(CommandLine& line, CLI::App& group); ///< of `lock`
 void add_outbox_commands(CommandLine& line);
 void add_inbox_commands(CommandLine& line);
 void add_schema_command(CommandLine& line);
+void add_check_command(CommandLine& line);
 void add_selftest_command(CommandLine& line);
 void add_access_command(CommandLine& line);
 void add_tls_command(CommandLine& line);

@@ -296,6 +296,21 @@ std::string describe_split(const Survey& survey) {
     return {};
 }
 
+std::string describe_other_groups(const Survey& survey) {
+    const NodeAnswer* first = nullptr;
+    for (const NodeAnswer& answer : survey.answers) {
+        if (answer.view && first == nullptr) {
+            first = &answer;
+        } else if (answer.view && answer.view->cluster != first->view->cluster) {
+            return fmt::format(R"({} belongs to the group "{}", and {} to "{}". Name the nodes of )"
+                               "one group in --server and in node.members",
+                               transport::without_user(first->url), first->view->cluster,
+                               transport::without_user(answer.url), answer.view->cluster);
+        }
+    }
+    return describe_split(survey);
+}
+
 GroupFindings findings_of(const Survey& survey) {
     GroupFindings findings;
     const NodeAnswer* const shown = answer_to_show(survey);

@@ -27,6 +27,8 @@ void print_findings(const GroupFindings& findings);
 
 /// Names the nodes of each group if one cluster name has several groups; else empty.
 [[nodiscard]] std::string describe_split(const Survey& survey);
+/// The same, and also names two groups with different names.
+[[nodiscard]] std::string describe_other_groups(const Survey& survey);
 
 /// The document of `shown` with the leader's view of the nodes, and the troubles that only the
 /// nodes themselves know.

@@ -75,6 +75,7 @@ int run(int argc, char** argv) {
     concordat::cli::add_outbox_commands(line);
     concordat::cli::add_inbox_commands(line);
     concordat::cli::add_schema_command(line);
+    concordat::cli::add_check_command(line);
     concordat::cli::add_selftest_command(line);
     concordat::cli::add_access_command(line);
     concordat::cli::add_tls_command(line);

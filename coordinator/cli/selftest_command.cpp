@@ -108,7 +108,7 @@ ExitCode selftest(Session& session) {
     }
     if (reachable > 0) {
         report.check("all", "one group",
-                     [&] { return describe_split(survey_group(session.settings())); });
+                     [&] { return describe_other_groups(survey_group(session.settings())); });
     }
     fmt::print("{}", report.table());
     if (reachable == 0) {

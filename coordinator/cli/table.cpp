@@ -74,17 +74,18 @@ std::string_view take_line(std::string_view& text, std::size_t width) {
 }
 
 std::string_view colour_of(std::string_view heading, std::string_view text) {
-    constexpr std::array good{"committed", "done", "undone", "ok", "connected", "this node"};
-    constexpr std::array busy{"active",  "precommitted", "committing", "aborting",
-                              "running", "undoing",      "preparing",  "precommitting"};
-    constexpr std::array bad{"aborted", "refused", "silent", "failing", "refusing"};
+    constexpr std::array good{"committed", "done",      "undone", "ok",
+                              "connected", "this node", "holds"};
+    constexpr std::array busy{"active",  "precommitted", "committing",    "aborting", "running",
+                              "undoing", "preparing",    "precommitting", "unknown"};
+    constexpr std::array bad{"aborted", "refused", "silent", "failing", "refusing", "fails"};
     const auto is_among = [text](const auto& words) {
         return std::ranges::find(words, text) != words.end();
     };
     if (heading == "LAST ERROR" || heading == "WAITS FOR") {
         return heading == "LAST ERROR" ? colour_of_failure : colour_of_waiting;
     }
-    if (heading != "STATE" && heading != "OUTCOME" && heading != "PHASE") {
+    if (heading != "STATE" && heading != "OUTCOME" && heading != "PHASE" && heading != "VERDICT") {
         return {};
     }
     const bool is_trouble = is_among(bad) || text.starts_with("cannot ") ||

@@ -273,6 +273,7 @@ export const chinese = {
   span_prepare: "准备",
   span_refused: "被拒绝",
   span_retry: "重试中",
+  span_operator: "等待运维人员",
   span_wait: "等待",
   span_delay: "计划的延迟",
   span_commit: "提交",
@@ -373,6 +374,15 @@ export const chinese = {
   endDoes: "其持有的锁将交给后续等待者，而所有者可能仍在工作。",
   noSessions: "没有打开的会话。",
 
+  // Check
+  check: "检查",
+  checking: "领导者正在询问每个服务。",
+  checkAgain: "重新检查",
+  checkedAt: "检查时间：{time}。对应的命令：",
+  guarantee: "保证",
+  findings: "发现的问题",
+  remedy: "处理方法",
+
   // Audit trail
   who: "操作者",
   begunBy: "由 {name} 发起",
@@ -429,4 +439,16 @@ export const chinese = {
   word_unreachable: "不可达",
   word_disk_full: "磁盘已满",
   word_not_ready: "未就绪",
+  word_holds: "成立",
+  word_accepted: "已接受",
+  word_unknown: "未知",
+  word_fails: "不成立",
+  word_one_outcome: "结果唯一",
+  word_survives_crash: "崩溃后不丢失",
+  word_survives_failover: "故障转移后不丢失",
+  word_nothing_in_doubt: "没有长期未决的事务",
+  word_can_be_restored: "可以恢复",
+  word_losses_are_found: "能发现丢失的提交",
+  word_events_arrive: "事件能够送达",
+  word_only_known_callers: "只有已知的调用方能做决定",
 };

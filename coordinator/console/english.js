@@ -272,6 +272,7 @@ export const english = {
   span_prepare: "prepare",
   span_refused: "refused",
   span_retry: "retrying",
+  span_operator: "waits for an operator",
   span_wait: "waiting",
   span_delay: "planned delay",
   span_commit: "commit",
@@ -372,6 +373,15 @@ export const english = {
   endDoes: "Its locks go to the next waiters, although the owner may still be working.",
   noSessions: "No session is open.",
 
+  // Check
+  check: "Check",
+  checking: "The leader asks every service.",
+  checkAgain: "Check again",
+  checkedAt: "Checked at {time}. The same on the command line:",
+  guarantee: "Guarantee",
+  findings: "Findings",
+  remedy: "Remedy",
+
   // Audit trail
   who: "Caller",
   begunBy: "begun by {name}",
@@ -428,4 +438,16 @@ export const english = {
   word_unreachable: "unreachable",
   word_disk_full: "disk full",
   word_not_ready: "not ready",
+  word_holds: "holds",
+  word_accepted: "accepted",
+  word_unknown: "unknown",
+  word_fails: "fails",
+  word_one_outcome: "One outcome",
+  word_survives_crash: "Survives a crash",
+  word_survives_failover: "Survives a fail-over",
+  word_nothing_in_doubt: "Nothing stays in doubt",
+  word_can_be_restored: "Can be restored",
+  word_losses_are_found: "Losses are found",
+  word_events_arrive: "Events arrive",
+  word_only_known_callers: "Only known callers decide",
 };

@@ -3,6 +3,7 @@
 import { ask, caller, forgetFailures, link, Problem } from "./api.js";
 import { login } from "./act.js";
 import * as audit from "./audit.js";
+import * as check from "./check.js";
 import { element, icon } from "./dom.js";
 import * as group from "./group.js";
 import * as locks from "./locks.js";
@@ -16,7 +17,7 @@ import * as transactions from "./transactions.js";
 /** @typedef {ReturnType<typeof life>} Life */
 
 /** @type {Array<[string, import("./texts.js").Key]>} */
-const PAGES = [["", "overview"], ["transactions", "transactions"], ["participants", "participants"], ["locks", "locks"], ["group", "group"], ["actions", "audit"]];
+const PAGES = [["", "overview"], ["transactions", "transactions"], ["participants", "participants"], ["locks", "locks"], ["group", "group"], ["check", "check"], ["actions", "audit"]];
 const LANGUAGE = "concordat-language";
 const ZONE = "concordat-zone";
 
@@ -81,7 +82,7 @@ function open(name, item, query, live) {
   if (name === "transactions") {
     return transactions.show(place, new URLSearchParams(query), live);
   }
-  return ({ participants, locks, group, actions: audit }[name] || overview).show(place, live);
+  return ({ participants, locks, group, check, actions: audit }[name] || overview).show(place, live);
 }
 
 /** In place of a page, with the cause; once, for it is read aloud. @param {string} why */

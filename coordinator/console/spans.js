@@ -4,7 +4,7 @@
 
 import { isFinished, labelOf } from "./sentence.js";
 
-/** @typedef {"work" | "prepare" | "refused" | "retry" | "wait" | "delay" | "commit" | "undo" | "untimed"} Kind */
+/** @typedef {"work" | "prepare" | "refused" | "retry" | "operator" | "wait" | "delay" | "commit" | "undo" | "untimed"} Kind */
 /** `failures`: the times of failed attempts. @typedef {{ kind: Kind, from: number, to: number, isOpen: boolean, failures: number[] }} Span */
 /** A caller that has written nothing has no branch. @typedef {{ name: string, depth: number, branch?: any, spans: Span[] }} Row */
 /** @typedef {{ event: string, at: number, branch?: number, detail?: string }} Event */
@@ -99,6 +99,10 @@ class Timeline {
       const turn = this.latest(["step_undone", "alarm"], (other) => this.waitsFor(other, branch));
       const isUndo = answer?.event === "step_done" && turn <= (after[0]?.at ?? Infinity);
       spans.push(...this.bars(this.transaction.outcome === "committed" ? "commit" : "undo", isUndo ? Math.max(from, turn) : from, isOpen ? undefined : until, after));
+    }
+    const last = spans.at(-1);
+    if (branch.phase === "in_doubt" && last?.isOpen) { // the leader repeats nothing
+      last.kind = "operator";
     }
     return spans.length > 0 ? spans : this.untimed(branch);
   }

@@ -12,7 +12,7 @@ import { duration, moment, now } from "./time.js";
 /** @typedef {ReturnType<typeof scaleOf>} Scale */
 
 /** @type {import("./spans.js").Kind[]} */
-const KINDS = ["work", "prepare", "refused", "wait", "delay", "commit", "undo", "retry", "untimed"];
+const KINDS = ["work", "prepare", "refused", "wait", "delay", "commit", "undo", "retry", "operator", "untimed"];
 /** More folds are too narrow for their labels. */
 const LABELLED_FOLDS = 4;
 

@@ -41,6 +41,13 @@ concordat_add_library(
             calls/header_fields.cpp
             calls/http_requests.cpp
             calls/participant_caller.cpp
+            calls/participant_questions.cpp
+            check/check_routes.cpp
+            check/facts.cpp
+            check/group_rules.cpp
+            check/inspector.cpp
+            check/report.cpp
+            check/service_rules.cpp
             console/console_answer.cpp
             cluster/cluster_replies.cpp
             cluster/cluster_requests.cpp
@@ -75,5 +82,5 @@ concordat_add_library(
             transactions/transaction_routes.cpp
             transactions/wait_routes.cpp
     PUBLIC concordat_core concordat_transport concordat_tracing
-    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::zlib)
+    PRIVATE concordat_wire concordat_dep::fmt concordat_dep::json concordat_dep::zlib)
 target_sources(concordat_http PRIVATE "${console}")

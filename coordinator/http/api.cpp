@@ -140,6 +140,7 @@ Api::Api(Gateway& core_gateway, ApiOptions api_options, transport::IoThreads& io
     : gateway(core_gateway),
       options(std::move(api_options)),
       events(core_gateway, io_threads, options.max_event_streams, options.event_keep_alive),
+      inspector(std::make_shared<check::Inspector>(core_gateway, io_threads, options)),
       access_(std::make_shared<const AccessTable>(options.access)),
       threads_(io_threads),
       forwarder_(io_threads, options),
@@ -156,6 +157,7 @@ Api::Api(Gateway& core_gateway, ApiOptions api_options, transport::IoThreads& io
 
 void Api::stop() {
     events.stop();
+    inspector->stop();
     leader_probe_->stop();
     leader_wait_->stop();
     forward_watch_->stop();
@@ -206,6 +208,7 @@ void Api::handle(transport::Request&& request, transport::Responder responder) {
 }
 
 void Api::replace_access(AccessTable callers) {
+    inspector->note_access_file(!callers.is_open());
     auto next = std::make_shared<const AccessTable>(std::move(callers));
     {
         const std::lock_guard lock(access_mutex_);

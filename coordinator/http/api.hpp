@@ -15,6 +15,7 @@
 
 #include "coordinator/http/access.hpp"
 #include "coordinator/http/api_options.hpp"
+#include "coordinator/http/check/inspector.hpp"
 #include "coordinator/http/event_streams.hpp"
 #include "coordinator/http/forward_watch.hpp"
 #include "coordinator/http/forwarder.hpp"
@@ -88,8 +89,11 @@ class Api : public std::enable_shared_from_this<Api> {
 public:
     Api(Gateway& core_gateway, ApiOptions api_options, transport::IoThreads& io_threads);
 
-    /// Begins to probe the leader's API.
-    void start() { leader_probe_->start(); }
+    /// Begins to probe the leader's API, and to check the guarantees.
+    void start() {
+        leader_probe_->start();
+        inspector->start();
+    }
     void handle(transport::Request&& request, transport::Responder responder);
     /// For requests whose bodies are still to come: the refusal that needs no body.
     [[nodiscard]] std::optional<transport::Response> refusal_of(transport::Request& head);
@@ -134,6 +138,7 @@ public:
     const ApiOptions options;
     RequestMetrics metrics;
     EventStreams events;
+    const std::shared_ptr<check::Inspector> inspector;
 
 private:
     using Renderer = transport::Response (*)(const Exchange&, const core::Reply&);

@@ -3,6 +3,7 @@
 // Limits and times of the REST API.
 
 #include "coordinator/http/access.hpp"
+#include "coordinator/http/check/options.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
 
 #include <chrono>
@@ -47,6 +48,7 @@ struct ApiOptions {
     /// While no leader is known, requests wait for one at most this long; 0: they are refused.
     std::chrono::milliseconds leader_wait{0};
     LeaderProbeOptions probe{};
+    check::Options check{};
     /// Transactions without an answer, or connections; with more, new transactions are refused
     /// while the node is overloaded.
     std::size_t max_busy_transactions = 500;

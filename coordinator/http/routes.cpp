@@ -51,7 +51,7 @@ std::span<const Route> routes() noexcept {
         std::vector<Route> all;
         for (const auto part :
              {transaction_routes(), lock_routes(), registry_routes(), cluster_routes(),
-              cut_routes(), wait_routes(), restore_point_routes()}) {
+              cut_routes(), wait_routes(), restore_point_routes(), check_routes()}) {
             all.insert(all.end(), part.begin(), part.end());
         }
         return all;

@@ -50,6 +50,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> cluster_routes() noexcept;       ///< cluster/
 [[nodiscard]] std::span<const Route> cut_routes() noexcept;           ///< cuts/
 [[nodiscard]] std::span<const Route> restore_point_routes() noexcept; ///< cuts/
+[[nodiscard]] std::span<const Route> check_routes() noexcept;         ///< check/
 /// All of them.
 [[nodiscard]] std::span<const Route> routes() noexcept;
 

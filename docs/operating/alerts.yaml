@@ -24,6 +24,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A participant refused or lost a branch whose commit was decided
+      - alert: ConcordatGuaranteeFails
+        expr: min by (job, group, guarantee) (concordat_guarantee_holds) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A guarantee fails or is unknown; concordat check names cause and remedy
       - alert: ConcordatBranchInDoubt
         expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds) > 300
         for: 1m

@@ -122,6 +122,14 @@ transactions:
   # Outcomes known by xid or key after that, 22 bytes each; must be equal on all nodes.
   remembered: "4000000"
 
+check:
+  # How often the leader runs concordat check for its metric; 0s: only when somebody asks.
+  interval: "5m"
+  # Guarantees and conditions of concordat check that you do without, separated by ','. (a reload takes it)
+  accept: ""
+  # The check fails if the last restore point is older.
+  restore_point_age: "36h"
+
 participants:
   # Largest answer of a participant.
   answer_limit: "64KiB"

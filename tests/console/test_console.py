@@ -327,7 +327,7 @@ def test_everybody_can_read_it(night: Night, look: Look, packages: Path, name: s
     page = look(f"{night.url}/console/", bypass_csp=True, **options)
     page.add_script_tag(path=packages / "node_modules/axe-core/axe.min.js")
     for place in ("", "transactions?newer_than=1h&search=order", "transactions/order-30", "transactions/trip-7", "transactions/checkout-1",
-                  "participants", "locks", "group", "actions"):
+                  "participants", "locks", "group", "check", "actions"):
         if place == "locks":
             night.contend()
         if place:

@@ -18,6 +18,8 @@ def test_an_operator_says_what_became_of_a_call(tmp_path, look):
         expect(page.locator(".cause", has_text="letter-1")).to_contain_text("An operator must say whether send (mail) happened.")
         page.get_by_role("link", name="Resolve").click()
         expect(page.get_by_role("button", name="Mark send")).to_have_text(["Mark send as done…", "Mark send as not done…"])
+        expect(page.locator(".legend")).to_contain_text("waits for an operator")
+        expect(page.locator(".legend")).not_to_contain_text("retrying")
         page.get_by_role("button", name="Mark send as done").click()
         page.get_by_role("textbox", name="Result").fill('{"id": 7}')
         page.get_by_role("textbox").last.fill("in the outbox")

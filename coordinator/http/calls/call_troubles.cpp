@@ -9,10 +9,17 @@ namespace {
 /// A participant that puts a decision off for so long is not merely busy.
 constexpr std::chrono::seconds long_delay{1};
 
+bool expects_202(const plain::Function& function) {
+    const plain::Answers& answers = function.answers;
+    return answers.statuses.contains(202) || answers.classes.contains(2) ||
+           answers.verdict_of_success() != nullptr;
+}
+
 } // namespace
 
 std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
-                                             const transport::Client::Result& answer) {
+                                             const transport::Client::Result& answer,
+                                             const plain::Function* function) {
     using Error = transport::TransportError;
     ParticipantTrouble trouble;
     trouble.xid = one.key.xid.value();
@@ -29,6 +36,13 @@ std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
     if (answer->status == 401) {
         trouble.kind = "status_401";
         trouble.detail = "the participant does not accept this node's secret or certificate";
+        return trouble;
+    }
+    if (function != nullptr && answer->status == 202 &&
+        one.key.operation == core::Operation::commit_one_phase && !expects_202(*function)) {
+        trouble.kind = "unlisted_202";
+        trouble.detail = R"(202 counts as done, although the service may still refuse the work. )"
+                         R"(Add {"202": "wait"} or {"202": "done"} to "answers")";
         return trouble;
     }
     if (const auto* decided = std::get_if<core::CallResult::Decided>(&one.answer);

@@ -4,14 +4,16 @@
 
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/http/calls/trouble_record.hpp"
+#include "coordinator/http/plain/function.hpp"
 #include "participant-sdk/base/transport/client.hpp"
 
 #include <optional>
 
 namespace concordat::http {
 
-/// What the participant did wrong, if it did.
+/// What the participant did wrong, if it did. `function` is null unless it is a plain service.
 [[nodiscard]] std::optional<ParticipantTrouble> trouble_of(const core::CallResult& one,
-                                                           const transport::Client::Result& answer);
+                                                           const transport::Client::Result& answer,
+                                                           const plain::Function* function);
 
 } // namespace concordat::http

@@ -466,7 +466,7 @@ void ParticipantCaller::finish(const TargetPtr& target, Asked asked,
     if (result && refuses_newer_members(*result)) {
         target->without_uses.begin(BatchPause::Clock::now());
     }
-    tell_troubles(*target, asked.participant, results, result);
+    tell_troubles(*target, asked, results, result);
     const auto is_unknown = [](const core::CallResult& one) {
         return std::holds_alternative<core::CallResult::Unknown>(one.answer);
     };
@@ -502,13 +502,13 @@ void ParticipantCaller::count(const Asked& asked, bool is_answered) {
     found->second.without_answer += is_answered ? 0U : 1U;
 }
 
-void ParticipantCaller::tell_troubles(Target& target, const std::string& participant,
+void ParticipantCaller::tell_troubles(Target& target, const Asked& asked,
                                       const std::vector<core::CallResult>& results,
                                       const transport::Client::Result& answer) {
     for (const core::CallResult& one : results) {
-        auto trouble = trouble_of(one, answer);
+        auto trouble = trouble_of(one, answer, asked.function.get());
         if (trouble && target.troubles.add(*trouble, TroubleRecord::Clock::now()) && troubles_) {
-            trouble->participant = participant;
+            trouble->participant = asked.participant;
             trouble->address = target.url.origin.host_header() + target.url.base_path;
             troubles_(*trouble);
         }

@@ -101,6 +101,10 @@ public:
     [[nodiscard]] std::shared_ptr<const std::vector<std::string>> coordinators();
     /// All calls of one turn. Every call leads to exactly one result, unless stop() came first.
     void call(std::vector<core::ParticipantCall> calls);
+    /// Sends one request with the participant's secret, on a connection of its own. Its target
+    /// lacks the base path. Any thread; `hear` runs once.
+    void ask(const core::ParticipantName& name, const core::ParticipantDefinition& participant,
+             transport::OutboundRequest request, transport::Client::Callback hear);
     [[nodiscard]] CallerFigures figures() const;
     /// Calls from now on show secrets made from this one. Any thread.
     void replace_secret(std::string group_secret);
@@ -158,7 +162,7 @@ private:
     void send(const TargetPtr& target, transport::OutboundRequest request, Asked asked);
     void send_as_it_is(const TargetPtr& target, transport::OutboundRequest request, Asked asked);
     void finish(const TargetPtr& target, Asked asked, transport::Client::Result result);
-    void tell_troubles(Target& target, const std::string& participant,
+    void tell_troubles(Target& target, const Asked& asked,
                        const std::vector<core::CallResult>& results,
                        const transport::Client::Result& answer);
     void count(const Asked& asked, bool is_answered);

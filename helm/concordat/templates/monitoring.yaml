@@ -34,6 +34,13 @@ spec:
           annotations:
             summary: A participant refused or lost a branch whose commit was decided
             runbook_url: {{ $runbook }}#concordatheuristicoutcome
+        - alert: ConcordatGuaranteeFails
+          expr: min by (job, group, guarantee) (concordat_guarantee_holds{{ $job }}) == 0
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: A guarantee fails or is unknown; concordat check names cause and remedy
+            runbook_url: {{ $runbook }}#concordatguaranteefails
         - alert: ConcordatBranchInDoubt
           expr: max by (job, group) (concordat_branch_oldest_in_doubt_seconds{{ $services }}) > 300
           for: 1m

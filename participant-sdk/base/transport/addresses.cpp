@@ -73,6 +73,11 @@ bool has_unspecified_host(std::string_view url) {
            std::ranges::any_of(addresses_of_host(parsed->origin.host, AI_NUMERICHOST), is_all_zero);
 }
 
+bool is_loopback(const std::string& host) {
+    return host == "localhost" || host == "::1" ||
+           (host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos);
+}
+
 bool is_own_address(const std::string& host) {
     return host == "localhost" ||
            std::ranges::any_of(addresses_of_host(host, AI_NUMERICHOST), is_on_this_machine);

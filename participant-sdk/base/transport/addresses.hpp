@@ -12,6 +12,9 @@ namespace concordat::transport {
 /// True for a URL with 0.0.0.0 or [::], in any spelling.
 [[nodiscard]] bool has_unspecified_host(std::string_view url);
 
+/// True for "localhost" and for a loopback address, which no other machine reaches.
+[[nodiscard]] bool is_loopback(const std::string& host);
+
 /// True for "localhost", and for an IP address that is a loopback address, an unspecified one or
 /// that of an interface of this machine. It resolves no names.
 [[nodiscard]] bool is_own_address(const std::string& host);

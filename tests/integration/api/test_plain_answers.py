@@ -6,6 +6,7 @@ import json
 import pytest
 from api_client import Api
 from plain_stage import KEY, NEITHER, begin, ended, events, functions, phases, read, services, step, until
+from stack import wait_until
 
 PAGE = (404, b"<html><body>404 Not Found</body></html>", {"Content-Type": "text/html"})
 
@@ -72,3 +73,13 @@ def test_a_follower_takes_hooks_as_services_send_them_and_a_strange_state_is_sho
         assert send("POST", f"/v1/transactions/{xid}/abort", form, "{}") == 415
         assert send("POST", hook, form, "state=ready&by=Zo%C3%AB") == 200
         assert ended(api, xid)["branches"][0]["result"] == {"state": "ready", "by": "Zo\u00eb"}
+
+
+def test_a_202_that_counts_as_done_by_default_is_reported(api, cluster, make, xid):
+    listed, unlisted = make(functions(KEY, answers={"202": "done"})), make(functions(KEY))
+    for service in (listed, unlisted):
+        service.script((202, {}, {}))
+    begin(api, xid, step(listed, "room"), step(unlisted))
+    assert ended(api, xid)["outcome"] == "committed"
+    [line] = wait_until(lambda: [line for line in cluster.nodes[0].log_text().splitlines() if "unlisted_202" in line and xid in line], "the node warns")
+    assert json.loads(line)["participant"] == unlisted.name

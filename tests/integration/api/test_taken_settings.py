@@ -153,6 +153,7 @@ SIGNS = [
      lambda on: on.submit("sound") and "authorization" in on.participants["sound"].calls[-1].headers),
     ({"participants.headers_directory": lambda on: on.headers_of("plain", "X-Key: 1")}, lambda on: "x-key" in on.plain_call().headers),
     ({"participants.recheck_after": "1ms"}, lambda on: on.submit("sound") and on.participants["sound"].probes),
+    ({"check.accept": "survives-failover"}, lambda on: '"accepted"' in call("GET", f"{on.node.url}/v1/check").text),
     ({"transactions.default_timeout": "100ms"}, lambda on: on.submit("slow", "sound").member("outcome") == "aborted"),
     ({"transactions.max_timeout": "1h"}, lambda on: on.submit("sound", timeout="2h").status == 400),
     ({"transactions.max_branches": "1"}, lambda on: on.submit("sound", "sound").status == 422),

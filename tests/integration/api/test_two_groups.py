@@ -4,6 +4,7 @@ import shutil
 import subprocess
 
 from api_client import Api
+from checks import Check
 from pods import Pods
 from stack import Cluster, Node, call, program, wait_until
 
@@ -112,6 +113,9 @@ def test_a_machine_that_was_set_up_without_members_stops_only_itself(tmp_path, s
         for node in (first, second):
             wait_until(lambda url=node.url: call("GET", f"{url}/v1/cluster").member("strangers"), "it has met node 3")
         commit(three.wait_for_leader(), specification, "order-17")
+        check = call("GET", f"{first.url}/v1/check").json["guarantees"][0]
+        assert [(one["condition"], one["subjects"]) for one in check["findings"]] == [("other-group", ["node 3"])]
+        assert Check([first.url]).code == 7
         assert call("GET", f"{third.url}/healthz").status == 503
 
 

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 from api_client import Api, transaction
+from checks import Check
 from fake_participant import answer
 from stack import Cluster, metric, program, wait_until
 from stub import Stub
@@ -128,6 +129,7 @@ def test_a_wait_fails_the_status_until_it_is_resolved(group, own, make_participa
     wait_until(lambda: ask_as_stranger(own, "order-1", stock) or waits(own)[0]["needs_attention"], "the wait is long")
     assert "concordat txn resolve order-1 " in concordat(own, "cluster", "status", code=UNHEALTHY).stderr
     wait_until(lambda: metric(own.url, "concordat_transactions_needing_attention") == 1, "the gauge counts it")
+    assert "concordat txn waits" in Check(group.urls).findings["waits"]["remedy"]
     row = concordat(own, "txn", "waits").stdout.splitlines()[1]
     assert row.split()[:3] == ["order-1", "other_group", f"{stock.name}:1"]
 
@@ -218,6 +220,8 @@ def test_the_commands_end_the_waits_of_a_restored_group(group, own, make_partici
     group.start()
     assert own("GET", f"/v1/participants/{service.name}").json["awaited"]
     assert "AWAITED" in concordat(own, "participant", "list").stdout
+    [line] = [one for one in Check(group.urls).guarantees if one["name"] == "survives-crash"]
+    assert [service.name] in [one["subjects"] for one in line["findings"] if "since the group was restored" in one["cause"]]
     for operation in ("prepare", "commit-one-phase", "seal"):
         mute.script(operation, answer(500))
         other.script(operation, answer(500))

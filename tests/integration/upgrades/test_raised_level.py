@@ -3,6 +3,7 @@
 import subprocess
 
 import released
+from checks import Check
 from postgres import UNSYNCED, PostgresCluster
 from shop import Customers, Order, Shop
 from stack import Cluster, call, program, wait_until
@@ -69,8 +70,10 @@ def test_the_way_back_ends_when_the_level_is_raised(tmp_path, monkeypatch):
             customers.resume()
             go_up_back_and_up(shop, customers, programs / "concordatd")
             node = group.wait_for_leader()
+            assert {"level", "no-facts"} <= set(Check(group.urls).findings)
             wait_until(lambda: raise_level(node).status == 200, "the level is raised", explain=group.log_tails)
             wait_for_commits(customers)
+            assert "level" not in Check(group.urls).findings
             node.kill()
             node.command[0] = str(programs / "concordatd")
             node.start()

@@ -1,0 +1,37 @@
+// Which guarantees hold. The leader judges, and writes causes and remedies in English.
+
+import { ask } from "./api.js";
+import { asking, badge, draw, element, finding, note, table } from "./dom.js";
+import { because, t, word } from "./texts.js";
+import { moment } from "./time.js";
+
+/** A check asks every service, so the page repeats it rarely. */
+const INTERVAL = 60_000;
+
+/** @type {Record<string, import("./dom.js").Tone>} */
+const TONES = { holds: "good", accepted: "idle", unknown: "warn", fails: "bad" };
+
+/** @param {any} one */
+function explained({ condition, verdict, subjects, cause, remedy }) {
+  return finding(TONES[verdict] || "warn", `${condition} ${cause}`, element("code", {}, condition), " ",
+    element("span", { lang: "en" }, subjects.length > 0 ? `${subjects.join(", ")}: ${cause}` : cause),
+    verdict !== "accepted" && [element("br"), because(t("remedy"), remedy)]);
+}
+
+/** @param {any} guarantee */
+function rowOf({ name, verdict, detail, findings }) {
+  return [element("b", {}, word(name.replaceAll("-", "_"))), badge(TONES[verdict] || "warn", word(verdict)),
+    findings.length > 0 ? element("div", { class: "findings" }, findings.map(explained)) : element("span", { lang: "en" }, detail)];
+}
+
+/** @param {any} place @param {import("./main.js").Life} live */
+export async function show(place, live) {
+  const result = element("div", {}, note(t("checking")));
+  const read = async () => {
+    const { guarantees, checked_at: at } = await ask("v1/check", { signal: live.signal });
+    draw(result, table(t("check"), [t("guarantee"), t("state"), t("findings")], guarantees.map(rowOf)),
+      note(t("checkedAt", { time: moment(at) }), " ", element("code", {}, "concordat check")));
+  };
+  place.replaceChildren(element("h1", {}, t("check")), result, element("p", {}, asking(t("checkAgain"), read)));
+  await live.every(INTERVAL, read);
+}

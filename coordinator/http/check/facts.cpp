@@ -1,0 +1,179 @@
+#include "coordinator/http/check/facts.hpp"
+
+#include "participant-sdk/base/wire/characters.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <array>
+#include <span>
+
+namespace concordat::http::check {
+namespace {
+
+using Json = nlohmann::json;
+
+constexpr std::size_t longest_fact = 400;
+constexpr std::size_t longest_list = 20;
+
+// The functions that take Json throw its exceptions if a member is missing or has another type.
+
+std::string fact_text(const Json& value) {
+    return value.is_null() ? "" : wire::plain_text(value.get<std::string>(), longest_fact);
+}
+
+std::vector<std::string> fact_texts(const Json& list) {
+    std::vector<std::string> texts;
+    for (const Json& item : list) {
+        if (texts.size() < longest_list) {
+            texts.push_back(fact_text(item));
+        }
+    }
+    return texts;
+}
+
+std::uint64_t fact_number(const Json& value) {
+    constexpr double largest = 1e15;
+    return static_cast<std::uint64_t>(std::clamp(value.get<double>(), 0.0, largest));
+}
+
+std::chrono::seconds fact_seconds(const Json& value) {
+    return std::chrono::seconds{static_cast<std::int64_t>(fact_number(value))};
+}
+
+void read_server_settings(const Json& settings, DatabaseFacts& facts) {
+    static constexpr std::array of_postgres{"fsync", "full_page_writes", "archive_mode",
+                                            "synchronous_standby_names",
+                                            "max_prepared_transactions"};
+    static constexpr std::array of_mysql{"innodb_flush_log_at_trx_commit",
+                                         "sync_binlog",
+                                         "log_bin",
+                                         "innodb_doublewrite",
+                                         "wsrep_on",
+                                         "semi_sync"};
+    using Names = std::span<const char* const>;
+    for (const char* name : facts.is_postgres ? Names(of_postgres) : Names(of_mysql)) {
+        facts.settings[name] = fact_text(settings.at(name));
+    }
+}
+
+DatabaseFacts database_facts_in(const Json& told) {
+    DatabaseFacts facts;
+    facts.is_postgres = told.at("server").get<std::string>() == "postgresql";
+    facts.ids = fact_texts(told.at("ids"));
+    facts.system = fact_text(told.at("system"));
+    facts.problem = fact_text(told.at("problem"));
+    read_server_settings(told.at("settings"), facts);
+    facts.unsafe_tables = fact_texts(told.at("unsafe_tables"));
+    if (const Json& standbys = told.at("standbys"); !standbys.is_null()) {
+        facts.standbys = fact_number(standbys);
+    }
+    if (const Json& archiver = told.at("archiver"); !archiver.is_null()) {
+        // An ordinary login may not see the command. A missing one then shows as a failure.
+        facts.archiver = {archiver.at("has_command") != false, archiver.at("is_failing") == true,
+                          fact_text(archiver.at("failed_wal"))};
+    }
+    const Json& prepared = told.at("prepared");
+    facts.prepared = prepared.at("count").is_null() ? 0 : fact_number(prepared.at("count"));
+    for (const Json& branch : prepared.at("old")) {
+        auto xid = core::parse_xid(branch.at("xid").get<std::string>());
+        if (xid && facts.old_branches.size() < longest_list) {
+            facts.old_branches.push_back({std::move(*xid), fact_number(branch.at("branch")),
+                                          fact_seconds(branch.at("age_seconds"))});
+        }
+    }
+    facts.alarms = fact_number(told.at("alarms").at("count"));
+    facts.alarm_kinds = fact_texts(told.at("alarms").at("kinds"));
+    if (const Json& outbox = told.at("outbox"); !outbox.is_null()) {
+        const Json& oldest = outbox.at("oldest_seconds");
+        facts.outbox = {oldest.is_null() ? std::nullopt : std::optional(fact_seconds(oldest)),
+                        fact_number(outbox.at("parked")), fact_number(outbox.at("dead")),
+                        fact_number(outbox.at("relays"))};
+    }
+    return facts;
+}
+
+bool lacks_rights(const Json& told) {
+    const Json& prepared = told.at("prepared");
+    return told.at("ids").is_null() || told.at("alarms").is_null() ||
+           told.at("unsafe_tables").is_null() || prepared.is_null() || prepared.at("old").is_null();
+}
+
+ServiceFacts service_facts_in(const Json& told) {
+    const Json& service = told.at("service");
+    ServiceFacts facts{.is_strict = service.at("strict").get<bool>(),
+                       .has_secret = service.at("has_secret").get<bool>(),
+                       .groups = fact_number(service.at("groups")),
+                       .database = {}};
+    if (told.contains("database") && lacks_rights(told.at("database"))) {
+        facts.database =
+            std::unexpected(Silence{"the service may not read all of Concordat's tables",
+                                    "Grant its role the rights that the manual lists"});
+    } else if (told.contains("database")) {
+        facts.database = database_facts_in(told.at("database"));
+    } else if (told.contains("problem")) {
+        facts.database = std::unexpected(
+            Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
+                    "Let the service reach its database, and run concordat schema apply"});
+    } else {
+        facts.database = std::unexpected(Silence{"the service has a store that it cannot examine",
+                                                 "Check that store yourself, and accept no-facts"});
+    }
+    return facts;
+}
+
+NodeFacts node_facts_in(const Json& told) {
+    return {told.at("has_fsync").get<bool>(), told.at("has_access_file").get<bool>(),
+            told.at("is_on_loopback").get<bool>(), told.at("lacks_tls").get<bool>()};
+}
+
+template <class Facts>
+std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer,
+                                         Facts (*read)(const Json&), const char* upgrade) {
+    if (!answer) {
+        return std::unexpected(Silence{"it does not answer: " + answer.error().detail,
+                                       "Start it, and let the leader reach its URL"});
+    }
+    const std::string status = "it answers with status " + std::to_string(answer->status);
+    if (answer->status == 401) {
+        return std::unexpected(
+            Silence{status, "Give the service its secret: concordat participant secret NAME"});
+    }
+    if (answer->status >= 500 && answer->status != 501) {
+        return std::unexpected(Silence{status, "Read its log, or that of its gateway"});
+    }
+    if (answer->status != 200) {
+        return std::unexpected(Silence{status + ", as versions before 0.6.0 do", upgrade});
+    }
+    try {
+        return read(Json::parse(answer->body));
+    } catch (const Json::exception&) {
+        return std::unexpected(Silence{"its answer is not the document of facts", upgrade});
+    }
+}
+
+} // namespace
+
+std::string DatabaseFacts::setting(std::string_view name) const {
+    const auto found = settings.find(name);
+    return found == settings.end() ? "" : found->second;
+}
+
+std::string json_of(const NodeFacts& facts) {
+    return Json{{"has_fsync", facts.has_fsync},
+                {"has_access_file", facts.has_access_file},
+                {"is_on_loopback", facts.is_on_loopback},
+                {"lacks_tls", facts.lacks_tls}}
+        .dump();
+}
+
+std::expected<NodeFacts, Silence> read_node_facts(const transport::Client::Result& answer) {
+    return facts_from(answer, node_facts_in, "Upgrade the node");
+}
+
+std::expected<ServiceFacts, Silence> read_service_facts(const transport::Client::Result& answer) {
+    return facts_from(answer, service_facts_in,
+                      "Upgrade its library, and let its gateway pass GET /v1/branches/facts");
+}
+
+} // namespace concordat::http::check

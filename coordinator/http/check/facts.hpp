@@ -1,0 +1,85 @@
+#pragma once
+
+// What nodes and services say about themselves (openapi.yaml: NodeFacts, ParticipantFacts).
+//
+// Threading: pure functions. Errors: an answer that lacks a needed member gives no facts at all,
+// so a gateway's page never counts as a sound database. Texts are plain, and cut.
+
+#include "coordinator/core/ids.hpp"
+#include "participant-sdk/base/transport/client.hpp"
+
+#include <chrono>
+#include <cstdint>
+#include <expected>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace concordat::http::check {
+
+struct NodeFacts {
+    bool has_fsync = true;
+    bool has_access_file = false;
+    bool is_on_loopback = true; ///< no other machine reaches its API
+    bool lacks_tls = false;     ///< a listener off loopback takes plain connections
+};
+
+struct OldBranch {
+    core::Xid xid;
+    std::uint64_t number = 0;
+    std::chrono::seconds age{};
+};
+
+struct ArchiverFacts {
+    bool has_command = false;
+    bool is_failing = false;
+    std::string failed_wal;
+};
+
+struct OutboxFacts {
+    std::optional<std::chrono::seconds> oldest; ///< nothing: no event waits
+    std::uint64_t parked = 0;
+    std::uint64_t dead = 0;
+    std::uint64_t relays = 0;
+};
+
+struct DatabaseFacts {
+    bool is_postgres = false; ///< else MySQL or MariaDB
+    std::vector<std::string> ids;
+    std::string system; ///< PostgreSQL's system identifier; empty: not known
+    std::string problem;
+    std::map<std::string, std::string, std::less<>> settings;
+    std::vector<std::string> unsafe_tables;
+    std::optional<std::uint64_t> standbys;
+    std::optional<ArchiverFacts> archiver;
+    std::uint64_t prepared = 0;
+    std::vector<OldBranch> old_branches;
+    std::uint64_t alarms = 0;
+    std::vector<std::string> alarm_kinds;
+    std::optional<OutboxFacts> outbox;
+
+    /// Empty if the server has no such setting.
+    [[nodiscard]] std::string setting(std::string_view name) const;
+};
+
+/// Why facts are missing.
+struct Silence {
+    std::string cause;
+    std::string remedy;
+};
+
+struct ServiceFacts {
+    bool is_strict = false;
+    bool has_secret = false;
+    std::uint64_t groups = 1;
+    std::expected<DatabaseFacts, Silence> database;
+};
+
+[[nodiscard]] std::string json_of(const NodeFacts& facts);
+[[nodiscard]] std::expected<NodeFacts, Silence>
+read_node_facts(const transport::Client::Result& answer);
+[[nodiscard]] std::expected<ServiceFacts, Silence>
+read_service_facts(const transport::Client::Result& answer);
+
+} // namespace concordat::http::check

@@ -1,0 +1,263 @@
+// The rules about the nodes, and about what the group itself knows.
+
+#include "coordinator/core/levels.hpp"
+#include "coordinator/http/check/rules.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace concordat::http::check {
+namespace {
+
+std::chrono::seconds age_of(const Observations& seen, core::WallTime at) {
+    return std::chrono::floor<std::chrono::seconds>(seen.at - at);
+}
+
+void judge_node(core::NodeId id, const std::expected<NodeFacts, Silence>& facts, Report& report) {
+    const std::vector subjects{fmt::format("node {}", id.value())};
+    if (!facts) {
+        for (const Guarantee one : {Guarantee::survives_crash, Guarantee::only_known_callers}) {
+            report.add(one, {Condition::no_node_facts, Verdict::unknown, subjects,
+                             facts.error().cause, facts.error().remedy});
+        }
+        return;
+    }
+    if (!facts->has_fsync) {
+        report.add(Guarantee::survives_crash, {Condition::log_fsync, Verdict::fails, subjects,
+                                               "log.fsync is off, so a power cut loses decisions",
+                                               "Set log.fsync to true, and restart the node"});
+    }
+    if (!facts->has_access_file && !facts->is_on_loopback) {
+        report.add(Guarantee::only_known_callers,
+                   {Condition::no_access_file, Verdict::fails, subjects,
+                    "every caller may do everything",
+                    "Create tokens with concordat access token, and set api.access_file"});
+    }
+    if (facts->lacks_tls) {
+        report.add(Guarantee::only_known_callers,
+                   {Condition::no_tls, Verdict::fails, subjects,
+                    "the node takes connections without TLS from other machines",
+                    "Set tls.certificate_file, tls.key_file and tls.ca_file, and switch "
+                    "tls.accept_plain off"});
+    }
+}
+
+void judge_members(const ClusterView& view, Report& report) {
+    const auto takes_part = [&view](core::NodeId voter) {
+        return std::ranges::any_of(view.nodes, [voter](const NodeView& node) {
+            return node.id == voter && node.votes && node.connected.value_or(true) &&
+                   node.trouble.empty();
+        });
+    };
+    const std::size_t voters = view.voters.size();
+    const auto working = static_cast<std::size_t>(std::ranges::count_if(view.voters, takes_part));
+    if (working <= voters / 2 + 1) {
+        report.add(Guarantee::survives_failover,
+                   {Condition::no_spare_node,
+                    Verdict::fails,
+                    {},
+                    fmt::format("{} of {} voters work, so the loss of one stops the group", working,
+                                voters),
+                    voters < 3 ? "Run at least three nodes: concordat member add"
+                               : "Bring the others back. concordat cluster status says why they "
+                                 "are out"});
+    }
+    for (const core::NodeId stranger : view.strangers) {
+        report.add(
+            Guarantee::one_outcome,
+            {Condition::other_group,
+             Verdict::fails,
+             {fmt::format("node {}", stranger.value())},
+             "a node of another group with this name runs at its address",
+             "Keep one group, and stop the nodes of the other: see concordat cluster status"});
+    }
+    if (view.stamp.empty() && !view.is_dev) {
+        report.add(Guarantee::one_outcome,
+                   {Condition::level,
+                    Verdict::fails,
+                    {},
+                    fmt::format("the group is below level {}, so it cannot tell its own branches "
+                                "and databases from others",
+                                core::level_of_0_6),
+                    "Upgrade all nodes, and run concordat cluster raise-level"});
+    }
+}
+
+void judge_losses(const Observations& seen, const Options& options, Report& report) {
+    for (const auto& [name, health] : seen.registry.health) {
+        if (health.lost > 0) {
+            report.add(Guarantee::one_outcome,
+                       {Condition::lost_commits,
+                        Verdict::fails,
+                        {name.value()},
+                        fmt::format("commits that its database has lost: {}", health.lost),
+                        fmt::format("List them with concordat participant recheck {0} --show. "
+                                    "Repair the data, and run concordat participant repaired {0} "
+                                    "--all",
+                                    name.value())});
+        }
+    }
+    const std::string reach = rough(age_of(seen, seen.registry.recheck_since));
+    if (seen.registry.recheck_is_short) {
+        report.add(Guarantee::losses_are_found,
+                   {Condition::short_recheck,
+                    Verdict::fails,
+                    {},
+                    "a recheck reaches back only " + reach + ", not a day",
+                    "Raise transactions.finished_retained and transactions.finished_size on all "
+                    "nodes to a day's transactions. The reach then grows"});
+    } else {
+        report.line(Guarantee::losses_are_found).detail = "A recheck reaches back a day";
+    }
+    if (!options.has_spot_checks) {
+        report.add(Guarantee::losses_are_found,
+                   {Condition::no_spot_checks,
+                    Verdict::fails,
+                    {},
+                    "the leader does not look for lost commits by itself",
+                    "Set participants.recheck_after to 1s"});
+    }
+}
+
+void judge_waits(const Observations& seen, Report& report) {
+    if (const auto late =
+            std::ranges::count_if(seen.waits.items,
+                                  [](const core::ListedWait& wait) {
+                                      return wait.needs_attention ||
+                                             wait.cause == core::ListedWait::Cause::other_database;
+                                  });
+        late > 0) {
+        report.add(Guarantee::nothing_in_doubt,
+                   {Condition::waits,
+                    Verdict::fails,
+                    {},
+                    fmt::format("waits that may need an operator: {}", late),
+                    "concordat txn waits gives the command that ends each"});
+    }
+    if (!seen.needing_help.items.empty()) {
+        report.add(
+            Guarantee::nothing_in_doubt,
+            {Condition::saga_needs_help,
+             Verdict::fails,
+             {},
+             "a step of " + seen.needing_help.items.front().xid.value() + " waits for an operator",
+             "concordat txn list --needs-help shows all. Use txn retry, txn settle or txn "
+             "answer"});
+    }
+    std::set<core::ParticipantName> named;
+    for (const core::TransactionView& view : seen.committing.items) {
+        // A cut lists other sagas, and does not wait for them.
+        if ((view.protocol == core::Protocol::saga && !view.joined) ||
+            age_of(seen, view.decided_at.value_or(seen.at)) < late_commit) {
+            continue;
+        }
+        for (const core::BranchView& branch : view.branches) {
+            if (branch.phase == core::BranchPhase::committing &&
+                named.insert(branch.participant).second) {
+                report.add(Guarantee::can_be_restored,
+                           {Condition::commit_blocks_cuts,
+                            Verdict::fails,
+                            {branch.participant.value()},
+                            fmt::format("it has not confirmed the commit of {}, which blocks cuts "
+                                        "and restore points",
+                                        view.xid.value()),
+                            "concordat txn get " + view.xid.value() +
+                                " shows why. Start the service, or record a repair with "
+                                "concordat participant repaired"});
+            }
+        }
+    }
+}
+
+void judge_place_in_point(const Service& service, const core::RestorePoint& point, Report& report) {
+    const std::string& system = service.facts->database->system;
+    const std::vector<std::string> names = service.names();
+    // Its names share one database, so any of them will do.
+    const auto covers = [&](const core::RestorePoint::Database& place) {
+        return (system.empty() || place.system.empty() || place.system == system) &&
+               std::ranges::any_of(place.participants, [&names](const core::ParticipantName& name) {
+                   return std::ranges::count(names, name.value()) > 0;
+               });
+    };
+    if (std::ranges::none_of(point.databases, covers)) {
+        report.add(Guarantee::can_be_restored,
+                   {Condition::not_in_restore_point, Verdict::fails, names,
+                    "the last restore point lacks its database, or was made on another server",
+                    "Take a base backup of its server, and run concordat restore-point with it"});
+    }
+}
+
+/// Only PostgreSQL has restore points.
+void judge_restore_point(const Observations& seen, const Options& options, Report& report) {
+    std::vector<const Service*> on_postgres;
+    for (const Service& service : seen.services) {
+        if (service.facts && service.facts->database && service.facts->database->is_postgres) {
+            on_postgres.push_back(&service);
+        }
+    }
+    if (on_postgres.empty()) {
+        return;
+    }
+    if (!seen.restore_point) {
+        report.add(Guarantee::can_be_restored, {Condition::no_restore_point,
+                                                Verdict::fails,
+                                                {},
+                                                "the group knows no restore point",
+                                                "Run concordat restore-point regularly"});
+        return;
+    }
+    const core::RestorePoint& point = *seen.restore_point;
+    const std::string age = "last restore point is " + rough(age_of(seen, point.at)) + " old";
+    if (seen.at - point.at > options.restore_point_age) {
+        report.add(Guarantee::can_be_restored,
+                   {Condition::old_restore_point,
+                    Verdict::fails,
+                    {},
+                    "the " + age,
+                    "Run concordat restore-point more often, or raise check.restore_point_age"});
+    } else {
+        report.line(Guarantee::can_be_restored).detail = "The " + age;
+    }
+    for (const Service* service : on_postgres) {
+        judge_place_in_point(*service, point, report);
+    }
+}
+
+} // namespace
+
+std::string rough(std::chrono::seconds span) {
+    using namespace std::chrono;
+    if (span >= days{3}) {
+        return fmt::format("{}d", floor<days>(span).count());
+    }
+    if (span >= hours{2}) {
+        return fmt::format("{}h", floor<hours>(span).count());
+    }
+    return span >= minutes{2} ? fmt::format("{}m", floor<minutes>(span).count())
+                              : fmt::format("{}s", std::max(span, seconds{0}).count());
+}
+
+Report judge(const Observations& seen, const Options& options) {
+    Report report(seen.at);
+    for (const auto& [id, facts] : seen.nodes) {
+        judge_node(id, facts, report);
+    }
+    judge_members(seen.cluster, report);
+    judge_losses(seen, options, report);
+    judge_waits(seen, report);
+    std::size_t participants = 0;
+    for (const Service& service : seen.services) {
+        judge_service(seen, service, report);
+        participants += service.participants.size();
+    }
+    judge_restore_point(seen, options, report);
+    const std::size_t plain = seen.registry.items.size() - participants;
+    report.line(Guarantee::one_outcome).detail =
+        fmt::format("Participants: {}", participants) +
+        (plain == 0 ? "" : fmt::format(". Plain services, which are not checked: {}", plain));
+    report.accept(options.accepted);
+    return report;
+}
+
+} // namespace concordat::http::check

@@ -1,0 +1,267 @@
+#include "coordinator/http/check/inspector.hpp"
+
+#include "coordinator/http/check/rules.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
+
+#include <map>
+#include <utility>
+#include <variant>
+
+namespace concordat::http::check {
+namespace {
+
+/// Services answer within four seconds.
+constexpr std::chrono::milliseconds time_for_facts{4'500};
+constexpr std::size_t max_inspections = 4;
+
+transport::ClientOptions options_for_members(const ApiOptions& options) {
+    transport::ClientOptions out;
+    out.keeps_connections = false;
+    out.tls = options.tls;
+    return out;
+}
+
+transport::OutboundRequest request_for_facts(std::string target) {
+    transport::OutboundRequest request;
+    request.method = "GET";
+    request.target = std::move(target);
+    request.timeout = time_for_facts;
+    return request;
+}
+
+/// A restored group must not call a service that may belong to the original.
+std::vector<Service> services_in(const core::ParticipantsReply& registry) {
+    std::map<std::tuple<std::string, std::string, bool>, Service> by_place;
+    for (const auto& item : registry.items) {
+        const core::ParticipantDefinition& definition = item.second;
+        if (!definition.plain) {
+            by_place[{definition.base_url, definition.tls_name, definition.awaited}]
+                .participants.push_back(item);
+        }
+    }
+    std::vector<Service> services;
+    services.reserve(by_place.size());
+    for (auto& [place, service] : by_place) {
+        services.push_back(std::move(service));
+    }
+    return services;
+}
+
+} // namespace
+
+/// One check. All its members run on the first io thread. Each open question keeps it alive.
+class Inspector::Inspection : public std::enable_shared_from_this<Inspection> {
+public:
+    Inspection(std::shared_ptr<Inspector> inspector, Done done)
+        : inspector_(std::move(inspector)),
+          options_(inspector_->options()),
+          done_(std::move(done)),
+          seen_{.at =
+                    std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()),
+                .cluster = inspector_->gateway_.cluster()} {}
+
+    void begin() {
+        ++open_;
+        ask_core<core::ParticipantsReply>(core::ListParticipantsRequest{.with_health = true},
+                                          [this](core::ParticipantsReply& reply) {
+                                              seen_.registry = std::move(reply);
+                                              ask_services();
+                                          });
+        ask_core<core::WaitsReply>(core::ListWaitsRequest{},
+                                   [this](auto& reply) { seen_.waits = std::move(reply); });
+        core::ListRequest committing;
+        committing.state = core::TransactionState::committing;
+        committing.older_than = late_commit;
+        committing.limit = core::max_page;
+        ask_core<core::TransactionPage>(committing,
+                                        [this](auto& page) { seen_.committing = std::move(page); });
+        core::ListRequest needing_help;
+        needing_help.needs_help = true;
+        needing_help.limit = 1;
+        ask_core<core::TransactionPage>(
+            needing_help, [this](auto& page) { seen_.needing_help = std::move(page); });
+        ask_core<core::RestorePointReply>(core::GetRestorePointRequest{}, [this](auto& reply) {
+            seen_.restore_point = std::move(reply.point);
+        });
+        ask_nodes();
+        close_question();
+    }
+
+private:
+    /// Gives a function for any thread, which passes its argument on to `take` on this one.
+    template <class Answer, class Take>
+    auto open_question(Take take) {
+        ++open_;
+        return [self = shared_from_this(), take = std::move(take)](Answer answer) {
+            self->inspector_->threads_.post(0, [self, take, kept = std::move(answer)]() mutable {
+                take(kept);
+                self->close_question();
+            });
+        };
+    }
+
+    void close_question() {
+        if (--open_ > 0) {
+            return;
+        }
+        --inspector_->running_;
+        if (problem_) {
+            done_(std::unexpected(std::move(*problem_)));
+            return;
+        }
+        Report report = judge(seen_, options_);
+        {
+            const std::lock_guard lock(inspector_->mutex_);
+            inspector_->latest_ = report;
+            inspector_->term_of_latest_ = seen_.cluster.term;
+        }
+        done_(std::move(report));
+    }
+
+    /// `take` is not called if the core does not find the object.
+    template <class Reply, class Take>
+    void ask_core(core::ClientRequest request, Take take) {
+        const auto hear = open_question<core::Reply>([this, take](core::Reply& reply) {
+            const auto* rejected = std::get_if<core::Rejected>(&reply);
+            if (auto* expected = std::get_if<Reply>(&reply)) {
+                take(*expected);
+            } else if (rejected == nullptr) {
+                problem_.emplace();
+            } else if (rejected->code != core::RejectCode::transaction_not_found) {
+                problem_ = problem_of(*rejected);
+            }
+        });
+        if (inspector_->is_stopped_ || !inspector_->gateway_.submit(std::move(request), hear)) {
+            core::Rejected full;
+            full.code = core::RejectCode::overloaded;
+            full.limit = core::Limit::queue;
+            hear(std::move(full));
+        }
+    }
+
+    void ask_nodes() {
+        for (const NodeView& node : seen_.cluster.nodes) {
+            const auto url = transport::parse_base_url(node.api_url);
+            if (node.is_self) {
+                seen_.nodes[node.id] = inspector_->own_facts();
+            } else if (!url) {
+                seen_.nodes[node.id] = std::unexpected(
+                    Silence{"the leader does not know its URL", "List it in node.members"});
+            } else {
+                inspector_->members_.send(url->origin,
+                                          request_for_facts(url->base_path + "/v1/node/facts"),
+                                          open_question<transport::Client::Result>(
+                                              [this, id = node.id](const auto& answer) {
+                                                  seen_.nodes[id] = read_node_facts(answer);
+                                              }));
+            }
+        }
+    }
+
+    void ask_services() {
+        seen_.services = services_in(seen_.registry);
+        for (Service& service : seen_.services) {
+            const auto& [name, definition] = service.participants.front();
+            if (definition.awaited) {
+                service.facts = std::unexpected(
+                    Silence{"it has not registered since the group was restored",
+                            "Start it with this group's nodes: see concordat txn waits"});
+                continue;
+            }
+            options_.ask(
+                name, definition, request_for_facts("/v1/branches/facts"),
+                open_question<transport::Client::Result>([this, &service](const auto& answer) {
+                    service.facts = read_service_facts(answer);
+                    if (service.facts && service.facts->database) {
+                        look_up(service.facts->database->old_branches);
+                    }
+                }));
+        }
+    }
+
+    void look_up(const std::vector<OldBranch>& branches) {
+        for (const OldBranch& branch : branches) {
+            if (seen_.old_transactions.try_emplace(branch.xid).second) {
+                ask_core<core::TransactionReply>(core::GetRequest{branch.xid, true, {}, {}},
+                                                 [this, xid = branch.xid](auto& reply) {
+                                                     seen_.old_transactions[xid] =
+                                                         std::move(reply.view);
+                                                 });
+            }
+        }
+    }
+
+    const std::shared_ptr<Inspector> inspector_;
+    const Options options_;
+    const Done done_;
+    Observations seen_;
+    std::size_t open_ = 0;
+    std::optional<Problem> problem_;
+};
+
+Inspector::Inspector(Gateway& gateway, transport::IoThreads& threads, const ApiOptions& options)
+    : gateway_(gateway),
+      threads_(threads),
+      has_access_file_(!options.access.is_open()),
+      options_(options.check),
+      members_(threads, options_for_members(options)),
+      timer_(threads, 0) {}
+
+void Inspector::start() {
+    const std::chrono::milliseconds interval = options().interval;
+    if (interval.count() == 0) {
+        return;
+    }
+    timer_.start(interval, [weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (!self || self->is_stopped_) {
+            return;
+        }
+        if (self->gateway_.cluster().leader_is_serving) {
+            self->inspect([](const auto&) {});
+        }
+        self->start();
+    });
+}
+
+void Inspector::stop() {
+    is_stopped_ = true;
+    timer_.cancel();
+    members_.stop();
+}
+
+void Inspector::inspect(Done done) {
+    if (running_++ >= max_inspections) {
+        --running_;
+        done(std::unexpected(
+            Problem{.code = ProblemCode::overloaded, .detail = "too many checks run at once"}));
+        return;
+    }
+    threads_.post(0, [inspection = std::make_shared<Inspection>(
+                          shared_from_this(), std::move(done))] { inspection->begin(); });
+}
+
+void Inspector::take(const Options& wanted) {
+    const std::lock_guard lock(mutex_);
+    options_.accepted = wanted.accepted;
+    options_.has_spot_checks = wanted.has_spot_checks;
+}
+
+Options Inspector::options() const {
+    const std::lock_guard lock(mutex_);
+    return options_;
+}
+
+NodeFacts Inspector::own_facts() const {
+    NodeFacts facts = options().node;
+    facts.has_access_file = has_access_file_;
+    return facts;
+}
+
+std::optional<Report> Inspector::latest() const {
+    const ClusterView view = gateway_.cluster();
+    const std::lock_guard lock(mutex_);
+    return view.leader_is_serving && view.term == term_of_latest_ ? latest_ : std::nullopt;
+}
+
+} // namespace concordat::http::check

@@ -1,0 +1,27 @@
+#pragma once
+
+// Settings of the check, and what it needs from the rest of the node.
+
+#include "coordinator/core/commands.hpp"
+#include "coordinator/http/check/facts.hpp"
+#include "coordinator/http/check/report.hpp"
+#include "participant-sdk/base/transport/client.hpp"
+
+#include <chrono>
+#include <functional>
+
+namespace concordat::http::check {
+
+struct Options {
+    std::chrono::milliseconds interval{0}; ///< of the leader's own checks; 0: it makes none
+    std::chrono::milliseconds restore_point_age = std::chrono::hours{36};
+    Accepted accepted;
+    NodeFacts node; ///< the API knows whether there is an access file
+    bool has_spot_checks = true;
+    /// Sends a request to a participant, with its secret.
+    std::function<void(const core::ParticipantName&, const core::ParticipantDefinition&,
+                       transport::OutboundRequest, transport::Client::Callback)>
+        ask{};
+};
+
+} // namespace concordat::http::check

@@ -1,0 +1,185 @@
+#pragma once
+
+// The result of a check: for each guarantee, the conditions that it needs and that are not met.
+// The names of guarantees and conditions are part of the API.
+//
+// Threading: values and pure functions.
+
+#include "coordinator/core/ids.hpp"
+#include "participant-sdk/include/concordat/vocabulary.hpp"
+
+#include <array>
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace concordat::http::check {
+
+enum class Guarantee : std::uint8_t {
+    one_outcome,
+    survives_crash,
+    survives_failover,
+    nothing_in_doubt,
+    can_be_restored,
+    losses_are_found,
+    events_arrive,
+    only_known_callers,
+};
+
+enum class Condition : std::uint8_t {
+    // The check lacks facts.
+    no_facts,
+    no_node_facts,
+    no_outbox_facts,
+    // One outcome.
+    lost_commits,
+    alarms,
+    other_database,
+    no_database_id,
+    other_group,
+    level,
+    not_strict,
+    // Survives a crash.
+    log_fsync,
+    fsync,
+    full_page_writes,
+    innodb_flush,
+    sync_binlog,
+    doublewrite,
+    unsafe_table,
+    // Survives a fail-over.
+    no_spare_node,
+    no_standby,
+    standby_away,
+    // Nothing stays in doubt.
+    forgotten_branch,
+    prepared_slots,
+    database_problem,
+    waits,
+    saga_needs_help,
+    // Can be restored.
+    no_archive,
+    archiver_fails,
+    commit_blocks_cuts,
+    no_restore_point,
+    old_restore_point,
+    not_in_restore_point,
+    // Losses are found.
+    short_recheck,
+    no_spot_checks,
+    // Events arrive.
+    no_relay,
+    old_events,
+    parked_events,
+    dead_events,
+    // Only known callers decide.
+    no_access_file,
+    no_tls,
+    no_secret,
+    participant_without_tls,
+};
+
+/// From best to worst.
+enum class Verdict : std::uint8_t { holds, accepted, unknown, fails };
+
+} // namespace concordat::http::check
+
+namespace concordat::vocabulary {
+
+template <>
+inline constexpr Spellings<8> spellings<http::check::Guarantee>{
+    "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
+    "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
+template <>
+inline constexpr Spellings<41> spellings<http::check::Condition>{"no-facts",
+                                                                 "no-node-facts",
+                                                                 "no-outbox-facts",
+                                                                 "lost-commits",
+                                                                 "alarms",
+                                                                 "other-database",
+                                                                 "no-database-id",
+                                                                 "other-group",
+                                                                 "level",
+                                                                 "not-strict",
+                                                                 "log-fsync",
+                                                                 "fsync",
+                                                                 "full-page-writes",
+                                                                 "innodb-flush",
+                                                                 "sync-binlog",
+                                                                 "doublewrite",
+                                                                 "unsafe-table",
+                                                                 "no-spare-node",
+                                                                 "no-standby",
+                                                                 "standby-away",
+                                                                 "forgotten-branch",
+                                                                 "prepared-slots",
+                                                                 "database-problem",
+                                                                 "waits",
+                                                                 "saga-needs-help",
+                                                                 "no-archive",
+                                                                 "archiver-fails",
+                                                                 "commit-blocks-cuts",
+                                                                 "no-restore-point",
+                                                                 "old-restore-point",
+                                                                 "not-in-restore-point",
+                                                                 "short-recheck",
+                                                                 "no-spot-checks",
+                                                                 "no-relay",
+                                                                 "old-events",
+                                                                 "parked-events",
+                                                                 "dead-events",
+                                                                 "no-access-file",
+                                                                 "no-tls",
+                                                                 "no-secret",
+                                                                 "participant-without-tls"};
+template <>
+inline constexpr Spellings<4> spellings<http::check::Verdict>{"holds", "accepted", "unknown",
+                                                              "fails"};
+
+} // namespace concordat::vocabulary
+
+namespace concordat::http::check {
+
+/// Guarantees and conditions that an operator does without.
+using Accepted = std::set<std::string, std::less<>>;
+/// Names that commas separate. The error says which one is unknown.
+[[nodiscard]] std::expected<Accepted, std::string> parse_accepted(std::string_view names);
+
+struct Finding {
+    Condition condition{};
+    Verdict verdict = Verdict::fails;
+    std::vector<std::string> subjects; ///< participants or nodes; none for the whole group
+    std::string cause;                 ///< may quote a service
+    std::string remedy;                ///< never quotes a service, because people paste it
+};
+
+struct Line {
+    std::vector<Finding> findings;
+    std::string detail; ///< what the verdict covers
+    [[nodiscard]] Verdict verdict() const;
+};
+
+class Report {
+public:
+    explicit Report(core::WallTime at) : checked_at(at) {}
+
+    /// Equal findings about several subjects become one.
+    void add(Guarantee guarantee, Finding finding);
+    void accept(const Accepted& names);
+    [[nodiscard]] Line& line(Guarantee guarantee);
+    [[nodiscard]] const Line& line(Guarantee guarantee) const;
+    [[nodiscard]] Verdict verdict() const;
+    /// The schema Check of openapi.yaml.
+    [[nodiscard]] std::string json() const;
+
+    core::WallTime checked_at;
+
+private:
+    std::array<Line, vocabulary::all<Guarantee>.size()> lines_{};
+};
+
+} // namespace concordat::http::check

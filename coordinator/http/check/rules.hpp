@@ -1,0 +1,57 @@
+#pragma once
+
+// The rules of `concordat check`: what was observed, and which guarantees that breaks. The command,
+// the console and the metric all show the result of judge().
+//
+// Threading: pure functions.
+
+#include "coordinator/core/client_requests.hpp"
+#include "coordinator/http/check/facts.hpp"
+#include "coordinator/http/check/options.hpp"
+#include "coordinator/http/check/report.hpp"
+#include "coordinator/http/gateway.hpp"
+
+#include <chrono>
+#include <expected>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace concordat::http::check {
+
+/// A commit that takes so long has blocked several cuts.
+inline constexpr std::chrono::seconds late_commit{10};
+
+/// The participants at one URL.
+struct Service {
+    std::vector<std::pair<core::ParticipantName, core::ParticipantDefinition>> participants;
+    std::expected<ServiceFacts, Silence> facts{};
+
+    [[nodiscard]] std::vector<std::string> names() const;
+};
+
+struct Observations {
+    core::WallTime at;
+    ClusterView cluster;
+    std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
+    core::ParticipantsReply registry{};
+    std::vector<Service> services{}; ///< without plain services
+    core::WaitsReply waits{};
+    core::TransactionPage committing{};   ///< that began at least `late_commit` ago
+    core::TransactionPage needing_help{}; ///< sagas
+    std::optional<core::RestorePoint> restore_point{};
+    /// The transactions of services' old branches. Nothing: the group does not know it.
+    std::map<core::Xid, std::optional<core::TransactionView>> old_transactions{};
+};
+
+[[nodiscard]] Report judge(const Observations& seen, const Options& options);
+
+/// The part of judge() that concerns one service and its database.
+void judge_service(const Observations& seen, const Service& service, Report& report);
+
+/// "90s", "5m", "26h", "3d": rounded down, for sentences.
+[[nodiscard]] std::string rough(std::chrono::seconds span);
+
+} // namespace concordat::http::check

@@ -1,0 +1,309 @@
+// The rules about a service and its database.
+
+#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/http/check/rules.hpp"
+#include "coordinator/http/query_reading.hpp"
+#include "participant-sdk/base/transport/addresses.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+namespace concordat::http::check {
+namespace {
+
+constexpr std::chrono::minutes old_event{5};
+/// A branch may end between its service's answer and the look at the group.
+constexpr std::chrono::seconds time_to_end_a_branch{10};
+
+class ServiceJudge {
+public:
+    ServiceJudge(const Observations& seen, const Service& service, Report& report)
+        : seen_(seen), service_(service), report_(report) {}
+
+    void judge() {
+        judge_channel();
+        if (!service_.facts) {
+            lacks_facts(service_.facts.error());
+            unknown(Guarantee::only_known_callers, Condition::no_facts, service_.facts.error());
+            return;
+        }
+        if (!service_.facts->is_strict) {
+            fails(Guarantee::one_outcome, Condition::not_strict,
+                  "the service runs without strict, so it only logs work that may escape its "
+                  "transaction",
+                  "Set the option strict of its library");
+        }
+        if (!service_.facts->database) {
+            lacks_facts(service_.facts->database.error());
+            return;
+        }
+        const DatabaseFacts& database = *service_.facts->database;
+        judge_identity(database);
+        if (database.is_postgres) {
+            judge_postgres(database);
+            judge_archive(database);
+        } else {
+            judge_mysql(database);
+        }
+        judge_branches(database);
+        judge_outbox(database);
+    }
+
+private:
+    void fails(Guarantee guarantee, Condition condition, std::string cause, std::string remedy) {
+        has_failed_crash_ |= guarantee == Guarantee::survives_crash;
+        report_.add(guarantee, {condition, Verdict::fails, service_.names(), std::move(cause),
+                                std::move(remedy)});
+    }
+
+    void unknown(Guarantee guarantee, Condition condition, const Silence& why) {
+        report_.add(guarantee,
+                    {condition, Verdict::unknown, service_.names(), why.cause, why.remedy});
+    }
+
+    void lacks_facts(const Silence& why) {
+        for (const Guarantee guarantee :
+             {Guarantee::one_outcome, Guarantee::survives_crash, Guarantee::survives_failover,
+              Guarantee::nothing_in_doubt, Guarantee::can_be_restored, Guarantee::events_arrive}) {
+            unknown(guarantee, Condition::no_facts, why);
+        }
+    }
+
+    void judge_channel() {
+        const auto url = transport::parse_base_url(service_.participants.front().second.base_url);
+        if (!url || transport::is_loopback(url->origin.host)) {
+            return;
+        }
+        if (!url->origin.tls) {
+            fails(Guarantee::only_known_callers, Condition::participant_without_tls,
+                  "its calls and its secret travel without TLS",
+                  "Serve it with TLS, and register an https URL");
+        }
+        if (service_.facts && !service_.facts->has_secret) {
+            fails(Guarantee::only_known_callers, Condition::no_secret,
+                  "any client that reaches the service can commit and abort its branches",
+                  "Set participants.secret_file at the nodes. Then give the service the result of "
+                  "concordat participant secret NAME");
+        }
+    }
+
+    void judge_identity(const DatabaseFacts& database) {
+        for (const auto& [name, definition] : service_.participants) {
+            const std::string expected = core::to_text(definition.database);
+            const std::string pin =
+                "concordat participant set " + name.value() + " --url URL --database ID";
+            if (definition.database == core::DatabaseId{} && !seen_.cluster.stamp.empty()) {
+                report_.add(Guarantee::one_outcome,
+                            {Condition::no_database_id,
+                             Verdict::fails,
+                             {name.value()},
+                             "the group does not know its database, so calls can reach another",
+                             "Let the service register itself, or run " + pin +
+                                 " with the id in its table concordat_identity"});
+            } else if (definition.database != core::DatabaseId{} &&
+                       std::ranges::count(database.ids, expected) == 0) {
+                report_.add(Guarantee::one_outcome,
+                            {Condition::other_database,
+                             Verdict::fails,
+                             {name.value()},
+                             fmt::format("its URL leads to the database {}, and not to {}",
+                                         fmt::join(database.ids, ", "), expected),
+                             "Connect the service to its own database. If the other has taken "
+                             "over its data, run " +
+                                 pin});
+            }
+        }
+        if (database.alarms > 0) {
+            fails(Guarantee::one_outcome, Condition::alarms,
+                  fmt::format("rows in its table concordat_alarm: {} ({})", database.alarms,
+                              fmt::join(database.alarm_kinds, ", ")),
+                  "Compare the books for each xid in that table, repair them, and delete its row");
+        }
+    }
+
+    void judge_postgres(const DatabaseFacts& database) {
+        if (database.setting("fsync") != "on") {
+            fails(Guarantee::survives_crash, Condition::fsync,
+                  "fsync is off, so a power cut loses votes and commits",
+                  "ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()");
+        }
+        if (database.setting("full_page_writes") != "on") {
+            fails(Guarantee::survives_crash, Condition::full_page_writes,
+                  "full_page_writes is off, so a power cut can leave torn pages",
+                  "ALTER SYSTEM SET full_page_writes = on; SELECT pg_reload_conf()");
+        }
+        if (!database.unsafe_tables.empty()) {
+            fails(Guarantee::survives_crash, Condition::unsafe_table,
+                  fmt::format("a crash empties its unlogged tables: {}",
+                              fmt::join(database.unsafe_tables, ", ")),
+                  "ALTER TABLE NAME SET LOGGED, for each that a branch writes");
+        }
+        if (database.setting("synchronous_standby_names").empty()) {
+            fails(Guarantee::survives_failover, Condition::no_standby,
+                  "no standby is synchronous, so a fail-over loses votes and commits",
+                  "Start a standby, and name it in synchronous_standby_names");
+        } else if (database.standbys == 0) {
+            fails(Guarantee::survives_failover, Condition::standby_away,
+                  "no synchronous standby is connected, so commits wait",
+                  "Start the standby that synchronous_standby_names names");
+        }
+        const auto slots =
+            parse_number<std::uint64_t>(database.setting("max_prepared_transactions")).value_or(0);
+        if (slots > 0 && database.prepared >= slots - slots / 10) {
+            fails(Guarantee::nothing_in_doubt, Condition::prepared_slots,
+                  fmt::format("its server has {} prepared transactions, and room for {}",
+                              database.prepared, slots),
+                  "Find their owners in pg_prepared_xacts, or raise max_prepared_transactions and "
+                  "restart the server");
+        }
+    }
+
+    void judge_archive(const DatabaseFacts& database) {
+        const std::optional<ArchiverFacts>& archiver = database.archiver;
+        if (database.setting("archive_mode") == "off" || (archiver && !archiver->has_command)) {
+            fails(Guarantee::can_be_restored, Condition::no_archive,
+                  "its server does not archive the WAL",
+                  "Set archive_mode and archive_command, restart the server, and take a base "
+                  "backup");
+        } else if (!archiver) {
+            unknown(Guarantee::can_be_restored, Condition::no_facts,
+                    {"the service may not read the state of the archiver",
+                     "GRANT SELECT ON pg_stat_archiver TO the service's role"});
+        } else if (archiver->is_failing) {
+            fails(Guarantee::can_be_restored, Condition::archiver_fails,
+                  "its server cannot archive the WAL file " + archiver->failed_wal,
+                  "Correct archive_command or its destination. The server's log has the error");
+        }
+    }
+
+    void judge_mysql(const DatabaseFacts& database) {
+        const std::string flush = database.setting("innodb_flush_log_at_trx_commit");
+        if (flush != "1" && flush != "3") { // MariaDB has 3, which flushes more often than 1
+            fails(Guarantee::survives_crash, Condition::innodb_flush,
+                  "InnoDB does not flush each commit, so a crash loses votes and commits",
+                  "Set innodb_flush_log_at_trx_commit to 1");
+        }
+        if (database.setting("log_bin") != "ON") {
+            fails(Guarantee::can_be_restored, Condition::no_archive, "its server has no binary log",
+                  "Set log_bin, restart the server, and take a backup");
+        } else if (database.setting("sync_binlog") != "1") {
+            fails(
+                Guarantee::survives_crash, Condition::sync_binlog,
+                "the binary log is not flushed at each commit, so a crash loses votes and commits",
+                "Set sync_binlog to 1");
+        }
+        if (database.setting("innodb_doublewrite") == "OFF" ||
+            database.setting("innodb_doublewrite") == "DETECT_ONLY") {
+            fails(Guarantee::survives_crash, Condition::doublewrite,
+                  "the doublewrite buffer is off, so a power cut can leave torn pages",
+                  "Set innodb_doublewrite to ON, and restart the server");
+        }
+        if (!database.unsafe_tables.empty()) {
+            fails(
+                Guarantee::survives_crash, Condition::unsafe_table,
+                fmt::format("these tables have no transactions: {}",
+                            fmt::join(database.unsafe_tables, ", ")),
+                "ALTER TABLE NAME ENGINE = InnoDB, or list it as an ignored table of the service");
+        }
+        if (database.setting("semi_sync") != "ON" && database.setting("wsrep_on") != "ON") {
+            fails(Guarantee::survives_failover, Condition::no_standby,
+                  "replication is not semi-synchronous, so a fail-over loses votes and commits",
+                  "Start a replica, and switch semi-synchronous replication on at both servers");
+        } else if (database.setting("wsrep_on") != "ON" && database.standbys == 0) {
+            fails(Guarantee::survives_failover, Condition::standby_away,
+                  "no semi-synchronous replica is connected",
+                  "Start the replica, with semi-synchronous replication on");
+        }
+    }
+
+    void judge_branches(const DatabaseFacts& database) {
+        // MySQL's readiness repeats what the rules above have found.
+        if (!database.problem.empty() && (database.is_postgres || !has_failed_crash_)) {
+            fails(Guarantee::nothing_in_doubt, Condition::database_problem,
+                  "the service cannot finish branches: " + database.problem,
+                  "Correct the database as the service says");
+        }
+        for (const OldBranch& branch : database.old_branches) {
+            const std::optional<core::TransactionView>& known =
+                seen_.old_transactions.at(branch.xid);
+            const std::string& xid = branch.xid.value();
+            if (!known) {
+                const bool may_be_of_other_group = service_.facts->groups > 1;
+                report_.add(
+                    Guarantee::nothing_in_doubt,
+                    {Condition::forgotten_branch,
+                     may_be_of_other_group ? Verdict::unknown : Verdict::fails, service_.names(),
+                     fmt::format("{} is prepared for {}, and this group does not know it", xid,
+                                 rough(branch.age)),
+                     fmt::format(
+                         "Let the service reach the group that began it, or restore that group. "
+                         "As a last resort, learn the outcome from the other participants, and "
+                         "give it to concordat txn resolve {} --branch {}:{} --force",
+                         xid, service_.names().front(), branch.number)});
+            } else if (core::is_finished(known->state) &&
+                       seen_.at - known->finished_at.value_or(core::WallTime{}) >
+                           time_to_end_a_branch) {
+                fails(Guarantee::nothing_in_doubt, Condition::forgotten_branch,
+                      fmt::format("{} is prepared for {}, although it has ended", xid,
+                                  rough(branch.age)),
+                      "Let the service reach the nodes, so that it asks for the outcome");
+            }
+        }
+    }
+
+    void judge_outbox(const DatabaseFacts& database) {
+        if (!database.outbox) {
+            unknown(
+                Guarantee::events_arrive, Condition::no_outbox_facts,
+                {"the service may not read its outbox",
+                 "Grant its role SELECT on the tables whose names begin with concordat_outbox"});
+            return;
+        }
+        const OutboxFacts& outbox = *database.outbox;
+        if (outbox.oldest && outbox.relays == 0) {
+            fails(Guarantee::events_arrive, Condition::no_relay,
+                  "events wait in its outbox, and no relay holds a lease",
+                  "Start concordat-relay for its database");
+        } else if (outbox.oldest >= old_event) {
+            fails(Guarantee::events_arrive, Condition::old_events,
+                  "an event has waited in its outbox for " + rough(*outbox.oldest),
+                  "concordat outbox status shows what the relay waits for");
+        }
+        if (outbox.parked > 0) {
+            fails(Guarantee::events_arrive, Condition::parked_events,
+                  fmt::format("keys whose events wait behind a rejected one: {}", outbox.parked),
+                  "List them with concordat outbox parked. Then use outbox replay or outbox skip");
+        }
+        if (outbox.dead > 0) {
+            fails(Guarantee::events_arrive, Condition::dead_events,
+                  fmt::format("events that were given up: {}", outbox.dead),
+                  "List them with concordat outbox dead. Then use outbox replay, or delete them "
+                  "from concordat_outbox_dead");
+        }
+    }
+
+    const Observations& seen_;
+    const Service& service_;
+    Report& report_;
+    bool has_failed_crash_ = false;
+};
+
+} // namespace
+
+std::vector<std::string> Service::names() const {
+    std::vector<std::string> all;
+    all.reserve(participants.size());
+    for (const auto& [name, definition] : participants) {
+        all.push_back(name.value());
+    }
+    return all;
+}
+
+void judge_service(const Observations& seen, const Service& service, Report& report) {
+    ServiceJudge(seen, service, report).judge();
+}
+
+} // namespace concordat::http::check

@@ -1,0 +1,211 @@
+"""`concordat check` with scripted services. tests/integration/orders and mysql plant faults in real databases."""
+
+import contextlib
+import hashlib
+import json
+import re
+import socket
+
+import manual
+import pytest
+from certificates import Certificates
+from checks import DATABASE, SOUND_FACTS, Check, ReportingService, check_until, concordat
+from plain_service import PlainService
+from stack import Cluster, call, metric, register_participant, wait_until
+
+PAGE = "docs/operating/check.md"
+SETTINGS = {"participants.recheck_after": "1s", "check.accept": "no-spare-node"}
+POINT = {"name": "nightly-1", "databases": [{"participants": ["stock"], "timeline": 1, "lsn": "0/3000090"}]}
+POINT["databases"][0]["system"] = SOUND_FACTS["database"]["system"]
+
+
+@pytest.fixture
+def service():
+    with ReportingService() as one:
+        yield one
+
+
+@pytest.fixture
+def start(tmp_path, service):
+    """start(**settings): a sound group of one node, with the participant `stock`."""
+    with contextlib.ExitStack() as stack:
+
+        def start(**settings):
+            group = stack.enter_context(Cluster(1, tmp_path, SETTINGS | settings))
+            group.start()
+            register_participant(group, "stock", service.url, database=DATABASE)
+            assert call("PUT", f"{group.urls[0]}/v1/restore-point", POINT).status in (200, 204)
+            return group
+
+        yield start
+
+
+def restart(group, *arguments):
+    [node] = group.nodes
+    node.terminate()
+    node.command += arguments
+    node.start()
+
+
+def submit(group, xid, *participants):
+    branches = [{"participant": name, "payload": {}} for name in participants]
+    assert (
+        call("PUT", f"{group.urls[0]}/v1/transactions/{xid}", {"branches": branches}).member("outcome") == "committed"
+    )
+
+
+def test_a_failure_is_printed_with_cause_and_remedy_until_it_is_accepted(start, service):
+    group = start()
+    assert concordat(group.urls, "check").returncode == 0
+    service.facts["database"]["settings"]["fsync"] = "off"
+    done = concordat(group.urls, "check")
+    assert done.returncode == 1
+    printed = re.sub(r"is \d+s old", "is 9h old", done.stdout.replace("accepted  no-spare-node", "holds"))
+    assert printed.split() == manual.block(PAGE, "GUARANTEE").split()
+    for name in ("fsync", "survives-crash"):
+        check = Check(group.urls, "--accept", name)
+        assert (check.code, check.verdicts["survives-crash"]) == (0, "accepted")
+    assert Check(group.urls, "--accept", "full-page-writes,events-arrive").code == 1
+    service.facts["database"]["settings"] |= {"fsync": "on", "synchronous_standby_names": "", "archive_mode": "off"}
+    commands = [block.split()[1:] for block in manual.blocks(PAGE, "sh")]
+    assert [concordat(group.urls, *command).returncode for command in commands] == [1, 0]
+    misspelt = Check(group.urls, "--accept", "fsnyc")
+    assert misspelt.code != 0
+    assert "'fsnyc', which is no guarantee" in misspelt.text
+
+
+@pytest.mark.parametrize(
+    ("status", "answer", "cause"),
+    [
+        (404, {"status": 404}, "as versions before 0.6.0 do"),
+        (401, {}, "status 401"),
+        (502, "<h1>Bad gateway</h1>", "status 502"),
+        (200, "<h1>Welcome</h1>", "not the document"),
+        (200, {"status": 200}, "not the document"),
+        (200, b"[" * 500_000, "not the document"),
+        (200, SOUND_FACTS | {"database": SOUND_FACTS["database"] | {"settings": {}}}, "not the document"),
+        (200, {"service": SOUND_FACTS["service"], "problem": "no connection"}, "no connection"),
+        (0, {}, "does not answer"),
+    ],
+    ids=["old", "secret", "gateway", "page", "empty", "deep", "partial", "problem", "reset"],
+)
+def test_without_facts_the_guarantees_are_unknown(start, service, status, answer, cause):
+    group = start()
+    service.status, service.facts = status, answer
+    check = check_until(group.urls, ["no-facts"])
+    assert cause in check.findings["no-facts"]["cause"]
+    assert (check.verdicts["survives-crash"], check.verdicts["losses-are-found"]) == ("unknown", "holds")
+
+
+def test_silent_services_are_asked_at_once_and_hide_no_failure(start, service):
+    """One after the other they would outlast the command's patience."""
+    group = start()
+    service.facts["service"]["strict"] = False
+    with contextlib.ExitStack() as stack:
+        for number in range(100):
+            silent = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+            register_participant(group, f"silent-{number}", f"http://127.0.0.1:{silent.getsockname()[1]}")
+        check = check_until(group.urls, ["no-facts", "not-strict"])
+    [line] = [one for one in check.guarantees if one["name"] == "survives-crash"]
+    assert sum(len(finding["subjects"]) for finding in line["findings"]) == 100
+
+
+def test_a_service_s_text_stays_text_and_out_of_remedies(start, service):
+    group = start()
+    service.facts["database"]["unsafe_tables"] = ["a\x1b[2J\nholds\u009b0m; DROP TABLE b" + "x" * 5000]
+    printed = concordat(group.urls, "check").stdout
+    assert [line for line in printed.splitlines() if "DROP" in line] == [printed.splitlines()[-2]]
+    assert len(printed) < 2000
+    assert not {"\x1b", "\u009b"} & set(printed)
+
+
+def test_the_leader_checks_by_itself_for_the_metric(start, service):
+    group = start(**{"check.interval": "50ms"})
+    wait_until(lambda: metric(group.urls[0], "concordat_guarantee_holds") == 8, "all hold")
+    service.facts["database"]["outbox"]["dead"] = 1
+    line = 'concordat_guarantee_holds{guarantee="events-arrive"} 0'
+    wait_until(lambda: line in call("GET", f"{group.urls[0]}/metrics").text, "the metric shows the failure")
+    assert metric(group.urls[0], "concordat_guarantee_holds") == 7
+
+
+def test_servers_of_two_groups_are_not_checked_as_one(start, tmp_path):
+    group = start()
+    (tmp_path / "other").mkdir()
+    with Cluster(1, tmp_path / "other") as other:
+        command = other.nodes[0].command
+        command[command.index("stack")] = "staging"
+        other.start()
+        for name in ("check", "selftest"):
+            done = concordat([*group.urls, *other.urls], name)
+            assert done.returncode == 7
+            assert '"staging"' in done.stdout + done.stderr
+
+
+def test_an_open_node_is_named_until_it_has_tokens_and_tls(start, tmp_path):
+    group = start()
+    port = group.urls[0].rpartition(":")[2]
+    command = group.nodes[0].command
+    command[command.index("--listen") + 1] = f"0.0.0.0:{port}"
+    restart(group, "--set", "api.insecure=true")
+    check_until(group.urls, ["no-access-file", "no-tls"])
+    (tmp_path / "token").write_text("secret-of-ann")
+    (tmp_path / "callers").write_text(f"token viewer ann {hashlib.sha256(b'secret-of-ann').hexdigest()}\n")
+    certificates = Certificates(tmp_path / "tls")
+    settings = certificates.settings() | {"api.access_file": tmp_path / "callers"}
+    restart(group, *(word for key, value in settings.items() for word in ("--set", f"{key}={value}")))
+    check_until([f"https://127.0.0.1:{port}"], [], "--ca", certificates.authority, "--token-file", tmp_path / "token")
+
+
+def test_a_service_off_loopback_needs_a_secret_and_tls(start, service, tmp_path):
+    """A call to 0.0.0.0 stays on loopback."""
+    certificates = Certificates(tmp_path / "tls")
+    (tmp_path / "secret").write_text("0123456789abcdef0123456789abcdef")
+    group = start(**{"tls.ca_file": certificates.authority, "participants.secret_file": tmp_path / "secret"})
+    service.facts["service"]["has_secret"] = False
+    check_until(group.urls, [])
+    register_participant(group, "stock", service.url.replace("127.0.0.1", "0.0.0.0"), database=DATABASE)
+    check_until(group.urls, ["no-secret", "participant-without-tls"])
+    with ReportingService(tls=certificates.served()) as safe:
+        url = f"https://0.0.0.0:{safe.url.rpartition(':')[2]}"
+        register_participant(group, "stock", url, database=DATABASE, tls_name="localhost")
+        check_until(group.urls, [])
+    secret = concordat(group.urls, "participant", "secret", "stock", "--group-secret-file", tmp_path / "secret").stdout
+    assert safe.questions[-1]["Authorization"] == f"Bearer {secret.strip()}"
+
+
+def test_a_short_memory_and_missing_spot_checks_are_named(start):
+    group = start(**{"transactions.finished_retained": "2", "participants.recheck_after": "0s"})
+    for number in range(8):
+        submit(group, f"order-{number}", "stock")
+    check = check_until(group.urls, ["short-recheck", "no-spot-checks"])
+    assert "reaches back only" in check.findings["short-recheck"]["cause"]
+
+
+def test_an_old_restore_point_is_named(start):
+    group = start(**{"check.restore_point_age": "1ms"})
+    check_until(group.urls, ["old-restore-point"])
+    restart(group, "--set", "check.restore_point_age=1h")
+    check_until(group.urls, [])
+
+
+def test_a_commit_that_blocks_cuts_is_named_but_a_branch_of_a_running_transaction_is_not(start, service):
+    group = start()
+    service.commits = False
+    submit(group, "late", "stock", "stock")
+    service.facts["database"]["prepared"]["old"] = [{"xid": "late", "branch": 0, "age_seconds": 70}]
+    assert "late" in check_until(group.urls, ["commit-blocks-cuts"]).findings["commit-blocks-cuts"]["cause"]
+    service.commits, service.facts = True, SOUND_FACTS
+    check_until(group.urls, [])
+
+
+def test_a_step_in_doubt_is_named_until_an_operator_answers(start):
+    group = start()
+    with PlainService() as mail:
+        register_participant(group, "mail", mail.url, plain={"do": {"path": "/do"}})
+        mail.script("silent")
+        saga = {"protocol": "saga", "steps": [{"name": "send", "participant": "mail", "payload": {}, "pivot": True}]}
+        call("PUT", f"{group.urls[0]}/v1/transactions/letter", saga, headers={"Prefer": "respond-async"})
+        check_until(group.urls, ["saga-needs-help"])
+        answer = {"step": "send", "done": True, "reason": "in the outbox"}
+        assert call("POST", f"{group.urls[0]}/v1/transactions/letter/answer", answer).status == 200
+        assert "Plain services, which are not checked: 1" in json.dumps(check_until(group.urls, []).guarantees)

@@ -1,0 +1,258 @@
+"""A sound installation passes `concordat check`. Each planted fault is named, and its remedy ends it.
+
+A fault is a generator. It plants the fault, yields the conditions, gets their findings, and follows the remedy.
+"""
+
+import contextlib
+import shlex
+import subprocess
+
+import pytest
+from archived_postgres import ArchivedPostgres
+from branch_process import exchange
+from checks import check_until, concordat
+from kafka import KafkaBroker
+from relay_process import Relay
+from shop import Order, Shop
+from stack import Cluster, call, program, register_participant
+from standby import Standby
+
+
+class Installation:
+    def __init__(self, stack, folder):
+        self.folder, self.points = folder, 0
+        self.postgres = stack.enter_context(ArchivedPostgres())
+        self.standby = stack.enter_context(Standby(self.postgres))
+        self.postgres.reload(fsync="on", synchronous_standby_names=Standby.NAME)
+        settings = {"participants.recheck_after": "1s", "log.election_timeout": "2s"}
+        self.group = stack.enter_context(Cluster(3, folder, settings))
+        self.group.start()
+        self.shop = Shop(self.group, self.postgres, folder)
+        stack.callback(self.shop.close)
+        self.shop.start()
+        self.shop.fill({"lamp": 100}, {"ada": 10_000})
+        check_until(self.group.urls, ["no-restore-point"])
+        self.make_restore_point()
+
+    def run(self, *arguments, code=0):
+        done = concordat(self.group.urls, *arguments)
+        assert done.returncode == code, done.stderr
+        return done.stdout
+
+    def sql(self, statements):
+        for statement in statements.split("; "):
+            self.postgres.execute("inventory", statement)
+
+    def make_restore_point(self):
+        self.points += 1
+        databases = {"order": "orders", "inventory": "inventory"}
+        options = [f"--database={name}={self.postgres.url(database)}" for name, database in databases.items()]
+        self.run("restore-point", "nightly", "--state", self.folder / f"state-{self.points}", *options)
+
+    def database_id(self):
+        return self.postgres.execute("inventory", "SELECT id FROM concordat_identity")[0][0]
+
+
+@pytest.fixture(scope="module")
+def installation(tmp_path_factory):
+    with contextlib.ExitStack() as stack:
+        yield Installation(stack, tmp_path_factory.mktemp("sound"))
+
+
+@pytest.fixture(scope="module")
+def broker():
+    with KafkaBroker() as running:
+        subprocess.run(
+            [program("kafka_probe"), "create", running.bootstrap, "outbox.event.stock:1"], timeout=90, check=True
+        )
+        yield running
+
+
+def fsync_off(on):
+    on.postgres.reload(fsync="off")
+    [finding] = yield ["fsync"]
+    assert sorted(finding["subjects"]) == ["inventory", "order"]
+    on.sql(finding["remedy"])
+
+
+def torn_pages(on):
+    on.postgres.reload(full_page_writes="off")
+    [finding] = yield ["full-page-writes"]
+    on.sql(finding["remedy"])
+
+
+def unlogged_ledger(on):
+    on.sql("CREATE UNLOGGED TABLE ledger (amount bigint)")
+    [finding] = yield ["unsafe-table"]
+    assert (finding["subjects"], "ledger" in finding["cause"]) == (["inventory"], True)
+    on.sql(finding["remedy"].partition(",")[0].replace("NAME", "ledger"))
+
+
+def asynchronous_standby(on):
+    on.postgres.reload(synchronous_standby_names="")
+    yield ["no-standby"]
+    on.postgres.reload(synchronous_standby_names=Standby.NAME)
+
+
+def stopped_standby(on):
+    on.standby.stop()
+    yield ["standby-away"]
+    on.standby.start()
+
+
+def failing_archive(on):
+    on.postgres.reload(archive_command="false")
+    on.sql("CREATE TABLE filler (); SELECT pg_switch_wal()")
+    yield ["archiver-fails"]
+    on.sql("ALTER SYSTEM RESET archive_command; SELECT pg_reload_conf(); DROP TABLE filler; SELECT pg_switch_wal()")
+
+
+def missing_archive(on):
+    on.postgres.reload(archive_command="")
+    yield ["no-archive"]
+    on.sql("ALTER SYSTEM RESET archive_command; SELECT pg_reload_conf()")
+
+
+def restore_point_of_another_server(on):
+    database = {"participants": ["order", "inventory"], "system": "1", "timeline": 1, "lsn": "0/1"}
+    call("PUT", f"{on.group.urls[0]}/v1/restore-point", {"name": "elsewhere", "databases": [database]})
+    yield ["not-in-restore-point"]
+    on.make_restore_point()
+
+
+def read_only_database(on):
+    on.postgres.reload(default_transaction_read_only="on")
+    [finding] = yield ["database-problem"]
+    assert "takes no writes" in finding["cause"]
+    on.postgres.reload(default_transaction_read_only="off")
+
+
+def full_prepared_slots(on):
+    for number in range(180):
+        on.postgres.execute("postgres", f"BEGIN; SET LOCAL synchronous_commit = local; PREPARE TRANSACTION 'x{number}'")
+    yield ["prepared-slots"]
+    for name in on.postgres.prepared_transactions("postgres"):
+        on.postgres.execute("postgres", f"ROLLBACK PREPARED '{name}'")
+
+
+def branch_of_a_lost_group(on):
+    body = {"operation": "prepare", "epoch": 1, "attempt": 1, "participant": "inventory", "capability": "4f2a"}
+    body |= {"coordinators": [on.shop.orders_url], "payload": {"sku": "lamp", "quantity": 1}}
+    port = int(on.shop.inventory_url.rpartition(":")[2])
+    assert exchange(port, "POST", "/v1/branches/left/0/prepare", body).vote == "yes"
+    # The time of a prepared transaction cannot be set back, so the function counts every branch as old.
+    [(usual,)] = on.postgres.execute("inventory", "SELECT pg_get_functiondef('concordat_old_branches'::regproc)")
+    on.postgres.execute("inventory", usual.replace("interval '60 s'", "interval '0 s'"))
+    [finding] = yield ["forgotten-branch"]
+    on.run(*shlex.split(finding["remedy"].rpartition("concordat ")[2]), "--abort", "--yes", "--reason", "lost")
+    check_until(on.group.urls, [])
+    on.postgres.execute("inventory", usual)
+
+
+def lost_commit(on):
+    order = Order("lost", "ada", "lamp", 1)
+    assert on.shop.submit(order) == "committed"
+    on.shop.wait_until_settled()
+    on.postgres.execute("orders", "DELETE FROM concordat_outbox")  # no relay runs
+    on.sql("DELETE FROM concordat_outcome WHERE xid = 'lost'; DELETE FROM concordat_branch WHERE xid = 'lost'")
+    concordat(on.group.urls, "participant", "recheck", "inventory")
+    lost, _ = yield ["lost-commits", "alarms"]
+    on.run(*shlex.split(lost["remedy"].rpartition("concordat ")[2]), "--yes", "--reason", "repaired")
+    on.sql("DELETE FROM concordat_alarm WHERE xid = 'lost'")
+
+
+def another_database(on):
+    on.run("participant", "set", "inventory", "--url", on.shop.inventory_url, "--database", "0123456789abcdef")
+    [finding] = yield ["other-database"]
+    command = finding["remedy"].rpartition("concordat ")[2]
+    on.run(*shlex.split(command.replace("ID", on.database_id()).replace("URL", on.shop.inventory_url)))
+
+
+def name_without_a_database(on):
+    register_participant(on.group, "by-hand", on.shop.inventory_url)
+    [finding] = yield ["no-database-id"]
+    assert finding["subjects"] == ["by-hand"]
+    on.run("participant", "set", "by-hand", "--url", on.shop.inventory_url, "--database", on.database_id())
+    check_until(on.group.urls, [])
+    on.run("participant", "remove", "by-hand", "--yes", "--reason", "tested")
+
+
+def stopped_service(on):
+    on.shop.inventory.kill()
+    yield ["no-facts"]
+    on.shop.inventory.start()
+
+
+def stopped_node(on):
+    follower = on.group.follower()
+    follower.kill()
+    _, silent = yield ["no-spare-node", "no-node-facts"]
+    assert silent["subjects"] == [f"node {follower.number}"]
+    follower.start()
+
+
+def follower_without_fsync(on):
+    follower = on.group.follower()
+    follower.terminate()
+    follower.command += ["--set", "log.fsync=false"]
+    follower.start()
+    [finding] = yield ["log-fsync"]
+    assert finding["subjects"] == [f"node {follower.number}"]
+    follower.terminate()
+    del follower.command[-2:]
+    follower.start()
+
+
+FAULTS = [
+    fsync_off,
+    torn_pages,
+    unlogged_ledger,
+    asynchronous_standby,
+    stopped_standby,
+    failing_archive,
+    missing_archive,
+    restore_point_of_another_server,
+    read_only_database,
+    full_prepared_slots,
+    branch_of_a_lost_group,
+    lost_commit,
+    another_database,
+    name_without_a_database,
+    stopped_service,
+    stopped_node,
+    follower_without_fsync,
+]
+
+
+@pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
+def test_a_fault_is_named_and_its_remedy_works(installation, fault):
+    servers = installation.group.urls
+    check_until(servers, [])
+    course = fault(installation)
+    conditions = next(course)
+    findings = check_until(servers, conditions).findings
+    with pytest.raises(StopIteration):
+        course.send([findings[condition] for condition in conditions])
+    check_until(servers, [])
+
+
+def test_events_that_do_not_arrive_are_named_and_the_remedies_work(installation, broker, tmp_path):
+    on, url = installation, installation.postgres.url("inventory")
+
+    def outbox(relay, *arguments):
+        return on.run("--relay", f"http://127.0.0.1:{relay.port}", "outbox", *arguments)
+
+    on.sql("SELECT concordat_publish('stock', '{}', 'lamp')")
+    check_until(on.group.urls, ["no-relay"])
+    with Relay(tmp_path, url, on.shop.orders_url.removeprefix("http://")) as astray:
+        on.sql("UPDATE concordat_outbox SET created_at = now() - interval '1 day'")
+        assert "24h" in check_until(on.group.urls, ["old-events"]).findings["old-events"]["cause"]
+        astray.terminate()
+    with Relay(tmp_path, url, broker.bootstrap) as relay:
+        check_until(on.group.urls, [])
+        on.sql("SELECT concordat_publish('stock', repeat('x', 2000000), 'lamp')")
+        check_until(on.group.urls, ["parked-events"])
+        outbox(relay, "skip", "--topic", "stock", "--key", "lamp", "--yes", "--reason", "too large")
+        check_until(on.group.urls, ["dead-events"])
+        on.sql("DELETE FROM concordat_outbox_dead")
+        check_until(on.group.urls, [])
