@@ -101,6 +101,15 @@ def test_a_short_recheck_and_a_repair_do_not_read_as_no_loss(calm: Shop, look: L
     expect(card).to_contain_text(re.compile("of orders are repaired.*2 commits are recorded as repaired"))
 
 
+def test_a_transaction_names_its_caller_as_text(calm: Shop, look: Look) -> None:
+    named = call("GET", f"{calm.url}/v1/transactions/order-16").json | {"caller": "<b>shop"}
+    page = look(
+        f"{calm.url}/console/#/transactions/order-16",
+        lambda page: page.route("**/v1/transactions/order-16*", lambda route: route.fulfill(json=named)),
+    )
+    expect(page.locator(".chips")).to_contain_text("begun by <b>shop")
+
+
 def test_a_viewer_reads_a_long_list_in_chinese_on_a_phone(calm: Shop, look: Look, packages: Path) -> None:
     time = "2026-01-31T16:00:00Z"
     lost = [{"xid": f"order-{n}", "branch": 0, "decided_at": time} for n in range(10_000)]
