@@ -3812,7 +3812,7 @@ BEGIN
             SELECT floor(extract(epoch FROM clock_timestamp() - min(first.created_at)))::bigint
               FROM generate_series(0, 63) AS b (bucket), LATERAL (
                    SELECT o.created_at
-                     FROM (SELECT topic, key, created_at FROM concordat_outbox WHERE bucket = b.bucket ORDER BY id LIMIT 100) o
+                     FROM (SELECT topic, key, created_at FROM concordat_outbox WHERE bucket = b.bucket ORDER BY id LIMIT 20) o
                     WHERE NOT EXISTS (SELECT FROM concordat_outbox_parked p WHERE (p.topic, p.key) = (o.topic, o.key) OFFSET 0)
                     LIMIT 1) first),
         'parked', (SELECT count(*) FROM (SELECT FROM concordat_outbox_parked LIMIT 1000) listed),
