@@ -41,10 +41,8 @@ struct WorkOrder {
 /// The result refers to `undo`.
 template <class Work>
 [[nodiscard]] Work undo_or_refusal(const Work& undo) {
-    if (undo) {
-        return std::cref(undo);
-    }
-    return [](auto&) { return vote_no("this service has no undo"); };
+    return
+        [&undo](auto& branch) { return undo ? undo(branch) : vote_no("this service has no undo"); };
 }
 
 /// Texts may differ, the values do not. Empty: the client sent none.
