@@ -179,8 +179,11 @@ def test_a_replica_that_omits_the_database_follows_once_it_has_an_empty_one(pair
 
     def copy_only(*patterns):
         listed = ", ".join(f"'{one}'" for one in patterns)
-        setting = (f"CHANGE REPLICATION FILTER REPLICATE_WILD_DO_TABLE = ({listed})" if pair.replica.kind == "mysql"
-                   else f"SET GLOBAL replicate_wild_do_table = '{','.join(patterns)}'")
+        setting = (
+            f"CHANGE REPLICATION FILTER REPLICATE_WILD_DO_TABLE = ({listed})"
+            if pair.replica.kind == "mysql"
+            else f"SET GLOBAL replicate_wild_do_table = '{','.join(patterns)}'"
+        )
         pair.replica.execute(None, "STOP REPLICA", setting, "START REPLICA")
 
     def catch_up():
@@ -197,7 +200,11 @@ def test_a_replica_that_omits_the_database_follows_once_it_has_an_empty_one(pair
             pair.primary.create_database(name)
             pair.primary.apply_schema(name)
         wait_until(pair.replica.replication_error, "the replica stops")
-        wait_until(lambda: f"Unknown database '{late}'" in pair.replica.log_text(), "it logs the cause", explain=pair.replica.log_tail)
+        wait_until(
+            lambda: f"Unknown database '{late}'" in pair.replica.log_text(),
+            "it logs the cause",
+            explain=pair.replica.log_tail,
+        )
         pair.replica.execute(None, "SET sql_log_bin = 0", f"CREATE DATABASE {late}", "START REPLICA")
         catch_up()
     finally:
