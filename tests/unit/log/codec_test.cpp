@@ -163,7 +163,7 @@ TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
     const core::CommittedBranch& lost = losses.lost.at(2);
     EXPECT_EQ(std::tuple(lost.branch.value(), lost.step, lost.decided_at, lost.begun_at),
               std::tuple(32769, "pay", at_ms(2), at_ms(1)));
-    const core::RecheckResult recheck = losses.recheck.value();
+    const core::RecheckResult recheck = losses.recheck.value_or(core::RecheckResult{});
     EXPECT_EQ(std::tuple(recheck.complete_since, recheck.is_finished, recheck.reaches_back,
                          recheck.checked, recheck.unlisted),
               std::tuple(at_ms(3), true, true, 4U, 5U));

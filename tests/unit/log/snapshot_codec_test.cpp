@@ -136,12 +136,12 @@ TEST(SnapshotCodec, keeps_a_bounded_list_of_losses_with_repairs_and_the_restore_
     const core::ReplicatedState copy = restarted(state);
     const core::LossTable& losses = copy.registry().losses();
     EXPECT_EQ(losses.of(many).lost.size(), 99'999U);
-    EXPECT_EQ(losses.of(many).recheck.value().checked, 7U);
+    EXPECT_EQ(losses.of(many).recheck.value_or(core::RecheckResult{}).checked, 7U);
     EXPECT_EQ(losses.of(other).lost.size(), 1U);
     EXPECT_TRUE(losses.is_repaired(many, one.xid, one.begun_at, one.branch));
     EXPECT_FALSE(
         losses.is_repaired(many, one.xid, one.begun_at + std::chrono::seconds{1}, one.branch));
-    EXPECT_EQ(copy.registry().restore_point().value().name, "nightly");
+    EXPECT_EQ(copy.registry().restore_point().value_or(core::RestorePoint{}).name, "nightly");
 }
 
 /// A group at level 6 that keeps one record, after three commits at "p" that have this run.
