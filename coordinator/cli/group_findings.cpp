@@ -192,9 +192,11 @@ Roll call_roll(const Survey& survey, const Group& group) {
         const bool is_connected =
             listed != nullptr && listed->connected && !listed->trouble.contains("does not answer");
         const bool has_answered = own_view_of(group, id) != nullptr;
-        if (!has_answered && any_answer([](const NodeAnswer& answer) {
-                return answer.view && answer.view->is_new;
-            })) {
+        // Through a forwarded port, only one node answers.
+        const bool is_empty =
+            std::ranges::count(newest.newcomers, id) > 0 ||
+            any_answer([](const NodeAnswer& answer) { return answer.view && answer.view->is_new; });
+        if (!has_answered && is_empty) {
             roll.empty.push_back(id);
         } else if (has_answered || is_connected) {
             roll.running.push_back(id);

@@ -135,6 +135,11 @@ std::optional<GroupView> read_group_view(const std::string& body) {
             view.voters.push_back(voter.get<std::uint64_t>());
         }
     }
+    for (const Json& newcomer : items(*document, "newcomers")) {
+        if (newcomer.is_number_unsigned()) {
+            view.newcomers.push_back(newcomer.get<std::uint64_t>());
+        }
+    }
     const bool names_voters = !view.voters.empty(); // not before 0.5.0
     for (const Json& node : items(*document, "nodes")) {
         const std::uint64_t id = number_in(node, "id");

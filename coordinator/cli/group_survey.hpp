@@ -45,6 +45,7 @@ struct GroupView {
     bool knows_strangers = false; ///< nodes of another group of its name
     std::vector<std::uint64_t> voters;
     std::vector<ListedNode> nodes;
+    std::vector<std::uint64_t> newcomers; ///< nodes with an empty disk that call this one
 
     [[nodiscard]] const ListedNode* find(std::uint64_t node) const;
     /// Of the answering node; empty before 0.5.0.

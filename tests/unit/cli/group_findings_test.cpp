@@ -123,6 +123,8 @@ TEST(GroupFindings, count_no_empty_disk_as_a_vote) {
     EXPECT_TRUE(troubles({member(3, 0, "abc"), empty(1)}).ends_with("start or reconnect node 2"));
     EXPECT_TRUE(
         troubles({member(3, 0, "abc"), empty(1), empty(2)}).ends_with("from a remaining disk"));
+    const NodeAnswer alone = with(member(3, 0, "abc"), [](auto& view) { view.newcomers = {1, 2}; });
+    EXPECT_TRUE(troubles({alone}).contains("recover.sh"));
 }
 
 TEST(GroupFindings, name_every_member_that_is_out) {
