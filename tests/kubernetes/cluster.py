@@ -106,7 +106,8 @@ class Release:
         """The namespace, certificates, and the customers."""
         run("kubectl", "create", "--filename", "-", text=NAMESPACE.replace("NAME", self.name))
         if self.has_certificates:
-            names = f"*.{self.name}.svc,localhost"
+            hosts = (self.name, *(f"{self.name}-{node}" for node in range(1, 6)))
+            names = "".join(f"{host}.{self.name}.svc," for host in hosts) + "localhost"
             run(os.environ.get("CONCORDAT_COMMAND", "concordat"), "tls", "init", folder, "--host", names)
             certificate = next(path for path in folder.glob("*.pem") if path.name != "ca.pem")
             self.kubectl("create", "secret", "generic", "certificates", f"--from-file=tls.crt={certificate}",

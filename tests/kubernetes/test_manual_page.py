@@ -1,6 +1,6 @@
 """Follows docs/operating/kubernetes.md on a cluster: installation, callers, a command from outside, and an upgrade.
 
-The tests continue with one release, in their order. test_shop_chart.py follows the restore.
+The tests continue with one release, in their order. test_shop_recovery.py follows the restore.
 """
 
 import os
