@@ -18,10 +18,12 @@ function explained({ condition, verdict, subjects, cause, remedy }) {
     verdict !== "accepted" && [element("br"), because(t("remedy"), remedy)]);
 }
 
-/** @param {any} guarantee */
-function rowOf({ name, verdict, detail, findings }) {
+/** A silent service makes most guarantees unknown, and is explained once. @param {any} guarantee @param {Set<string>} seen */
+function rowOf({ name, verdict, detail, findings }, seen) {
+  const fresh = findings.filter((/** @type {any} */ one) => !seen.has(JSON.stringify(one)));
+  fresh.forEach((/** @type {any} */ one) => seen.add(JSON.stringify(one)));
   return [element("b", {}, word(name.replaceAll("-", "_"))), badge(TONES[verdict] || "warn", word(verdict)),
-    findings.length > 0 ? element("div", { class: "findings" }, findings.map(explained)) : element("span", { lang: "en" }, detail)];
+    findings.length > 0 ? element("div", { class: "findings" }, fresh.map(explained), fresh.length < findings.length && note(t("seeAbove"))) : element("span", { lang: "en" }, detail)];
 }
 
 /** @param {any} place @param {import("./main.js").Life} live */
@@ -29,7 +31,8 @@ export async function show(place, live) {
   const result = element("div", {}, note(t("checking")));
   const read = async () => {
     const { guarantees, checked_at: at } = await ask("v1/check", { signal: live.signal });
-    draw(result, table(t("check"), [t("guarantee"), t("state"), t("findings")], guarantees.map(rowOf)),
+    const seen = new Set();
+    draw(result, table(t("check"), [t("guarantee"), t("state"), t("findings")], guarantees.map((/** @type {any} */ one) => rowOf(one, seen))),
       note(t("checkedAt", { time: moment(at) }), " ", element("code", {}, "concordat check")));
   };
   place.replaceChildren(element("h1", {}, t("check")), result, element("p", {}, asking(t("checkAgain"), read)));

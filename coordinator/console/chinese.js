@@ -382,6 +382,7 @@ export const chinese = {
   guarantee: "保证",
   findings: "发现的问题",
   remedy: "处理方法",
+  seeAbove: "缺少信息，见上文。",
 
   // Audit trail
   who: "操作者",

@@ -381,6 +381,7 @@ export const english = {
   guarantee: "Guarantee",
   findings: "Findings",
   remedy: "Remedy",
+  seeAbove: "Facts are missing: see above.",
 
   // Audit trail
   who: "Caller",
