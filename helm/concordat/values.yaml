@@ -277,8 +277,10 @@ relay:
   # A secret whose key `token` protects repairs.
   tokenSecret: ""
   port: 9464
-  # Whether its endpoint speaks TLS with the certificates of the nodes.
+  # Whether its endpoint speaks TLS.
   tls: false
+  # Its own certificate, unless cert-manager issues one.
+  tlsSecret: ""
   # Alert when the oldest message has waited for so long.
   lagAlertSeconds: 60
   resources:

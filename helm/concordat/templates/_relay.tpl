@@ -47,6 +47,12 @@ topologySpreadConstraints:
         app.kubernetes.io/component: {{ .component }}
 {{- end -}}
 
+{{/* The secret with the relay's certificate. Values of 0.5.0 may name none but the nodes'. */}}
+{{- define "concordat.relayTlsSecret" -}}
+{{- $isIssued := and .root.Values.tls.issuerRef (not .root.Values.tls.existingSecret) -}}
+{{- .relay.tlsSecret | default (ternary (print .name "-certificates") (include "concordat.tlsSecret" .root) (not (not $isIssued))) -}}
+{{- end -}}
+
 {{/* Secrets that a relay reads. */}}
 {{- define "concordat.relaySecrets" -}}
 {{- with .relay.existingSecret }}
@@ -56,6 +62,6 @@ topologySpreadConstraints:
 - {name: relay-token, secret: {{ . }}, path: /etc/concordat/relay-token}
 {{- end }}
 {{- if .relay.tls }}
-- {name: tls, secret: {{ include "concordat.tlsSecret" .root }}, path: /etc/concordat/tls}
+- {name: tls, secret: {{ include "concordat.relayTlsSecret" . }}, path: /etc/concordat/tls}
 {{- end }}
 {{- end -}}

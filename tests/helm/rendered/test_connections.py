@@ -113,11 +113,20 @@ ISSUED = {"issuerRef": {"name": "company"}, "clusterDomain": ""}
 @pytest.mark.parametrize(("values", "names"), [
     ({"tls": ISSUED, "relay": RELAY}, HOSTS),
     ({"tls": {"issuerRef": ISSUED["issuerRef"]}}, [*HOSTS, *(f"{host}.cluster.local" for host in HOSTS)]),
-    ({"tls": ISSUED, "relay": {**RELAY, "tls": True}}, [*HOSTS, "shop-relay.shop.svc"]),
+    ({"tls": ISSUED, "relay": {**RELAY, "tls": True}}, HOSTS),
     ({"tls": {**ISSUED, "wildcard": True, "clusterDomain": "north"}}, ["*.shop.svc", "*.shop.svc.north"]),
 ])
 def test_the_certificate_names_only_the_hosts_that_use_it(values, names):
-    assert set(named(render(values), "Certificate")["spec"]["dnsNames"]) == {*names, "localhost"}
+    assert set(named(render(values), "Certificate", "shop")["spec"]["dnsNames"]) == {*names, "localhost"}
+
+
+@pytest.mark.parametrize(("tls", "own", "secret"), [(ISSUED, "", "shop-relay-certificates"), (TLS["tls"], "its-own", "its-own")])
+def test_a_relay_does_not_get_the_nodes_key(tls, own, secret):
+    items = render({"tls": tls, "relay": {**RELAY, "tls": True, "tlsSecret": own}})
+    volumes = named(items, "Deployment", "shop-relay")["spec"]["template"]["spec"]["volumes"]
+    assert [volume["secret"]["secretName"] for volume in volumes if "secret" in volume] == [secret]
+    issued = [one["spec"] for one in of_kind(items, "Certificate") if one["spec"]["secretName"] == secret]
+    assert [(one["dnsNames"][0], one["usages"]) for one in issued] == ([] if own else [("shop-relay.shop.svc", ["server auth"])])
 
 
 def test_a_wildcard_of_an_earlier_chart_stays_until_the_values_end_it(cluster):
