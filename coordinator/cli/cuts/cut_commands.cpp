@@ -123,8 +123,7 @@ void add_restore_point(CommandLine& line) {
         ->allow_extra_args(false);
     command
         .add_option("--unchecked", point.wal.unchecked,
-                    "A participant whose database needs no id, and whose server's WAL is not "
-                    "awaited; repeat")
+                    "A participant whose database needs no id and no archived WAL; repeat")
         ->take_all()
         ->allow_extra_args(false);
     command.add_flag("--strict", point.is_strict,

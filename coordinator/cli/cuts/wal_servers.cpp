@@ -92,7 +92,10 @@ CutResult<WalServers> WalServers::inspect(Databases& databases, const WalOptions
         if (!server) {
             return std::unexpected(server.error());
         }
-        (*server)->keeper = Keeper::accepted;
+        (*server)->consenting.insert(participant);
+        if ((*server)->consenting.size() == (*server)->mark.participants.size()) {
+            (*server)->keeper = Keeper::accepted;
+        }
     }
     for (const std::string& argument : options.slots) {
         if (const auto used = all.use_slot(argument); !used) {
@@ -145,15 +148,18 @@ CutResult<> WalServers::use_slot(const std::string& argument) {
 Unchecked WalServers::unchecked() const {
     Unchecked all;
     for (const Server& server : servers_) {
-        if (server.keeper == Keeper::unknown) {
+        for (const std::string& name : server.mark.participants) {
+            if (server.keeper != Keeper::unknown || server.consenting.contains(name)) {
+                continue;
+            }
             all.emplace(
-                server.session(),
+                name,
                 database_failure(
-                    ExitCode::refused, server.session(),
+                    ExitCode::refused, name,
                     server.no_archiver + ", so nothing shows that the point's WAL is kept",
                     fmt::format("Archive the WAL, or add --slot {0}=SLOT for pg_receivewal. If a "
                                 "provider keeps the WAL, add --unchecked {0}",
-                                server.session())));
+                                name)));
         }
     }
     return all;

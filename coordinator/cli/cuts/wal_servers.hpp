@@ -13,6 +13,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,7 @@ namespace concordat::cli {
 
 struct WalOptions {
     std::vector<std::string> slots;     ///< PARTICIPANT=SLOT, of pg_receivewal
-    std::vector<std::string> unchecked; ///< participants whose servers are not awaited
+    std::vector<std::string> unchecked; ///< a server with only these participants is not awaited
     unsigned wait_seconds = 300;
 };
 
@@ -31,7 +32,7 @@ public:
     [[nodiscard]] static CutResult<WalServers> inspect(Databases& databases,
                                                        const WalOptions& options);
 
-    /// Servers that have no archiver, and that the options do not mention.
+    /// Participants whose server has no archiver, unless the options provide for them.
     [[nodiscard]] Unchecked unchecked() const;
     /// Writes one mark on each server. It replaces the marks of an earlier call.
     [[nodiscard]] CutResult<> mark(const std::string& name);
@@ -48,6 +49,7 @@ private:
         std::string no_archiver{};   ///< why the server archives nothing
         std::string last_archived{}; ///< at the last poll
         bool was_reported = false;
+        std::set<std::string> consenting{}; ///< its participants in --unchecked
 
         [[nodiscard]] const std::string& session() const { return mark.participants.front(); }
     };

@@ -363,6 +363,14 @@ def test_the_database_of_a_plain_service_needs_no_tables(bank, shell):
         assert "warning" in shell(point).stderr
         assert "--unchecked mail" in shell(f"{point} --strict", 1).stderr
         shell(f"{point} --strict --unchecked mail")
+
+        server = bank.servers["orders"]  # the consent for `mail` says nothing about the WAL of `orders`
+        point = point_command({"mail": server.url("template1"), "orders": server.url()}, "--strict", "--unchecked=mail")
+        with server.archiving_by("/bin/true"):
+            assert "add --unchecked orders" in shell(point, 1).stderr
+            shell(f"{point} --unchecked orders")
+        with server.archiving_by("false"):
+            assert "has not archived" in shell(f"{point} --wait 1", 7).stderr
     finally:
         call("DELETE", f"{bank.cluster.urls[0]}/v1/participants/mail")
 
