@@ -9609,7 +9609,8 @@ components:
           properties:
             has_command:
               type: boolean
-              description: archive_mode is not off, and archive_command is set; or archive_library is set.
+              description: archive_mode is not off, and archive_command is neither empty nor a placeholder such as `true`;
+                or archive_library is set.
             is_failing:
               type: boolean
               description: The last failure is later than the last success.

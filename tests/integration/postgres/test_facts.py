@@ -144,8 +144,10 @@ def test_the_archiver_fails_until_its_next_success(shop, server):
     shop.execute("SELECT pg_switch_wal()")
     wait_until(lambda: archiver()["is_failing"], "the archiver fails")
     assert archiver() == {"has_command": True, "is_failing": True, "failed_wal": "000000010000000000000001"}
-    server.reload(archive_command="true")
+    server.reload(archive_command="test -f %p")
     wait_until(lambda: archiver() == {"has_command": True, "is_failing": False, "failed_wal": None}, "it succeeds")
+    server.reload(archive_command="/bin/true")
+    wait_until(lambda: not archiver()["has_command"], "a command that keeps nothing counts as none")
 
 
 def test_only_a_listed_standby_counts_and_a_promotion_shows_at_once(shop, server):

@@ -3775,7 +3775,7 @@ BEGIN
     END;
     BEGIN
         SELECT jsonb_build_object('is_failing', is_failing, 'failed_wal', CASE WHEN is_failing THEN last_failed_wal END,
-                   'has_command', current_setting('archive_command') NOT IN ('', '(disabled)')
+                   'has_command', current_setting('archive_command') !~ '^\s*(|\(disabled\)|((/usr)?/bin/)?true|:|exit 0|cd \.)\s*$'
                                   OR coalesce(current_setting('archive_library', true), '') <> '')
           INTO archiver
           FROM pg_stat_archiver, coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false) AS is_failing;
