@@ -168,16 +168,26 @@ ExitCode record_repair(Session& session, const RepairArguments& arguments) {
     if (arguments.branch) {
         body["branch"] = *arguments.branch;
     }
-    const auto answer = session.send(
-        {.method = "POST",
-         .target = "/v1/participants/" + transport::percent_encode(arguments.name) + "/repairs",
-         .body = body.dump(-1, ' ', false, Json::error_handler_t::replace)});
+    const std::string participant = "/v1/participants/" + transport::percent_encode(arguments.name);
+    Json listed = Json::object(); // the leader may have added losses since the operator's recheck
+    if (arguments.all && !session.settings().json && !session.settings().curl) {
+        const auto before = session.send({.target = participant + "/recheck"});
+        if (!before) {
+            return before.error();
+        }
+        listed = parse(before->body).value_or(listed);
+    }
+    const auto answer =
+        session.send({.method = "POST",
+                      .target = participant + "/repairs",
+                      .body = body.dump(-1, ' ', false, Json::error_handler_t::replace)});
     if (!answer) {
         return answer.error();
     }
     if (session.settings().json) {
         fmt::print("{}\n", answer->body);
     }
+    print_lost_commits(listed);
     const Json recheck = parse(answer->body).value_or(Json::object());
     fmt::print(stderr,
                "concordat: {} has {} repaired commits, and {} lost ones. Delete the repaired "

@@ -119,6 +119,20 @@ def test_only_a_recheck_that_reaches_back_is_a_success(make_shop):
     shop.run("recheck", "bank", status=LOST)
 
 
+def test_a_group_that_is_restored_from_its_disk_still_asks_for_forgotten_commits(make_shop):
+    shop = make_shop(settings={"transactions.finished_retained": "3"})
+    shop.commit(shop.stock, "lost")
+    shop.commit(shop.bank, "a", "b", "c", "d")
+    [node] = shop.cluster.nodes
+    node.kill()
+    shop.stock.lose("lost")
+    subprocess.run([*map(str, node.command), "--restore", node.data], capture_output=True, check=True)
+    node.start()
+    shop.commit(shop.stock, "after-the-restore")
+    shop.run("recheck", "stock", status=UNKNOWN)
+    assert shop.listed("stock") == [("lost", 0)]
+
+
 def test_half_of_an_aborted_saga_is_a_loss_and_the_whole_is_none(make_shop):
     shop = make_shop()
     for xid in ("sound", "both-lost", "undo-lost"):
@@ -163,7 +177,8 @@ def test_the_recheck_its_list_and_the_repairs_outlive_their_leader(make_shop):
     assert shop.listed("stock") == [("two", 0)]
     assert shop.api("GET", "/v1/participants/stock?health=true").member("health")["lost"] == 1
     wait_until(lambda: metric(shop.api.url, "concordat_lost_commits") == 1, "the new leader raises the alarm")
-    shop.run("repaired", "stock", "--all", *CONSENT)
+    recorded = shop.run("repaired", "stock", "--all", *CONSENT).stdout
+    assert [line.split()[0] for line in recorded.splitlines()] == ["XID", "two"]
     shop.stock.alarms.clear()
     assert "not checked again: 2" in shop.run("recheck", "stock").stderr
     assert not shop.stock.alarms
