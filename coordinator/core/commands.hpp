@@ -245,7 +245,7 @@ struct CommittedBranch {
 struct RecheckResult {
     WallTime complete_since{}; ///< it covers the transactions that began later
     bool is_finished = false;
-    bool reaches_back = false; ///< no older commit can be lost
+    bool reaches_back = false; ///< to a commit that the database has, or to the first record
     std::size_t checked = 0;
     std::size_t unlisted = 0; ///< losses for which the list had no room
 };

@@ -4,6 +4,7 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
+#include <string_view>
 #include <tuple>
 
 namespace concordat::core {
@@ -11,6 +12,14 @@ namespace {
 
 /// Names of removed participants count too.
 constexpr std::size_t most_last_commits = 4'096;
+
+/// Rises with the time of the record's commits. A saga may have done a step long before its
+/// decision, so its begin counts.
+auto rank_of_commits(const TransactionRecord& record) {
+    const Begin& begin = record.begin;
+    const WallTime at = record.steps.empty() ? decision_of(record).at : begin.created_at;
+    return std::tuple{at, record.begun_index, std::string_view{begin.xid.value()}};
+}
 
 } // namespace
 
@@ -31,15 +40,13 @@ void LastCommits::remember(const Record& record) {
     }
 }
 
-/// A record that has ended last may have done its work long before, so the begin counts.
 void LastCommits::remember(const ParticipantName& participant, const Record& record) {
     if (records_.size() > most_last_commits) {
         records_.clear();
         has_gap_ = true;
     }
     Record& known = records_[participant];
-    if (!known || std::tie(known->begin.created_at, known->begun_index, known->begin.xid) <
-                      std::tie(record->begin.created_at, record->begun_index, record->begin.xid)) {
+    if (!known || rank_of_commits(*known) < rank_of_commits(*record)) {
         known = record;
     }
     latest_end_ = std::max(latest_end_, record->finished_at.value_or(WallTime{}));

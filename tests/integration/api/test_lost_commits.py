@@ -119,6 +119,20 @@ def test_only_a_recheck_that_reaches_back_is_a_success(make_shop):
     shop.run("recheck", "bank", status=LOST)
 
 
+def test_the_forgotten_commit_that_is_asked_for_is_the_last_one_decided(make_shop):
+    shop = make_shop(settings={"transactions.finished_retained": "3"})
+    shop.api("PUT", "/v1/transactions/slow", {"mode": "interactive"})
+    for name in ("stock", "bank"):
+        assert shop.api("POST", "/v1/transactions/slow/branches", {"participant": name, "payload": 1}).status == 201
+    shop.commit(shop.stock, "quick", "quicker")
+    shop.commit(shop.bank, "a")
+    assert shop.api("POST", "/v1/transactions/slow/commit", {"wait_for": "completion"}).member("state") == "committed"
+    shop.commit(shop.bank, "b", "c", "d")
+    shop.stock.lose("slow")
+    shop.run("recheck", "stock", status=UNKNOWN)
+    assert shop.listed("stock") == [("slow", 0)]
+
+
 def test_a_group_that_is_restored_from_its_disk_still_asks_for_forgotten_commits(make_shop):
     shop = make_shop(settings={"transactions.finished_retained": "3"})
     shop.commit(shop.stock, "lost")
