@@ -127,9 +127,10 @@ std::string objection_of(const DiskState& own, const StatePlace& source) {
                            source.text(), own.error());
     }
     if (*own && !source.covers((*own)->place)) {
-        return fmt::format("has the state {} ({}), and may hold decisions that the state {} lacks. "
-                           "To keep them, restore from this directory",
-                           (*own)->place.text(), (*own)->description, source.text());
+        return fmt::format(
+            "has the state {} ({}), and may hold decisions that the state {} lacks. "
+            "To keep them, restore from this directory, unless the databases went back too",
+            (*own)->place.text(), (*own)->description, source.text());
     }
     return {};
 }
@@ -255,6 +256,10 @@ log::SavedOrNot set_node_aside(const Configuration& configuration, std::string_v
     if (!source && restored != "any") {
         return std::unexpected(
             "--set-aside takes the state that --restore has printed, or the word any");
+    }
+    if (std::error_code unknown; !std::filesystem::is_directory(home, unknown)) {
+        return std::unexpected(home + ": is no directory. Check --data. If this node has lost its "
+                                      "disk, there is nothing to set aside");
     }
     LogSwap swap{home};
     if (const auto begun = swap.begin(); !begun) {

@@ -77,6 +77,7 @@ def test_the_job_of_a_recovery_works_without_the_keys_of_a_node(mounted, tmp_pat
     settings = named(items, "ConfigMap")["data"]["concordatd.yaml"].replace("/etc/concordat/tls/ca.crt", str(mounted / "tls/ca.crt"))
     (tmp_path / "concordatd.yaml").write_text(settings.replace("/etc/concordat", str(tmp_path)), encoding="utf-8")
     _, *words = (word.replace("/etc/concordat", str(tmp_path)) for word in pod["containers"][0]["command"])
+    (tmp_path / "data").mkdir(exist_ok=True)
     assert "has no log" in run(PROGRAMS / "concordatd", *words, "--data", tmp_path / "data", "--set-aside", "any", **IN_A_POD)
 
 

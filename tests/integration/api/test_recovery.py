@@ -91,6 +91,8 @@ def test_a_group_recovers_from_its_newest_disk_by_the_manual(tmp_path):
         commit(newest, "two")
         three.close()
         shutil.rmtree(lost.data)
+        assert "Check --data" in offline(lost, "--set-aside", "any", code=REFUSED)
+        lost.data.mkdir()
         assert "has no log" in offline(lost, "--set-aside", "any")
         assert "holds no log" in follow(lost, "--restore /var/lib", code=REFUSED)
 
