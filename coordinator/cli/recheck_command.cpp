@@ -34,7 +34,7 @@ struct RepairArguments {
     std::string name;
     std::string xid;
     std::optional<std::uint16_t> branch;
-    bool all = false;
+    std::optional<std::uint64_t> all; ///< how many the operator has repaired
     Consent consent;
 };
 
@@ -152,7 +152,7 @@ ExitCode follow_recheck(Session& session, const RecheckArguments& arguments) {
 
 ExitCode record_repair(Session& session, const RepairArguments& arguments) {
     if (arguments.xid.empty() && !arguments.all) {
-        fmt::print(stderr, "concordat: name an XID, or --all\n");
+        fmt::print(stderr, "concordat: name an XID, or --all with their number\n");
         return ExitCode::usage;
     }
     if (const auto missing = missing_consent(
@@ -170,12 +170,20 @@ ExitCode record_repair(Session& session, const RepairArguments& arguments) {
     }
     const std::string participant = "/v1/participants/" + transport::percent_encode(arguments.name);
     Json listed = Json::object(); // the leader may have added losses since the operator's recheck
-    if (arguments.all && !session.settings().json && !session.settings().curl) {
+    if (arguments.all && !session.settings().curl) {
         const auto before = session.send({.target = participant + "/recheck"});
         if (!before) {
             return before.error();
         }
         listed = parse(before->body).value_or(listed);
+        if (const std::uint64_t lost = number_in(listed, "lost_count");
+            lost != *arguments.all && cell(listed, "state") != "running") {
+            fmt::print(stderr,
+                       "concordat: the list has {} lost commits, not {}. Nothing was recorded. "
+                       "See concordat participant recheck {} --show\n",
+                       lost, *arguments.all, arguments.name);
+            return ExitCode::conflict;
+        }
     }
     const auto answer =
         session.send({.method = "POST",
@@ -186,8 +194,9 @@ ExitCode record_repair(Session& session, const RepairArguments& arguments) {
     }
     if (session.settings().json) {
         fmt::print("{}\n", answer->body);
+    } else {
+        print_lost_commits(listed);
     }
-    print_lost_commits(listed);
     const Json recheck = parse(answer->body).value_or(Json::object());
     fmt::print(stderr,
                "concordat: {} has {} repaired commits, and {} lost ones. Delete the repaired "
@@ -239,7 +248,9 @@ void add_participant_repaired(CommandLine& line, CLI::App& group) {
     command.add_option("XID", arguments->xid)->check(not_empty);
     command.add_option("--branch", arguments->branch, "Only this branch, as recheck lists it")
         ->needs("XID");
-    command.add_flag("--all", arguments->all, "All that recheck has listed")->excludes("XID");
+    command.add_option("--all", arguments->all, "All that recheck has listed, if they are so many")
+        ->type_name("COUNT")
+        ->excludes("XID");
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) { return record_repair(session, *arguments); });
 }

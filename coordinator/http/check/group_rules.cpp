@@ -94,7 +94,7 @@ void judge_losses(const Observations& seen, const Options& options, Report& repo
                         fmt::format("commits that its database has lost: {}", health.lost),
                         fmt::format("List them with concordat participant recheck {0} --show. "
                                     "Repair the data, and run concordat participant repaired {0} "
-                                    "--all",
+                                    "--all COUNT",
                                     name.value())});
         }
     }

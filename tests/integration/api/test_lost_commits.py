@@ -175,7 +175,7 @@ def test_the_recheck_its_list_and_the_repairs_outlive_their_leader(make_shop):
     with subprocess.Popen(shop.command("recheck", "stock"), stdout=subprocess.PIPE, stderr=subprocess.PIPE) as command:
         try:
             assert b"has failed" in command.stderr.readline()
-            assert "still runs" in shop.run("repaired", "stock", "--all", *CONSENT, status=CONFLICT).stderr
+            assert "still runs" in shop.run("repaired", "stock", "--all=2", *CONSENT, status=CONFLICT).stderr
             shop.cluster.wait_for_leader().kill()
             shop.stock.answers_probes = True
             listed, told = command.communicate()
@@ -191,7 +191,8 @@ def test_the_recheck_its_list_and_the_repairs_outlive_their_leader(make_shop):
     assert shop.listed("stock") == [("two", 0)]
     assert shop.api("GET", "/v1/participants/stock?health=true").member("health")["lost"] == 1
     wait_until(lambda: metric(shop.api.url, "concordat_lost_commits") == 1, "the new leader raises the alarm")
-    recorded = shop.run("repaired", "stock", "--all", *CONSENT).stdout
+    assert "has 1 lost commits, not 2" in shop.run("repaired", "stock", "--all=2", *CONSENT, status=CONFLICT).stderr
+    recorded = shop.run("repaired", "stock", "--all=1", *CONSENT).stdout
     assert [line.split()[0] for line in recorded.splitlines()] == ["XID", "two"]
     shop.stock.alarms.clear()
     assert "not checked again: 2" in shop.run("recheck", "stock").stderr
@@ -206,7 +207,12 @@ def test_a_repair_ends_the_transaction_that_blocks_cuts(make_shop):
     shop.api.problem("POST", "/v1/cuts", 409, "participant-behind", {"limit": "50ms"})
     for words in (("stock", "other"), ("stock", "stuck", "--branch", "0"), ("bank", "stuck")):
         assert "neither lost nor refused" in shop.run("repaired", *words, *CONSENT, status=CONFLICT).stderr
-    for words in (CONSENT, ("stuck", "--all", *CONSENT), ("--all", "--branch", "1", *CONSENT), ("stuck", "--reason=x")):
+    for words in (
+        CONSENT,
+        ("stuck", "--all=1", *CONSENT),
+        ("--all=1", "--branch", "1", *CONSENT),
+        ("stuck", "--reason=x"),
+    ):
         shop.run("repaired", "stock", *words, status=USAGE)
     for body in ({}, {"xid": "a b"}, {"xid": "stuck", "all": True}, {"all": True, "branch": 1}):
         shop.api.problem("POST", "/v1/participants/stock/repairs", 400, "invalid-request", body)

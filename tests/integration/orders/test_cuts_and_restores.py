@@ -480,7 +480,7 @@ def test_the_leader_notices_lost_commits_and_lists_exactly_those(bank, shell):
     expected = bank.servers["orders"].execute("postgres", block(RESTORE, "jsonb_array_elements"))
     present = server.execute("postgres", "SELECT xid, branch::text FROM concordat_outcome WHERE outcome = 'committed'")
     assert set(expected) - set(present) == {(lost["2pc"], "0"), (lost["3pc"], "0")}
-    shell(block(RESTORE, "participant repaired"))
+    shell(block(RESTORE, "participant repaired"), COUNT="4")
     wait_until(lambda: not metric(node, "concordat_lost_commits"), "the alarm ends")
     server.execute("postgres", "DELETE FROM concordat_alarm")
     assert "not checked again: 4" in shell("concordat participant recheck inventory").stderr
