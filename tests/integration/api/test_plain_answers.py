@@ -81,5 +81,8 @@ def test_a_202_that_counts_as_done_by_default_is_reported(api, cluster, make, xi
         service.script((202, {}, {}))
     begin(api, xid, step(listed, "room"), step(unlisted))
     assert ended(api, xid)["outcome"] == "committed"
-    [line] = wait_until(lambda: [line for line in cluster.nodes[0].log_text().splitlines() if "unlisted_202" in line and xid in line], "the node warns")
+    [line] = wait_until(
+        lambda: [line for line in cluster.nodes[0].log_text().splitlines() if "unlisted_202" in line and xid in line],
+        "the node warns",
+    )
     assert json.loads(line)["participant"] == unlisted.name

@@ -175,7 +175,7 @@ def test_the_facts_show_the_replica_to_a_user_without_global_rights(pair, tmp_pa
 
 
 def test_a_replica_that_omits_the_database_follows_once_it_has_an_empty_one(pair):
-    """Table filters do not apply to CREATE PROCEDURE. docs/guides/mysql.md has the remedy, which also works afterwards."""
+    """Table filters do not apply to CREATE PROCEDURE. The remedy of docs/guides/mysql.md also works afterwards."""
 
     def copy_only(*patterns):
         listed = ", ".join(f"'{one}'" for one in patterns)

@@ -95,7 +95,8 @@ def test_the_oldest_event_is_not_behind_a_parked_key(shop):
            INSERT INTO concordat_outbox_parked VALUES ('t', 'parked', 1, gen_random_uuid(), 'too large');
            INSERT INTO concordat_outbox_dead (row_id, event_id, created_at, topic, type, reason)
            SELECT n, gen_random_uuid(), now(), 't', '', '' FROM generate_series(1, 2) n;
-           UPDATE concordat_outbox_lease SET owner = bucket % 4, expires_at = now() + (1 - bucket % 4 / 3 * 2) * interval '1 h'"""
+           UPDATE concordat_outbox_lease SET owner = bucket % 4,
+                  expires_at = now() + (1 - bucket % 4 / 3 * 2) * interval '1 h'"""
     )
     outbox = shop.facts()["outbox"]
     assert outbox | {"oldest_seconds": outbox["oldest_seconds"] // 3600} == {
