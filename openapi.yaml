@@ -7319,18 +7319,19 @@ components:
     CheckCondition:
       type: string
       description: >-
-        One of no-facts, no-node-facts, no-outbox-facts, lost-commits, alarms, other-database, no-database-id, other-group,
-        level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite, unsafe-table,
-        no-spare-node, no-standby, standby-away, forgotten-branch, prepared-slots, database-problem, waits, saga-needs-help,
-        no-archive, archiver-fails, commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point,
-        short-recheck, no-spot-checks, no-relay, old-events, parked-events, dead-events, no-access-file, no-tls, no-secret
-        or participant-without-tls. Later versions may add values.
+        One of no-facts, no-node-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
+        other-group, level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite,
+        unsafe-table, no-spare-node, no-standby, standby-away, forgotten-branch, no-prepared-slots, prepared-slots,
+        database-problem, waits, saga-needs-help, no-archive, archiver-fails, commit-blocks-cuts, no-restore-point,
+        old-restore-point, not-in-restore-point, short-recheck, no-spot-checks, no-relay, old-events, parked-events,
+        dead-events, no-access-file, no-tls, no-secret or participant-without-tls. Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
       - no-outbox-facts
       - lost-commits
       - alarms
+      - new-timeline
       - other-database
       - no-database-id
       - other-group
@@ -7347,6 +7348,7 @@ components:
       - no-standby
       - standby-away
       - forgotten-branch
+      - no-prepared-slots
       - prepared-slots
       - database-problem
       - waits

@@ -62,6 +62,7 @@ DatabaseFacts database_facts_in(const Json& told) {
     facts.is_postgres = told.at("server").get<std::string>() == "postgresql";
     facts.ids = fact_texts(told.at("ids"));
     facts.system = fact_text(told.at("system"));
+    facts.timeline = told.at("timeline").is_null() ? 0 : fact_number(told.at("timeline"));
     facts.problem = fact_text(told.at("problem"));
     read_server_settings(told.at("settings"), facts);
     facts.unsafe_tables = fact_texts(told.at("unsafe_tables"));
@@ -114,7 +115,8 @@ ServiceFacts service_facts_in(const Json& told) {
     } else if (told.contains("problem")) {
         facts.database = std::unexpected(
             Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
-                    "Let the service reach its database, and run concordat schema apply"});
+                    "Check that its database answers, and that no commit waits for a standby. If "
+                    "the function is missing, run concordat schema apply"});
     } else {
         facts.database = std::unexpected(Silence{"the service has a store that it cannot examine",
                                                  "Check that store yourself, and accept no-facts"});

@@ -47,7 +47,8 @@ struct OutboxFacts {
 struct DatabaseFacts {
     bool is_postgres = false; ///< else MySQL or MariaDB
     std::vector<std::string> ids;
-    std::string system; ///< PostgreSQL's system identifier; empty: not known
+    std::string system;         ///< PostgreSQL's system identifier; empty: not known
+    std::uint64_t timeline = 0; ///< rises with each fail-over or restore; 0: not known
     std::string problem;
     std::map<std::string, std::string, std::less<>> settings;
     std::vector<std::string> unsafe_tables;

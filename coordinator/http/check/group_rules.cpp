@@ -59,7 +59,8 @@ void judge_members(const ClusterView& view, Report& report) {
                     {},
                     fmt::format("{} of {} voters work, so the loss of one stops the group", working,
                                 voters),
-                    voters < 3 ? "Run at least three nodes: concordat member add"
+                    voters < 3 ? "Run at least three nodes. List them in node.members, set "
+                                 "log.peer_listen, restart, and run concordat member add"
                                : "Bring the others back. concordat cluster status says why they "
                                  "are out"});
     }
@@ -94,7 +95,7 @@ void judge_losses(const Observations& seen, const Options& options, Report& repo
                         fmt::format("commits that its database has lost: {}", health.lost),
                         fmt::format("List them with concordat participant recheck {0} --show. "
                                     "Repair the data, and run concordat participant repaired {0} "
-                                    "--all COUNT",
+                                    "--all COUNT --yes --reason TEXT",
                                     name.value())});
         }
     }
@@ -163,8 +164,8 @@ void judge_waits(const Observations& seen, Report& report) {
                                         "and restore points",
                                         view.xid.value()),
                             "concordat txn get " + view.xid.value() +
-                                " shows why. Start the service, or record a repair with "
-                                "concordat participant repaired"});
+                                " shows why. Let the service and its database work again. If the "
+                                "commit is lost, see concordat participant recheck"});
             }
         }
     }
@@ -180,7 +181,16 @@ void judge_place_in_point(const Service& service, const core::RestorePoint& poin
                    return std::ranges::count(names, name.value()) > 0;
                });
     };
-    if (std::ranges::none_of(point.databases, covers)) {
+    const auto place = std::ranges::find_if(point.databases, covers);
+    if (place != point.databases.end() && place->timeline != 0 &&
+        service.facts->database->timeline > place->timeline) {
+        report.add(Guarantee::one_outcome,
+                   {Condition::new_timeline, Verdict::unknown, names,
+                    "its server has failed over or was restored since the last restore point, so "
+                    "commits may be lost",
+                    "Run concordat participant recheck NAME, and then concordat restore-point"});
+    }
+    if (place == point.databases.end()) {
         report.add(Guarantee::can_be_restored,
                    {Condition::not_in_restore_point, Verdict::fails, names,
                     "the last restore point lacks its database, or was made on another server",
@@ -217,7 +227,8 @@ void judge_restore_point(const Observations& seen, const Options& options, Repor
                     "the " + age,
                     "Run concordat restore-point more often, or raise check.restore_point_age"});
     } else {
-        report.line(Guarantee::can_be_restored).detail = "The " + age;
+        report.line(Guarantee::can_be_restored).detail =
+            "The " + age + ". Base backups are not checked";
     }
     for (const Service* service : on_postgres) {
         judge_place_in_point(*service, point, report);

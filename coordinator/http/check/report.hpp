@@ -38,6 +38,7 @@ enum class Condition : std::uint8_t {
     // One outcome.
     lost_commits,
     alarms,
+    new_timeline,
     other_database,
     no_database_id,
     other_group,
@@ -57,6 +58,7 @@ enum class Condition : std::uint8_t {
     standby_away,
     // Nothing stays in doubt.
     forgotten_branch,
+    no_prepared_slots,
     prepared_slots,
     database_problem,
     waits,
@@ -95,11 +97,12 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<41> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<43> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
                                                                  "no-outbox-facts",
                                                                  "lost-commits",
                                                                  "alarms",
+                                                                 "new-timeline",
                                                                  "other-database",
                                                                  "no-database-id",
                                                                  "other-group",
@@ -116,6 +119,7 @@ inline constexpr Spellings<41> spellings<http::check::Condition>{"no-facts",
                                                                  "no-standby",
                                                                  "standby-away",
                                                                  "forgotten-branch",
+                                                                 "no-prepared-slots",
                                                                  "prepared-slots",
                                                                  "database-problem",
                                                                  "waits",

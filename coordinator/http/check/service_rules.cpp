@@ -101,7 +101,7 @@ private:
                              Verdict::fails,
                              {name.value()},
                              "the group does not know its database, so calls can reach another",
-                             "Let the service register itself, or run " + pin +
+                             "Restart the service, so that it registers itself. Or run " + pin +
                                  " with the id in its table concordat_identity"});
             } else if (definition.database != core::DatabaseId{} &&
                        std::ranges::count(database.ids, expected) == 0) {
@@ -152,7 +152,12 @@ private:
         }
         const auto slots =
             parse_number<std::uint64_t>(database.setting("max_prepared_transactions")).value_or(0);
-        if (slots > 0 && database.prepared >= slots - slots / 10) {
+        if (slots == 0) {
+            fails(Guarantee::nothing_in_doubt, Condition::no_prepared_slots,
+                  "max_prepared_transactions is 0, so its server can prepare no branch",
+                  "Set it to 200, and restart the server. With only sagas and reservations, accept "
+                  "no-prepared-slots");
+        } else if (database.prepared >= slots - slots / 10) {
             fails(Guarantee::nothing_in_doubt, Condition::prepared_slots,
                   fmt::format("its server has {} prepared transactions, and room for {}",
                               database.prepared, slots),

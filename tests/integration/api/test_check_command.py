@@ -181,6 +181,20 @@ def test_a_short_memory_and_missing_spot_checks_are_named(start):
     assert "reaches back only" in check.findings["short-recheck"]["cause"]
 
 
+def test_a_fail_over_leaves_the_outcomes_unknown_until_the_next_restore_point(start, service):
+    group = start()
+    service.facts["database"]["timeline"] = 2
+    assert check_until(group.urls, ["new-timeline"]).verdicts["one-outcome"] == "unknown"
+    point = POINT | {"databases": [POINT["databases"][0] | {"timeline": 2}]}
+    call("PUT", f"{group.urls[0]}/v1/restore-point", point)
+    check_until(group.urls, [])
+
+
+def test_the_default_of_postgresql_without_prepared_transactions_is_named(start, service):
+    service.facts["database"]["settings"]["max_prepared_transactions"] = "0"
+    check_until(start().urls, ["no-prepared-slots"])
+
+
 def test_an_old_restore_point_is_named(start):
     group = start(**{"check.restore_point_age": "1ms"})
     check_until(group.urls, ["old-restore-point"])

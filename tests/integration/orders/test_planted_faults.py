@@ -157,9 +157,7 @@ def lost_commit(on):
     on.sql("DELETE FROM concordat_outcome WHERE xid = 'lost'; DELETE FROM concordat_branch WHERE xid = 'lost'")
     concordat(on.group.urls, "participant", "recheck", "inventory")
     lost, _ = yield ["lost-commits", "alarms"]
-    on.run(
-        *shlex.split(lost["remedy"].rpartition("concordat ")[2].replace("COUNT", "1")), "--yes", "--reason", "repaired"
-    )
+    on.run(*shlex.split(lost["remedy"].rpartition("concordat ")[2].replace("COUNT", "1")))
     on.sql("DELETE FROM concordat_alarm WHERE xid = 'lost'")
 
 
