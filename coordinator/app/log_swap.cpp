@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 namespace concordat::app {
@@ -129,7 +130,7 @@ LogSwap::LogSwap(std::filesystem::path directory)
 
 LogSwap::~LogSwap() {
     if (work_lock_) {
-        static_cast<void>(remove_work(work_)); // the next swap tries again
+        std::ignore = remove_work(work_); // the next swap tries again
     }
 }
 

@@ -299,14 +299,14 @@ std::string describe_split(const Survey& survey) {
 }
 
 std::string describe_other_groups(const Survey& survey) {
-    const NodeAnswer* first = nullptr;
+    Witness first{};
     for (const NodeAnswer& answer : survey.answers) {
-        if (answer.view && first == nullptr) {
-            first = &answer;
-        } else if (answer.view && answer.view->cluster != first->view->cluster) {
+        if (answer.view && first.view == nullptr) {
+            first = {&answer, &*answer.view};
+        } else if (answer.view && answer.view->cluster != first.view->cluster) {
             return fmt::format(R"({} belongs to the group "{}", and {} to "{}". Name the nodes of )"
                                "one group in --server and in node.members",
-                               transport::without_user(first->url), first->view->cluster,
+                               transport::without_user(first.answer->url), first.view->cluster,
                                transport::without_user(answer.url), answer.view->cluster);
         }
     }

@@ -120,7 +120,7 @@ private:
 
     /// `take` is not called if the core does not find the object.
     template <class Reply, class Take>
-    void ask_core(core::ClientRequest request, Take take) {
+    void ask_core(core::ClientRequest request, const Take& take) {
         const auto hear = open_question<core::Reply>([this, take](core::Reply& reply) {
             const auto* rejected = std::get_if<core::Rejected>(&reply);
             if (auto* expected = std::get_if<Reply>(&reply)) {

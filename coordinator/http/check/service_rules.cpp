@@ -272,7 +272,7 @@ private:
             fails(Guarantee::events_arrive, Condition::no_relay,
                   "events wait in its outbox, and no relay holds a lease",
                   "Start concordat-relay for its database");
-        } else if (outbox.oldest >= old_event) {
+        } else if (outbox.oldest && *outbox.oldest >= old_event) {
             fails(Guarantee::events_arrive, Condition::old_events,
                   "an event has waited in its outbox for " + rough(*outbox.oldest),
                   "concordat outbox status shows what the relay waits for");

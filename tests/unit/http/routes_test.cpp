@@ -42,12 +42,14 @@ TEST(Routes, refuses_other_paths) {
     }
 }
 
-// Only the health routes, and hooks with their tokens, are open to callers without credentials; the
-// only changes that participants may ask for are ballots and their own registration.
+// Only the health routes, the four settings that the leader asks nodes for, and hooks with their
+// tokens are open to callers without credentials. The only changes that participants may ask for
+// are ballots and their own registration.
 TEST(Routes, protects_all_but_health) {
     for (const Route& route : routes()) {
         const bool is_open = route.pattern == "/livez" || route.pattern == "/readyz" ||
-                             route.pattern == "/healthz" || route.pattern == "/v1/hooks/{xid}";
+                             route.pattern == "/healthz" || route.pattern == "/v1/hooks/{xid}" ||
+                             (route.method == "GET" && route.pattern == "/v1/node/facts");
         EXPECT_EQ(route.roles == 0, is_open) << route.pattern;
         EXPECT_TRUE(is_open || holds(route.roles, Role::operations)) << route.pattern;
         if (route.method != "GET") {
