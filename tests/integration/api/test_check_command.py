@@ -195,6 +195,11 @@ def test_the_default_of_postgresql_without_prepared_transactions_is_named(start,
     check_until(start().urls, ["no-prepared-slots"])
 
 
+def test_a_problem_of_the_readiness_check_is_passed_on(start, service):
+    service.facts["database"]["problem"] = "the database takes no writes"
+    assert "takes no writes" in check_until(start().urls, ["database-problem"]).findings["database-problem"]["cause"]
+
+
 def test_an_old_restore_point_is_named(start):
     group = start(**{"check.restore_point_age": "1ms"})
     check_until(group.urls, ["old-restore-point"])

@@ -120,13 +120,6 @@ def restore_point_of_another_server(on):
     on.make_restore_point()
 
 
-def read_only_database(on):
-    on.postgres.reload(default_transaction_read_only="on")
-    [finding] = yield ["database-problem"]
-    assert "takes no writes" in finding["cause"]
-    on.postgres.reload(default_transaction_read_only="off")
-
-
 def full_prepared_slots(on):
     for number in range(180):
         on.postgres.execute("postgres", f"BEGIN; SET LOCAL synchronous_commit = local; PREPARE TRANSACTION 'x{number}'")
@@ -212,7 +205,6 @@ FAULTS = [
     failing_archive,
     missing_archive,
     restore_point_of_another_server,
-    read_only_database,
     full_prepared_slots,
     branch_of_a_lost_group,
     lost_commit,
