@@ -1,11 +1,12 @@
 # Writes the console into a source file. Styles and modules become a part of index.html, which saves a round trip.
 # Run as a script: cmake -DFOLDER=… -DOUTPUT=… -P EmbedFiles.cmake
 
-# Browsers get a script without JSDoc comments, which hold the types, and without lines that are a comment.
+# Browsers get a script without JSDoc comments, which hold the types, and without other comments.
 function(read_script result name)
     file(READ "${FOLDER}/${name}" content)
     string(REGEX REPLACE "/\\*\\*[^*]*(\\*[^/][^*]*)*\\*/ ?" "" content "${content}")
     string(REGEX REPLACE "(^|\n) *// [^\n]*" "" content "${content}")
+    string(REGEX REPLACE "([;,{]) // [^\n\"`]*\n" "\\1\n" content "${content}")
     # Indentation goes too. So a template literal of several lines must not be indented.
     string(REGEX REPLACE "\n[ \n]+" "\n" content "\n${content}")
     set(${result} "${content}" PARENT_SCOPE)
@@ -61,6 +62,7 @@ endfunction()
 set(script "")
 join_module(main)
 file(READ "${FOLDER}/console.css" style)
+string(REGEX REPLACE "/\\*[^*]*\\*/" "" style "${style}")
 if("${script}${style}" MATCHES "</script|</style|<!--")
     message(FATAL_ERROR "The console's scripts and styles stand inside HTML, so they cannot contain `${CMAKE_MATCH_0}`")
 endif()
