@@ -14,7 +14,7 @@
 #       The program lands in <build>/bin.
 #
 #   concordat_add_test(<target> SOURCES file... PRIVATE library...
-#       LABEL unit|golden|simulation|fuzz|bench [TIMEOUT seconds] [ARGS argument...] [NO_MAIN])
+#       LABEL unit|golden|simulation|fuzz|bench [PROCESSOR_SECONDS limit] [ARGS argument...] [NO_MAIN])
 #       One GoogleTest program, one ctest entry of the same name. With NO_MAIN the sources bring their own main().
 #
 #   concordat_add_protobuf(<target> FILES file.proto...)
@@ -169,14 +169,24 @@ function(concordat_add_executable target)
     endif()
 endfunction()
 
+# The limits end only a program that hangs. A test that runs in the background may get a tenth of a core, so its limit
+# is processor time.
+function(concordat_register_test name label processor_seconds)
+    if(processor_seconds)
+        add_test(NAME ${name} COMMAND prlimit --cpu=${processor_seconds}: ${ARGN})
+        math(EXPR seconds "10 * ${processor_seconds}")
+    else()
+        add_test(NAME ${name} COMMAND ${ARGN})
+        set(seconds 900)
+    endif()
+    set_tests_properties(${name} PROPERTIES LABELS "${label}" TIMEOUT ${seconds})
+endfunction()
+
 function(concordat_add_test target)
-    cmake_parse_arguments(ARG "NO_MAIN" "LABEL;TIMEOUT" "SOURCES;PRIVATE;ARGS" ${ARGN})
+    cmake_parse_arguments(ARG "NO_MAIN" "LABEL;PROCESSOR_SECONDS" "SOURCES;PRIVATE;ARGS" ${ARGN})
     concordat_require_arguments("concordat_add_test(${target})")
     if(NOT ARG_LABEL)
         message(FATAL_ERROR "concordat_add_test(${target}): LABEL is missing")
-    endif()
-    if(NOT ARG_TIMEOUT)
-        set(ARG_TIMEOUT 900) # nobody waits for it but a program that hangs
     endif()
     if(ARG_NO_MAIN)
         set(framework concordat_dep::gtest)
@@ -185,8 +195,7 @@ function(concordat_add_test target)
     endif()
 
     concordat_add_executable(${target} SOURCES ${ARG_SOURCES} PRIVATE ${ARG_PRIVATE} ${framework})
-    add_test(NAME ${target} COMMAND ${target} ${ARG_ARGS} WORKING_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
-    set_tests_properties(${target} PROPERTIES LABELS "${ARG_LABEL}" TIMEOUT ${ARG_TIMEOUT})
+    concordat_register_test(${target} ${ARG_LABEL} "${ARG_PROCESSOR_SECONDS}" $<TARGET_FILE:${target}> ${ARG_ARGS})
     # One target per layer, so that scripts/test builds what a layer needs and no more.
     if(NOT TARGET concordat_layer_${ARG_LABEL})
         add_custom_target(concordat_layer_${ARG_LABEL})

@@ -54,15 +54,13 @@ concordat_add_test(
     SOURCES modelled_postgres_test.cpp simulation_test.cpp
     PRIVATE concordat_simulation
     LABEL simulation
-    TIMEOUT 1500)
+    PROCESSOR_SECONDS 900)
 
 # The seeds are run by two processes side by side.
 set_tests_properties(simulation_test PROPERTIES ENVIRONMENT "CONCORDAT_HALF=1")
-add_test(NAME simulation_second_half_test
-         COMMAND simulation_test --gtest_filter=Simulation.keeps* --gtest_output=xml:second_half.xml)
-set_tests_properties(
-    simulation_second_half_test PROPERTIES LABELS simulation TIMEOUT 1500 ENVIRONMENT
-                                           "CONCORDAT_HALF=2")
+concordat_register_test(simulation_second_half_test simulation 900 $<TARGET_FILE:simulation_test>
+                        --gtest_filter=Simulation.keeps* --gtest_output=xml:second_half.xml)
+set_tests_properties(simulation_second_half_test PROPERTIES ENVIRONMENT "CONCORDAT_HALF=2")
 
 concordat_add_executable(simulation_story SOURCES story_main.cpp PRIVATE concordat_simulation
                                                                          concordat_dep::fmt)

@@ -33,6 +33,16 @@ double seconds_since(Clock::time_point start) {
     return std::chrono::duration<double>(Clock::now() - start).count();
 }
 
+/// A busy machine must not end a hunt, so its limit counts only the time that it got.
+double processor_seconds(pid_t process) {
+    clockid_t clock{};
+    timespec used{};
+    if (::clock_getcpuclockid(process, &clock) != 0 || ::clock_gettime(clock, &used) != 0) {
+        return 0; // it has ended
+    }
+    return static_cast<double>(used.tv_sec);
+}
+
 std::string first_line(const std::string& text) {
     return text.substr(0, text.find('\n'));
 }
@@ -86,7 +96,7 @@ public:
     }
 
     void look_at_the_clock(const HuntLimits& limits) {
-        if (!finished_ && seconds_since(started_) >= limits.seconds) {
+        if (!finished_ && processor_seconds(process_) >= limits.seconds) {
             ::kill(process_, SIGKILL);
         }
     }
