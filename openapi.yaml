@@ -1117,7 +1117,8 @@ paths:
       summary: Run one more step of an interactive saga
       description: 'The role participant may only add steps with `joined` under its own name. With the preference
         `carry-vote`, such a step may get its PREPARE in the answer instead of a call. The next request then
-        reports the vote, or makes the leader call.'
+        reports the vote, or makes the leader call. With the preference `stay-open`, from level 6, the answer has `part`,
+        and the step is not called. A repetition then waits until the caller closes the part.'
       tags:
       - transactions
       x-roles:
@@ -7043,6 +7044,13 @@ components:
         joined:
           $ref: '#/components/schemas/JoinedRequest'
           description: For all steps of a joined transaction, and for no others. The step is on hold.
+        counts:
+          $ref: '#/components/schemas/PartCounts'
+          description: In the caller's own joined step. It closes these parts, so that they prepare beside it.
+        failure:
+          type: string
+          maxLength: 1024
+          description: Why the part of this joined step was rolled back. The transaction aborts, unless it is decided.
         name:
           type: string
           pattern: ^[a-z0-9-]{1,32}$
@@ -7513,7 +7521,18 @@ components:
           maxItems: 64
           description: 'Of an interactive saga: the names of all steps that are done, as far as its program knows. If others are
             done, or one has not answered, nothing is committed. A joined transaction is then aborted.'
+        counts:
+          $ref: '#/components/schemas/PartCounts'
+          description: The commit closes the open parts among `steps`, and waits for their votes. A missing count is 1.
       additionalProperties: false
+    PartCounts:
+      type: object
+      description: How many requests of each open part the caller has seen succeed, by the name of its step.
+      maxProperties: 64
+      additionalProperties:
+        type: integer
+        minimum: 1
+        maximum: 999999999
     Abort:
       type: object
       properties:
@@ -7584,6 +7603,26 @@ components:
           $ref: '#/components/schemas/JoinedRequestView'
         prepare:
           $ref: '#/components/schemas/CarriedPrepare'
+        open:
+          type: boolean
+          description: true while the part of this joined step takes further requests. Only the leader knows that.
+        part:
+          $ref: '#/components/schemas/OpenPart'
+    OpenPart:
+      type: object
+      description: Only in the answer to a joined step with the preference `stay-open`.
+      required:
+      - remaining_ms
+      - count
+      properties:
+        remaining_ms:
+          type: integer
+          minimum: 0
+          description: The time until the transaction's deadline.
+        count:
+          type: integer
+          minimum: 0
+          description: 0 while the part stays open. Otherwise its owner prepares it, if it has run so many requests.
     CarriedPrepare:
       type: object
       description: Only in the answer to a joined step with the preference `carry-vote`. No call brings this PREPARE.

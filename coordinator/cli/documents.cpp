@@ -93,8 +93,8 @@ void print_branches(const Json& transaction) {
     }
     for (const Json& branch : items(transaction, "branches")) {
         Row& row = rows.emplace_back(Row{cell(branch, "branch"), cell(branch, "participant"),
-                                         cell(branch, "phase"), cell(branch, "attempts"),
-                                         cell(branch, "last_error")});
+                                         flag(branch, "open") ? "open" : cell(branch, "phase"),
+                                         cell(branch, "attempts"), cell(branch, "last_error")});
         if (is_saga) {
             row.insert(row.begin() + 1, cell(branch, "step"));
             row.push_back(branch.contains("result") ? branch["result"].dump() : "");

@@ -57,6 +57,7 @@ concordat_add_library(
         transactions/saga/step_results.cpp
         transactions/saga/memory.cpp
         transactions/saga/notes.cpp
+        transactions/saga/open_parts.cpp
         transactions/saga/participant_steps.cpp
         transactions/saga/plain_calls.cpp
         transactions/saga/plain_steps.cpp

@@ -63,6 +63,8 @@ struct CarriedVote {
     Epoch epoch;
     BranchNumber branch;
 };
+/// How many requests of each open part the caller has seen succeed, by the name of its step.
+using PartCounts = std::map<std::string, std::uint32_t>;
 /// A step of an interactive saga. One that has the name already gets what became of it.
 struct StepRequest {
     Xid xid;
@@ -72,6 +74,10 @@ struct StepRequest {
     bool carries_vote = false;
     std::optional<CarriedVote> vote{};
     std::string owner{}; ///< see EnlistRequest
+    /// Of a joined step: its part is not prepared yet. The request ends when the part is closed.
+    bool stays_open = false;
+    PartCounts counts{};   ///< of the caller's own step: closes these parts
+    std::string failure{}; ///< why the part was rolled back, which aborts the transaction
 };
 struct DecideRequest { ///< interactive commit or abort; abort also for an undecided submitted one
     Xid xid;
@@ -84,6 +90,7 @@ struct DecideRequest { ///< interactive commit or abort; abort also for an undec
     /// Commit of an interactive saga: the steps that its program knows to be done.
     std::optional<std::vector<std::string>> steps{};
     std::string owner{}; ///< see EnlistRequest
+    PartCounts counts{}; ///< of the open parts among `steps`; one that is missing counts as 1
 };
 struct GetRequest {
     Xid xid;
@@ -303,6 +310,7 @@ struct BranchView {
     std::optional<StepSet> after{};
     /// Names the call that is in doubt, so that a repeated answer does not count for the next one.
     std::optional<std::uint64_t> call{};
+    bool is_open = false; ///< its part takes further requests
 };
 
 struct TransactionView {
@@ -389,6 +397,11 @@ struct Rejected {
     Limit limit = Limit::log; ///< with overloaded
 };
 struct ParticipantCall;
+/// What the owner of an open part is told.
+struct PartReply {
+    Duration remaining;      ///< until the transaction's deadline
+    std::uint32_t count = 0; ///< see PartCounts; 0 until the part is closed
+};
 /// The transaction as it stands. `pending`: the wait limit passed before what was waited for.
 struct TransactionReply {
     TransactionView view;
@@ -396,6 +409,7 @@ struct TransactionReply {
     bool created = false; ///< false: the recorded outcome of an earlier identical request
     std::optional<std::uint16_t> step{};              ///< that was asked about
     std::shared_ptr<const ParticipantCall> prepare{}; ///< see StepRequest::carries_vote
+    std::optional<PartReply> part{};                  ///< see StepRequest::stays_open
 };
 struct TransactionPage {
     std::vector<TransactionView> items; ///< without timelines

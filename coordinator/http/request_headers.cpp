@@ -60,6 +60,8 @@ Preferences parse_prefer(const transport::Headers& headers, std::vector<Complain
                 preferences.respond_async = true;
             } else if (transport::equals_ignoring_case(name, "carry-vote")) {
                 preferences.carries_vote = true;
+            } else if (transport::equals_ignoring_case(name, "stay-open")) {
+                preferences.stays_open = true;
             } else if (transport::equals_ignoring_case(name, "voted")) {
                 preferences.vote = parse_vote(value);
             } else if (transport::equals_ignoring_case(name, "wait") && !preferences.wait) {

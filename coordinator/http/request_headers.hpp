@@ -23,6 +23,7 @@ struct Preferences {
     bool respond_async = false;
     std::optional<core::Duration> wait;
     bool carries_vote = false;
+    bool stays_open = false;
     std::optional<core::CarriedVote> vote;
 };
 

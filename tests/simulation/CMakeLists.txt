@@ -34,6 +34,9 @@ concordat_add_library(
         sagas.cpp
         story.cpp
         story_teller.cpp
+        ticket_callers.cpp
+        ticket_course.cpp
+        ticket_services.cpp
         trace.cpp
         trouble.cpp
         world.cpp

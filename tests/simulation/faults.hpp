@@ -62,6 +62,8 @@ enum class Course : std::uint8_t {
     second_database,
     /// All clients want one row. Nothing goes wrong, except that some votes are lost.
     flash_sale,
+    /// Transactions call each service several times: first with single faults, then in trouble.
+    tickets,
 };
 
 /// Each breaks one rule of docs/internals/protocols.md, outside of the code under test: a simulator
@@ -80,7 +82,15 @@ enum class Bug : std::uint8_t {
     effect_applied_twice,           ///< a repeated COMMIT is carried out again
     disk_confirms_too_early,        ///< a client is told before the decision is durable
     disk_trusts_a_failed_sync,      ///< what is read at a start is not written again
+    // Those of the course `tickets`.
+    signature_ignored,        ///< a replica believes any ticket
+    turn_not_checked,         ///< an owner runs a request with any count
+    count_not_compared,       ///< an owner prepares whatever the caller has seen
+    failed_request_forgotten, ///< a part goes on after a failed request, as if there was none
+    lost_part_begun_anew,     ///< an owner begins again under the id of a part that it has lost
+    no_idle_timeout,          ///< the database waits for a frozen owner
 };
-inline constexpr Bug last_bug = Bug::disk_trusts_a_failed_sync;
+inline constexpr Bug first_ticket_bug = Bug::signature_ignored;
+inline constexpr Bug last_bug = Bug::no_idle_timeout;
 
 } // namespace concordat::simulation

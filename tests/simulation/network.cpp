@@ -173,6 +173,12 @@ void World::call(log::Peer from, core::ParticipantCall call) {
             answer(0, {key, core::CallResult::Unknown{"no answer in time"}});
         }
     });
+    if (tickets_ && call.joined &&
+        tickets_->services().is_unprepared(call.key.xid.value(), call.participant.value())) {
+        *is_open = false;
+        answer(delay(), {call.key, core::CallResult::Later{std::chrono::milliseconds{100}, {}}});
+        return;
+    }
     call.joined = false; // endpoints are not modelled: the request for the vote brings the work
     // A proxy may repeat any call, and pass on the answer of either copy.
     // Calls that decide a transaction are few, so it repeats more of them.

@@ -79,19 +79,27 @@ void World::make_interactive(Order& order) {
 /// The part gives the PREPARE to its own database. It comes back with a yes, or without a vote.
 void World::carry(const PendingRequest& step, core::ParticipantCall call) {
     orders_.at(step.name).has_carried = true;
-    const auto is_open = std::make_shared<bool>(true);
-    const auto come_back = [this, is_open,
-                            name = step.name](std::optional<core::CarriedVote> vote) {
-        if (std::exchange(*is_open, false) && orders_.contains(name)) {
-            orders_.at(name).vote = vote;
+    const core::CarriedVote yes{call.epoch, call.key.branch};
+    serve_carried(step.node, std::move(call), [this, yes, name = step.name](bool is_yes) {
+        if (orders_.contains(name)) {
+            orders_.at(name).vote = is_yes ? std::optional{yes} : std::nullopt;
             proceed(name);
         }
+    });
+}
+
+void World::serve_carried(log::Peer leader, core::ParticipantCall call,
+                          std::function<void(bool)> hear) {
+    const auto come_back = [is_open = std::make_shared<bool>(true),
+                            hear = std::move(hear)](bool is_yes) {
+        if (std::exchange(*is_open, false)) {
+            hear(is_yes);
+        }
     };
-    timeline_.after(timeline_.between(100, 3'000), [come_back] { come_back(std::nullopt); });
-    const core::CarriedVote yes{call.epoch, call.key.branch};
+    timeline_.after(timeline_.between(100, 3'000), [come_back] { come_back(false); });
     call.joined = false; // see World::call
     reach(call.participant.value())
-        .serve(call, [this, come_back, yes, leader = step.node](const core::CallResult& result) {
+        .serve(call, [this, come_back, leader](const core::CallResult& result) {
             const auto* voted = std::get_if<core::CallResult::Voted>(&result.answer);
             // A real part has claimed the branch itself, so no other use can own it.
             const bool is_own = voted != nullptr && voted->vote == Vote::yes &&
@@ -99,9 +107,7 @@ void World::carry(const PendingRequest& step, core::ParticipantCall call) {
             if (is_own) {
                 ledger_.sagas().heard(leader, result, timeline_.now());
             }
-            timeline_.after(delay(), [come_back, is_own, yes] {
-                come_back(is_own ? std::optional{yes} : std::nullopt);
-            });
+            timeline_.after(delay(), [come_back, is_own] { come_back(is_own); });
         });
 }
 

@@ -24,9 +24,9 @@ bool is_sanitized() {
 }
 
 /// The violation that a run ends with; empty when it ends well.
-std::string violation_of(std::uint64_t seed, Bug bug) {
+std::string violation_of(std::uint64_t seed, Bug bug, Course course = Course::trouble) {
     try {
-        World(seed, bug).run();
+        World(seed, bug).run(course);
         return {};
     } catch (const Violation& violation) {
         return violation.what();
@@ -257,6 +257,10 @@ TEST(Simulation, lets_the_holder_of_a_hot_row_make_progress) {
     expect_no_violation("flash_sale");
 }
 
+TEST(Simulation, commits_exactly_the_requests_that_the_caller_has_seen) {
+    expect_no_violation("tickets");
+}
+
 TEST(Simulation, extends_no_lease_on_old_acknowledgements) {
     expect_no_violation("slow_leader");
 }
@@ -317,15 +321,16 @@ class SimulationBugs : public testing::TestWithParam<Bug> {};
 // Each rule of the protocols, broken on purpose, is noticed within a few runs.
 TEST_P(SimulationBugs, are_noticed) {
     const std::uint64_t limit = 300;
+    const Course course = GetParam() >= first_ticket_bug ? Course::tickets : Course::trouble;
     // One of them is rarely met.
     const std::uint64_t first = GetParam() == Bug::minority_terminates ? 39 : 1;
     for (std::uint64_t seed = first; seed <= limit; ++seed) {
-        const std::string violation = violation_of(seed, GetParam());
+        const std::string violation = violation_of(seed, GetParam(), course);
         if (!violation.empty()) {
             std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed),
                         violation.substr(0, violation.find('\n')).c_str());
             // It must be the bug that was noticed, not something that is wrong anyway.
-            EXPECT_EQ(violation_of(seed, Bug::none), "");
+            EXPECT_EQ(violation_of(seed, Bug::none, course), "");
             return;
         }
     }

@@ -16,7 +16,7 @@ constexpr const char* usage =
     "reused_saga, old_leader_disk, restored_everywhere, founded_beside_old_disks,\n"
     "only_voter_disk, slow_leader,\n"
     "cuts, cuts_restored, empty_group, old_disks, repeated_commits, moved_participants,\n"
-    "second_database, flash_sale\n";
+    "second_database, flash_sale, tickets\n";
 
 } // namespace
 

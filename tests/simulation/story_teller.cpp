@@ -68,6 +68,12 @@ constexpr std::array bug_names{
     CONCORDAT_BUG_NAME(effect_applied_twice),
     CONCORDAT_BUG_NAME(disk_confirms_too_early),
     CONCORDAT_BUG_NAME(disk_trusts_a_failed_sync),
+    CONCORDAT_BUG_NAME(signature_ignored),
+    CONCORDAT_BUG_NAME(turn_not_checked),
+    CONCORDAT_BUG_NAME(count_not_compared),
+    CONCORDAT_BUG_NAME(failed_request_forgotten),
+    CONCORDAT_BUG_NAME(lost_part_begun_anew),
+    CONCORDAT_BUG_NAME(no_idle_timeout),
 #undef CONCORDAT_BUG_NAME
 };
 static_assert(bug_names.size() == static_cast<std::size_t>(last_bug) + 1);
@@ -126,6 +132,7 @@ std::optional<Course> course_named(std::string_view name) {
         {"old_leader_disk", Course::old_leader_disk},
         {"only_voter_disk", Course::only_voter_disk},
         {"flash_sale", Course::flash_sale},
+        {"tickets", Course::tickets},
         {"slow_leader", Course::slow_leader},
         {"restored_everywhere", Course::restored_everywhere},
         {"founded_beside_old_disks", Course::founded_beside_old_disks},

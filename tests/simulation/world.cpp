@@ -102,6 +102,9 @@ void World::follow(Course course) {
     case Course::flash_sale:
         hold_a_flash_sale();
         break;
+    case Course::tickets:
+        keep_parts_open();
+        break;
     }
 }
 
@@ -329,6 +332,9 @@ std::string World::unrest() const {
     }
     if (plain_ && !plain_->is_quiet()) {
         return "requests are on their way to plain services";
+    }
+    if (tickets_ && !tickets_->is_quiet()) {
+        return "a part is open, or its caller waits";
     }
     if (!pending_.empty()) {
         return "clients wait for answers";

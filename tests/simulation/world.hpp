@@ -10,7 +10,8 @@
 // members that come and go; trouble.cpp: the schedule of faults; story.cpp: lines for a reader;
 // rare_courses.cpp: situations that random faults rarely produce; second_groups.cpp: operators who
 // make two groups of one name; cut_courses.cpp: cuts, pauses and rechecks; lost_histories.cpp:
-// groups that lack records, and addresses that move; flash_sale.cpp: a hot row.
+// groups that lack records, and addresses that move; flash_sale.cpp: a hot row;
+// ticket_course.cpp: parts that stay open.
 
 #include "tests/simulation/cutter.hpp"
 #include "tests/simulation/deadline_watch.hpp"
@@ -21,6 +22,7 @@
 #include "tests/simulation/other_group.hpp"
 #include "tests/simulation/participant.hpp"
 #include "tests/simulation/plain_services.hpp"
+#include "tests/simulation/ticket_callers.hpp"
 #include "tests/simulation/timeline.hpp"
 
 #include <deque>
@@ -151,6 +153,7 @@ private:
     void set_back_the_only_voter();
     void slow_down_leaders();
     void hold_a_flash_sale();
+    void keep_parts_open();
     void restore_everywhere();
     void found_beside_old_disks();
     void expect_standstill();
@@ -181,6 +184,9 @@ private:
     void ask_for_locks();
     void make_interactive(Order& order);
     void carry(const PendingRequest& step, core::ParticipantCall call);
+    /// `hear` learns once whether the vote is a yes.
+    void serve_carried(log::Peer leader, core::ParticipantCall call,
+                       std::function<void(bool)> hear);
     void help_sagas();
     void watch_deadlines();
     void use_plain_services();
@@ -294,7 +300,8 @@ private:
     std::unique_ptr<PlainServices> plain_;                       ///< in their courses only
     std::map<PlainServices::Work, Milliseconds> waits_for_hook_; ///< since when
     std::size_t questions_ = 0;
-    std::unique_ptr<Cutter> cutter_; ///< in its courses only
+    std::unique_ptr<Cutter> cutter_;         ///< in its courses only
+    std::unique_ptr<TicketCallers> tickets_; ///< in its course only
     std::size_t resumptions_ = 0;
     Milliseconds pauses_last_until_ = 0;
     DeadlineWatch deadlines_;

@@ -98,6 +98,7 @@ struct Waiter {
     WaitFor until = WaitFor::decision;
     bool created = false;      ///< this request created the transaction
     bool limit_passed = false; ///< its wait limit passed before BEGIN was durable
+    bool stays_open = false;   ///< step: it ends when the part is closed
     LogIndex newer_than;       ///< watch
     std::uint16_t step = 0;    ///< settle, step
     TimerHandle timer = 0;

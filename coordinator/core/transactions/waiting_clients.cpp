@@ -17,6 +17,12 @@ bool lacks_step(const Waiter& waiter, const TransactionRecord& record) {
     return has_step && waiter.step >= record.steps.size();
 }
 
+/// The owner of an open part is to prepare it now.
+bool is_closed(const VolatileTransaction& transaction, const Waiter& waiter) {
+    const OpenPart* part = waiter.stays_open ? transaction.saga->open_part(waiter.step) : nullptr;
+    return part != nullptr && part->count != 0;
+}
+
 } // namespace
 
 /// Branches may be enlisted, or steps run.
@@ -101,7 +107,7 @@ void WaitingClients::settle(VolatileTransaction& transaction) {
         }
         const bool satisfied = lacks_step(waiter, record) || is_satisfied(waiter, record) ||
                                has_answered(transaction, waiter);
-        if (!satisfied && !waiter.limit_passed) {
+        if (!satisfied && !waiter.limit_passed && !is_closed(transaction, waiter)) {
             return false;
         }
         let_go(waiter);
@@ -177,11 +183,14 @@ void WaitingClients::reply(RequestToken token, const TransactionRecord& record, 
         const bool is_held = phase == BranchPhase::committing || phase == BranchPhase::committed;
         phase = is_held ? BranchPhase::prepared : phase;
     }
-    auto prepare = step && pending && live != nullptr
-                       ? live->driver->call_to_carry(live->branches[2UL * *step])
-                       : nullptr;
-    turn_.reply(token,
-                TransactionReply{std::move(view), pending, created, step, std::move(prepare)});
+    TransactionReply reply{std::move(view), pending, created, step};
+    if (step && pending && live != nullptr) {
+        reply.prepare = live->driver->call_to_carry(live->branches[2UL * *step]);
+        if (const OpenPart* part = live->saga->open_part(*step)) {
+            reply.part = {std::max<Duration>(live->deadline - turn_.now(), {}), part->count};
+        }
+    }
+    turn_.reply(token, std::move(reply));
 }
 
 void WaitingClients::end_leadership() {

@@ -20,6 +20,7 @@ constexpr std::size_t envelope_bytes = 4096;
 constexpr std::size_t max_name_bytes = 32;
 constexpr std::size_t max_callers = 16;
 constexpr std::size_t max_endpoint_bytes = 200;
+constexpr std::uint64_t most_requests_of_a_part = 999'999'999;
 
 bool is_step_name(std::string_view text) {
     return !text.empty() && text.size() <= max_name_bytes && std::ranges::all_of(text, [](char c) {
@@ -95,8 +96,8 @@ std::shared_ptr<const core::JoinedRequest> read_joined(JsonReader& reader) {
 
 class StepReader {
 public:
-    /// `alone`: of an interactive saga.
-    StepReader(JsonReader& reader, std::vector<core::BranchSpec>& steps, bool alone)
+    /// `alone`: of an interactive saga, whose request has further members.
+    StepReader(JsonReader& reader, std::vector<core::BranchSpec>& steps, core::StepRequest* alone)
         : reader_(reader), steps_(steps), alone_(alone) {}
 
     void read() {
@@ -121,6 +122,9 @@ public:
             }
             branch.payload = std::make_shared<const std::string>("null");
             step.hold = true;
+        } else if (alone_ != nullptr && (!alone_->counts.empty() || !alone_->failure.empty())) {
+            reader_.complain_about(alone_->counts.empty() ? "failure" : "counts",
+                                   "is only for a joined step");
         }
         check(branch, step);
         has_pivot_ |= step.pivot;
@@ -141,14 +145,18 @@ private:
         } else if (key == "compensation") {
             has_compensation_ = true;
             step.undo = read_undo(reader_);
-            if (alone_ && step.undo && !step.undo->participant.empty()) {
+            if (alone_ != nullptr && step.undo && !step.undo->participant.empty()) {
                 reader_.complain_about("participant", "must be the step's own");
             }
         } else if (key == "hold") {
             step.hold = reader_.boolean().value_or(false);
-        } else if (key == "joined" && alone_) {
+        } else if (key == "joined" && alone_ != nullptr) {
             step.joined = read_joined(reader_);
-        } else if (alone_ || !read_place(key, step)) {
+        } else if (key == "counts" && alone_ != nullptr) {
+            read_counts(reader_, alone_->counts);
+        } else if (key == "failure" && alone_ != nullptr) {
+            read_text(reader_, alone_->failure, max_reason_length);
+        } else if (alone_ != nullptr || !read_place(key, step)) {
             reader_.unknown_member();
         }
     }
@@ -274,7 +282,7 @@ private:
 
     JsonReader& reader_;
     std::vector<core::BranchSpec>& steps_;
-    const bool alone_;
+    core::StepRequest* const alone_;
     bool has_pivot_ = false;
     bool has_after_ = false;
     bool has_compensation_ = false;
@@ -283,7 +291,7 @@ private:
 } // namespace
 
 void read_steps(JsonReader& reader, std::vector<core::BranchSpec>& out) {
-    StepReader steps(reader, out, false);
+    StepReader steps(reader, out, nullptr);
     reader.array([&](std::size_t index) {
         if (index < core::max_steps) {
             steps.read();
@@ -301,10 +309,22 @@ void read_steps(JsonReader& reader, std::vector<core::BranchSpec>& out) {
     }
 }
 
-Decoded<core::BranchSpec> decode_step(std::string_view body) {
+void read_counts(JsonReader& reader, core::PartCounts& out) {
+    reader.object([&](std::string_view key) {
+        const std::string name{key};
+        const auto count = reader.integer(1, most_requests_of_a_part).value_or(1);
+        if (!is_step_name(name)) {
+            reader.complain("is not the name of a step");
+        }
+        out.emplace(name, static_cast<std::uint32_t>(count));
+    });
+}
+
+Decoded<core::StepRequest> decode_step(std::string_view body) {
     JsonReader reader(body);
     std::vector<core::BranchSpec> steps;
-    StepReader(reader, steps, true).read();
+    core::StepRequest request;
+    StepReader(reader, steps, &request).read();
     if (!reader.finish()) {
         return std::unexpected(reader.take_complaints());
     }
@@ -318,7 +338,8 @@ Decoded<core::BranchSpec> decode_step(std::string_view body) {
     core::Step step = *branch.step;
     step.digest = transport::sha256(content);
     branch.step = std::make_shared<const core::Step>(std::move(step));
-    return std::move(branch);
+    request.branch = std::move(branch);
+    return request;
 }
 
 void append_step(std::string& out, const core::Step& step) {

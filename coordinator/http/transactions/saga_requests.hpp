@@ -25,7 +25,11 @@ void read_steps(wire::JsonReader& reader, std::vector<core::BranchSpec>& out);
 /// One step of an interactive saga: {name, participant, payload, timeout?, compensation}. It comes
 /// after all that are done already. Another participant cannot undo it: the step's own writes that
 /// down with the step, for a program that comes back under the same xid.
-[[nodiscard]] Decoded<core::BranchSpec> decode_step(std::string_view body);
+/// A joined step may also have `counts` or `failure`, which do not make it another step.
+[[nodiscard]] Decoded<core::StepRequest> decode_step(std::string_view body);
+
+/// {STEP: count, …}
+void read_counts(wire::JsonReader& reader, core::PartCounts& out);
 
 /// What a step adds to the digest of a submission; see digest_of().
 void append_step(std::string& out, const core::Step& step);

@@ -22,6 +22,14 @@ void append_prepare(std::string& out, const core::ParticipantCall& call,
     writer.end();
 }
 
+void append_part(std::string& out, const core::PartReply& part) {
+    wire::ObjectWriter writer(out);
+    const auto remaining = std::chrono::ceil<std::chrono::milliseconds>(part.remaining);
+    writer.number("remaining_ms", static_cast<std::uint64_t>(remaining.count()));
+    writer.number("count", part.count);
+    writer.end();
+}
+
 void append_joined(std::string& out, const core::JoinedRequest& request) {
     wire::ObjectWriter writer(out);
     append_list(out, writer, "callers", request.callers, [&out](const core::ParticipantName& name) {
@@ -55,6 +63,9 @@ void append_branch(std::string& out, const core::BranchView& branch, std::uint64
     if (branch.joined) {
         writer.key("joined");
         append_joined(out, *branch.joined);
+    }
+    if (branch.is_open) {
+        writer.boolean("open", true);
     }
     if (branch.is_delayed) {
         writer.boolean("delayed", true);
@@ -263,6 +274,12 @@ transport::Response render_step(const core::TransactionReply& reply,
         response.body.back() = ',';
         response.body += "\"prepare\":";
         append_prepare(response.body, *reply.prepare, *coordinators);
+        response.body += '}';
+    }
+    if (reply.part) {
+        response.body.back() = ',';
+        response.body += "\"part\":";
+        append_part(response.body, *reply.part);
         response.body += '}';
     }
     if (reply.pending) {

@@ -97,6 +97,8 @@ Decoded<DecideBody> decode_decide(std::string_view body, bool may_explain) {
             reader.array([&](std::size_t) {
                 read_text(reader, out.steps->emplace_back(), max_reason_length);
             });
+        } else if (key == "counts" && !may_explain) {
+            read_counts(reader, out.counts);
         } else {
             reader.unknown_member();
         }

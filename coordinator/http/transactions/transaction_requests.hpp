@@ -33,6 +33,7 @@ struct DecideBody {
     std::string reason;
     bool by_operator = false;
     std::optional<std::vector<std::string>> steps; ///< interactive sagas: those that are to stay
+    core::PartCounts counts;
 };
 [[nodiscard]] Decoded<DecideBody> decode_commit(std::string_view body);
 [[nodiscard]] Decoded<DecideBody> decode_abort(std::string_view body);

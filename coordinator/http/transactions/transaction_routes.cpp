@@ -171,6 +171,7 @@ void decide(Api& api, const ExchangePtr& exchange, core::Outcome wanted) {
     request.owner = owner_of(api, exchange->caller);
     request.why = std::move(decoded->reason);
     request.steps = std::move(decoded->steps);
+    request.counts = std::move(decoded->counts);
     request.wait_for = preferences.respond_async ? core::WaitFor::begun : decoded->wait_for;
     exchange->to_completion = decoded->wait_for == core::WaitFor::completion;
     exchange->wait = wait_of(api, preferences);
@@ -309,7 +310,14 @@ void handle_step(Api& api, const ExchangePtr& exchange) {
         return;
     }
     const Identity& caller = exchange->caller;
-    const bool is_own = step->step->joined && caller.name == step->participant.value();
+    core::StepRequest request = std::move(*step);
+    const bool is_own =
+        request.branch.step->joined && caller.name == request.branch.participant.value();
+    if ((caller.roles & writers) == 0 && !request.counts.empty()) {
+        api.refuse(*exchange, {.code = ProblemCode::forbidden,
+                               .detail = "only the caller closes parts, with the role client"});
+        return;
+    }
     if ((caller.roles & writers) == 0 && !is_own) {
         api.refuse(*exchange, {.code = ProblemCode::forbidden,
                                .detail = "a participant adds only its own steps to joined "
@@ -317,7 +325,9 @@ void handle_step(Api& api, const ExchangePtr& exchange) {
                                          caller.name});
         return;
     }
-    core::StepRequest request{std::move(*xid), std::move(*step), exchange->wait};
+    request.xid = std::move(*xid);
+    request.wait_limit = exchange->wait;
+    request.stays_open = preferences.stays_open;
     request.owner = owner_of(api, caller);
     if ((is_own || caller.proof == Proof::none) && api.options.coordinators) { // nobody else votes
         request.carries_vote = preferences.carries_vote;

@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 
 SCENES = ("world", "group", "disk", "core", "quorum", "restore", "locks", "plain", "cuts", "operators", "histories",
-          "sale")
+          "sale", "tickets")
 ACTIVE = "::concordat::mutants::active"
 
 
@@ -98,7 +98,7 @@ def check(mutants: list[Mutant]) -> None:
             raise CatalogueError(f"{mutant.name}: there are two of that name")
         if not re.fullmatch(r"[a-z][a-z0-9_]*", mutant.name):
             raise CatalogueError(f"{mutant.name}: not a name")
-        if not re.fullmatch(r"[IQCPMRSLEKH]\d+(, [IQCPMRSLEKH]\d+)*", mutant.rule):
+        if not re.fullmatch(r"[IQCPMRSLEKHT]\d+(, [IQCPMRSLEKHT]\d+)*", mutant.rule):
             raise CatalogueError(f"{mutant.name}: '{mutant.rule}' names no rule")
         if mutant.scene not in SCENES or not mutant.caught_by or not mutant.edits or not mutant.breaks:
             raise CatalogueError(f"{mutant.name}: scene, caught_by, breaks and edits must be given")

@@ -51,4 +51,9 @@ void run_sale(std::uint64_t seed) {
         simulation::World(seed, simulation::Bug::none).run(simulation::Course::flash_sale));
 }
 
+void run_tickets(std::uint64_t seed) {
+    static_cast<void>(
+        simulation::World(seed, simulation::Bug::none).run(simulation::Course::tickets));
+}
+
 } // namespace concordat::mutants

@@ -14,27 +14,29 @@ bool is_carried(const VolatileBranch& branch) {
 
 } // namespace
 
+/// Only the id shows that the voter has the database to which the decision goes. A lost group may
+/// have given out the same epoch and branch.
+bool SagaDriver::may_carry(const VolatileBranch& branch) const {
+    return branch.spec.step->joined && branch.spec.database != DatabaseId{} &&
+           !branch.lane->is_awaited && !is_of_lost_group(*branch.transaction, state_);
+}
+
 void SagaDriver::follow_vote(VolatileBranch& branch, const StepRequest& request, bool is_new) {
-    VolatileTransaction& transaction = *branch.transaction;
-    StepSet& carried = transaction.saga->carried_votes;
+    StepSet& carried = branch.transaction->saga->carried_votes;
     if (is_new) {
-        // Only the id shows that the voter has the database to which the decision goes. A lost
-        // group may have given out the same epoch and branch.
-        if (request.carries_vote && branch.spec.step->joined &&
-            branch.spec.database != DatabaseId{} && !branch.lane->is_awaited &&
-            !is_of_lost_group(transaction, state_)) {
+        if (request.carries_vote && may_carry(branch)) {
             carried |= step_bit(step_of(branch));
         }
         return;
     }
-    if (!is_carried(branch) || request.carries_vote) {
+    if (!is_carried(branch) || request.carries_vote || request.stays_open) {
         return;
     }
     carried &= ~step_bit(step_of(branch));
     if (branch.step != StepState::reserving) {
         return;
     }
-    if (request.vote && request.vote->epoch == state_.epoch() &&
+    if (may_carry(branch) && request.vote && request.vote->epoch == state_.epoch() &&
         request.vote->branch == called_as(branch)) {
         found(branch, {.kind = StepResult::Kind::held});
     } else {
@@ -45,7 +47,9 @@ void SagaDriver::follow_vote(VolatileBranch& branch, const StepRequest& request,
 std::shared_ptr<const ParticipantCall> SagaDriver::call_to_carry(VolatileBranch& branch) const {
     const auto& participants = state_.registry().participants();
     const auto place = participants.find(branch.spec.participant);
-    if (!is_carried(branch) || branch.step != StepState::reserving || place == participants.end()) {
+    const OpenPart* part = branch.transaction->saga->open_part(step_of(branch));
+    if (!is_carried(branch) || !may_carry(branch) || branch.step != StepState::reserving ||
+        place == participants.end() || (part != nullptr && part->count == 0)) {
         return nullptr;
     }
     auto call = std::make_shared<ParticipantCall>();

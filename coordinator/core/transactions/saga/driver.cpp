@@ -290,6 +290,7 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
         } else {
             start(transaction, plan.to_start(now, false));
             commit_when_answered(transaction);
+            watch_open_parts(transaction);
         }
     } else if (plan.may_commit(now)) {
         decide(transaction, Outcome::committed);

@@ -15,7 +15,7 @@
 // plain_calls.cpp: what plain services add to that; notes.cpp: what is logged of steps; delays.cpp:
 // when steps start; settling.cpp: what people say; requests.cpp: what clients ask;
 // earlier_uses.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined steps whose
-// participants vote without a call.
+// participants vote without a call; open_parts.cpp: joined steps that take further requests.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
@@ -71,8 +71,8 @@ public:
     /// The step is done, or undone, by hand. Why it cannot be; or nothing, and it will be logged.
     [[nodiscard]] std::optional<std::string> settle(VolatileTransaction& transaction,
                                                     std::uint16_t step, SettleRequest&& request);
-    /// A request for a joined step begins, continues or ends the exchange in carried_votes.cpp.
-    void follow_vote(VolatileBranch& branch, const StepRequest& request, bool is_new);
+    /// What a request for a joined step says of its part, of its vote, and of other parts.
+    void follow_part(VolatileBranch& branch, const StepRequest& request, bool is_new);
     [[nodiscard]] std::shared_ptr<const ParticipantCall>
     call_to_carry(VolatileBranch& branch) const override;
     /// A person says what became of a call of a plain service. Why that cannot be; or nothing.
@@ -129,6 +129,15 @@ private:
     void commit_when_answered(VolatileTransaction& transaction);
     void decide(VolatileTransaction& transaction, Outcome outcome);
     void end(VolatileTransaction& transaction);
+
+    /// Begins, continues or ends the exchange in carried_votes.cpp.
+    void follow_vote(VolatileBranch& branch, const StepRequest& request, bool is_new);
+    [[nodiscard]] bool may_carry(const VolatileBranch& branch) const;
+    void close_parts(VolatileTransaction& transaction, const PartCounts& counts);
+    void close_uncounted_parts(VolatileTransaction& transaction, StepSet named);
+    void fail_part(VolatileTransaction& transaction, const ParticipantName& participant,
+                   const std::string& why);
+    void watch_open_parts(VolatileTransaction& transaction);
 
     /// A lost group, or an earlier use of the xid, may have committed it.
     [[nodiscard]] bool may_have_past(const VolatileTransaction& transaction) const;

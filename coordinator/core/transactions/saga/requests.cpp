@@ -28,11 +28,14 @@ bool was_settled(const TransactionRecord& record, const std::string& step) {
     return false;
 }
 
-/// An earlier leader may have told the program what this one has not heard yet.
-bool is_asking_again(const VolatileTransaction& transaction) {
+/// An earlier leader may have told the program what this one has not heard yet. An open part votes
+/// only now.
+bool expects_answer(const VolatileTransaction& transaction) {
+    const Saga& saga = *transaction.saga;
     const SagaProgress now = progress_of(transaction);
-    for (std::size_t i = 0; i < transaction.saga->steps_taken_over; ++i) {
-        if (((now.done | now.closed) & step_bit(i)) == 0) {
+    for (std::size_t i = 0; i < saga.results.size(); ++i) {
+        const bool is_late = i < saga.steps_taken_over || saga.open_part(i) != nullptr;
+        if (is_late && ((now.done | now.closed) & step_bit(i)) == 0) {
             return true;
         }
     }
@@ -116,8 +119,15 @@ std::optional<std::string> SagaDriver::commit(VolatileTransaction& transaction,
     if (auto missing = missing_receipt(transaction, named)) { // that step may never answer
         return steps_differ(transaction, std::move(*missing));
     }
-    if (waits || (is_asking_again(transaction) && !waits_for_person(transaction))) {
+    close_parts(transaction, request.counts);
+    if (transaction.begin.joined && transaction.decision_proposed) {
+        return std::nullopt; // the client hears of the abort
+    }
+    if (waits || (expects_answer(transaction) && !waits_for_person(transaction))) {
         waits = named;
+        close_uncounted_parts(transaction, named);
+        watch_open_parts(transaction);
+        clients_.settle(transaction);
         return std::nullopt;
     }
     return commit_steps(transaction, named);
@@ -125,7 +135,7 @@ std::optional<std::string> SagaDriver::commit(VolatileTransaction& transaction,
 
 void SagaDriver::commit_when_answered(VolatileTransaction& transaction) {
     std::optional<StepSet>& waits = transaction.saga->commit_waits;
-    if (!waits || is_asking_again(transaction)) {
+    if (!waits || expects_answer(transaction)) {
         return;
     }
     const StepSet named = *waits;
@@ -180,7 +190,8 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
     }
     const Step& wanted = *request.branch.step;
     // The callees of a joined transaction are other callers. Its owner commits only their receipts.
-    if (!wanted.joined && is_of_other_caller(token, *transaction, request.owner)) {
+    if ((!wanted.joined || !request.counts.empty()) &&
+        is_of_other_caller(token, *transaction, request.owner)) {
         return;
     }
     auto step = find_step(*transaction, wanted.name);
@@ -198,10 +209,11 @@ void Transactions::serve(RequestToken token, StepRequest&& request, bool confirm
         registry_.bind(request.branch);
         sagas_.enlist(*transaction, std::move(request.branch));
     }
-    sagas_.follow_vote(action_of(*transaction, *step), request, is_new);
+    sagas_.follow_part(action_of(*transaction, *step), request, is_new);
     Waiter waiter;
     waiter.token = token;
     waiter.purpose = Waiter::Purpose::step;
+    waiter.stays_open = request.stays_open;
     waiter.step = *step;
     clients_.add(*transaction, waiter, request.wait_limit);
     clients_.settle(*transaction); // it may have ended long ago

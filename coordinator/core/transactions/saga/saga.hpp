@@ -48,6 +48,12 @@ struct PlainCalls {
     Instant no_late_call_after{}; ///< from then on no unanswered call can arrive
 };
 
+/// A joined step that is prepared only when the caller's work has ended: open_parts.cpp.
+struct OpenPart {
+    std::uint32_t count = 0; ///< of its requests, as the caller has seen them; 0 until it is closed
+    Instant heard_at{};      ///< the owner's latest request, or the closing
+};
+
 struct Saga {
     SagaPlan plan;
     std::size_t durable_steps = 0;         ///< interactive: no other one may be called
@@ -67,6 +73,12 @@ struct Saga {
     StepSet delayed = 0;           ///< their branches know `since` when they may start
     std::vector<WallTime> done_at; ///< by step; empty without delays
     std::map<BranchNumber, Settlement> settling;
+    std::map<std::uint16_t, OpenPart> open_parts; ///< by step
+
+    [[nodiscard]] const OpenPart* open_part(std::size_t step) const {
+        const auto found = open_parts.find(static_cast<std::uint16_t>(step));
+        return found == open_parts.end() ? nullptr : &found->second;
+    }
 };
 
 } // namespace concordat::core
