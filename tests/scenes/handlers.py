@@ -369,3 +369,54 @@ def write_in_an_outside_block(run):
 @handler(needs="bypass", on=(POSTGRES, MYSQL))
 def read_beside_the_part_then_write_outside(run):
     return ["bypass", BALANCE], *write_in_an_outside_block.actions(run)
+
+
+# Chains of requests in one transaction. test_open_parts.py compares each with the same requests alone.
+CHAINS: dict[str, Handler] = {}
+
+
+def chain(**members):
+    return lambda actions: CHAINS.setdefault(actions.__name__, Handler(actions, **members))
+
+
+@chain()
+def check_then_write_twice(run):
+    return [READ], [run.block(LOCK, DEBIT_LAST)], [READ, KEEP_LAST], [run.block(LOCK, DEBIT_LAST), run.block(READ)]
+
+
+@chain()
+def write_of_somebody_else_in_between(run):
+    return [run.block(NOTE), READ], [run.meanwhile(DEBIT[1]), run.block(READ, KEEP_LAST)]
+
+
+@chain(needs="savepoint")
+def savepoint_in_a_later_request(run):
+    return [run.block(DEBIT)], [run.block(NOTE, ["try", ["savepoint", DEBIT, DUPLICATE]]), READ]
+
+
+@chain(on=(POSTGRES,))
+def setting_and_role_end_with_their_request(run):
+    who = ["read", "SELECT concat(current_user = 'customer')"]
+    first = run.block(NOTE, set_local("app.tenant"), ["write", "SET LOCAL ROLE customer"])
+    return [first], [run.block(keep_setting("app.tenant"), who)]
+
+
+@chain(on=(POSTGRES,))
+def constraint_is_deferred_in_each_request(run):
+    return [run.block(NOTE)], [run.block(ORPHAN, ["write", "INSERT INTO account VALUES ('{k}-parent', 0)"])]
+
+
+@chain(doubt="stronger-level", is_refused=True)
+def stronger_level_in_a_later_request(run):
+    return [run.block(NOTE)], [["block", "serializable", READ, DEBIT_LAST]]
+
+
+@chain(doubt="old-snapshot", is_refused=True)
+def snapshot_of_an_earlier_request(run):
+    level = "repeatable read"
+    return [["block", level, READ, NOTE]], [run.meanwhile(DEBIT[1]), ["block", level, READ, KEEP_LAST]]
+
+
+@chain(needs="bypass", doubt="bypass", is_refused=True)
+def requires_new_in_a_later_request(run):
+    return [run.block(DEBIT)], [["bypass", NOTE[1]]]

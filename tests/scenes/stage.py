@@ -226,7 +226,10 @@ def restart(services):
 
 
 def scene_service(language, declared, stores, coordinators, log, variables=None, variant="current", **members):
-    """The process that serves the stores of one language. It is not started yet. Each store gets the `members`."""
+    """The process that serves the stores of one language. It is not started yet. Each store gets the `members`.
+
+    A member may be a function of the store.
+    """
     if language in LANGUAGES:
         library = Language(language, variant)
         library.install()
@@ -241,7 +244,7 @@ def scene_service(language, declared, stores, coordinators, log, variables=None,
                 "database": one.dialect.url,
                 "participant": one.participant,
                 "coordinators": coordinators,
-                **members,
+                **{member: value(one) if callable(value) else value for member, value in members.items()},
             }
             for name, one in zip(declared["stores"], stores, strict=True)
         }
