@@ -179,6 +179,7 @@ public final class Participants implements AutoCloseable {
                         options.coordinators,
                         groups == null ? List.of() : groups.all(),
                         options.url,
+                        options.instanceUrl,
                         options.grace);
         recovery =
                 new Recovery(
@@ -463,6 +464,7 @@ public final class Participants implements AutoCloseable {
         private List<String> coordinators = List.of();
         private GroupList groups;
         private String url;
+        private String instanceUrl;
         private Path secretFile;
         private String token;
         private Path tokenFile;
@@ -512,6 +514,17 @@ public final class Participants implements AutoCloseable {
          */
         public Builder url(String baseUrl) {
             url = baseUrl == null || baseUrl.isEmpty() ? null : Urls.base(baseUrl);
+            return this;
+        }
+
+        /**
+         * Sets where the other replicas reach this process, such as `http://10.0.3.7:8080`. A
+         * joined transaction may then call the service several times. It needs {@link #secretFile}.
+         *
+         * @throws IllegalArgumentException it has a path or a wildcard address, or is no URL
+         */
+        public Builder instanceUrl(String baseUrl) {
+            instanceUrl = Urls.instance(baseUrl);
             return this;
         }
 
@@ -666,11 +679,16 @@ public final class Participants implements AutoCloseable {
         /**
          * Creates the service. It opens no connection yet.
          *
-         * @throws IllegalArgumentException the coordinators could not call the service's URL
+         * @throws IllegalArgumentException the coordinators could not call the service's URL, or
+         *     `instanceUrl` lacks a secret
          */
         public Participants build() {
             if (groups != null && !coordinators.isEmpty()) {
                 throw new IllegalArgumentException("set either coordinators or groups, not both");
+            } else if (instanceUrl != null
+                    && (secretFile == null || secretFile.toString().isEmpty())) {
+                throw new IllegalArgumentException(
+                        "instance-url needs a secret, which signs the tickets: set secret-file");
             }
             return new Participants(this);
         }

@@ -25,6 +25,7 @@ record ConcordatProperties(
         @DefaultValue List<String> coordinators,
         @DefaultValue List<Group> groups,
         String url,
+        String instanceUrl,
         String secretFile,
         String token,
         String tokenFile,
@@ -46,6 +47,7 @@ record ConcordatProperties(
                 .coordinators(coordinators.toArray(String[]::new))
                 .groups(groups)
                 .url(url)
+                .instanceUrl(instanceUrl)
                 .secretFile(secretFile == null ? null : Path.of(secretFile))
                 .token(token)
                 .tokenFile(tokenPath())
