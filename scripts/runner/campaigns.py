@@ -39,7 +39,7 @@ _PARTS = (
     _part("clients", _tests("clients")),
     _part("languages", _tests("languages/test_killed_services.py", "languages/campaign_pages.py", TRANSACTIONS=340)),
     _part("scenes", _tests("scenes", EVERY_STORE=1)),
-    _part("joining", _tests("scenes/campaign_chain.py", "scenes/campaign_lock_holders.py")),
+    _part("joining", _tests("scenes/campaign_chain.py", "scenes/campaign_loops.py", "scenes/campaign_lock_holders.py")),
     _part(
         "sdk",
         shell("python3 -m venv build/tools/conan && build/tools/conan/bin/pip install --quiet 'conan>=2.1,<3'"),

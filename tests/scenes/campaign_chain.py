@@ -23,8 +23,9 @@ FAULTS = {None: 190, "lost request": 1, "lost response": 1, "repeated": 1, "doub
 class Balancer(Stub):
     """Stands before the replicas of a service, for callers and coordinators."""
 
-    def __init__(self, stores):
-        super().__init__(self._respond)
+    def __init__(self, stores, faults=FAULTS, tls=None):
+        super().__init__(self._respond, tls=tls)
+        self._weights = faults
         self.stores, self.healthy, self.faults = stores, list(stores), Counter()
         self._choice, self._copies = generator(stores[0].name), []
 
@@ -32,7 +33,7 @@ class Balancer(Stub):
         def send():
             return Request(*parts).send_to(self._choice.choice(self.healthy[:]).url)
 
-        [fault] = self._choice.choices(list(FAULTS), FAULTS.values())
+        [fault] = self._choice.choices(list(self._weights), self._weights.values())
         self.faults[fault] += fault is not None
         if fault in ("doubled", "late copy"):
             self._copies.append(copy := threading.Timer(self._choice.random() * (fault == "late copy"), send))
@@ -82,13 +83,13 @@ def kill(victim, cluster, postgres, choice):
         victim.healthy.append(store)
 
 
-def purchases_under_kills(services, cluster, postgres):
+def purchases_under_kills(services, cluster, postgres, purchase=purchase, kill=kill, per_kill=PURCHASES_PER_KILL):
     """The kills set the pace, so each one meets purchases. Returns what each caller was told, and the kills."""
     told, kills, choice = {}, Counter(), generator("the chain's kills")
     victims = [*services, "leader", *services, "leader", "PostgreSQL"]
     with ThreadPoolExecutor(CUSTOMERS) as customers:
-        for turn, first in enumerate(range(0, COUNT, PURCHASES_PER_KILL)):
-            numbers = range(first, min(first + PURCHASES_PER_KILL, COUNT))
+        for turn, first in enumerate(range(0, COUNT, per_kill)):
+            numbers = range(first, min(first + per_kill, COUNT))
             running = [customers.submit(purchase, number, services) for number in numbers]
             running[len(running) // 2].result()
             victim = victims[turn % len(victims)]
@@ -96,6 +97,16 @@ def purchases_under_kills(services, cluster, postgres):
             kills[victim if isinstance(victim, str) else victim.stores[0].name] += 1
             told |= {number: one.result() for number, one in zip(numbers, running, strict=True)}
     return told, kills
+
+
+def come_to_rest(services, cluster, postgres, told, kills):
+    for service in services:
+        service.wait_for_copies()
+    unfinished = f"{cluster.urls[0]}/v1/transactions?order=newest&limit=1"
+    wait_until(lambda: call("GET", unfinished).member("unfinished") == 0, "all transactions end", 300)
+    wait_until(lambda: postgres.prepared_transactions() == [], "nothing stays prepared")
+    faults = sum((service.faults for service in services), Counter())
+    print(f"callers: {dict(Counter(told.values()))}\nkills: {dict(kills)}\nbalancers: {dict(faults)}")
 
 
 def audit(services, told):
@@ -123,11 +134,5 @@ def test_each_purchase_is_in_all_books_once_or_in_none(tmp_path):
             services.append(stack.enter_context(Balancer(stores)))
             stores[0].register(cluster.urls[0], services[-1].url)
         told, kills = purchases_under_kills(services, cluster, postgres)
-        for service in services:
-            service.wait_for_copies()
-        unfinished = f"{cluster.urls[0]}/v1/transactions?order=newest&limit=1"
-        wait_until(lambda: call("GET", unfinished).member("unfinished") == 0, "all transactions end", 300)
-        wait_until(lambda: postgres.prepared_transactions() == [], "nothing stays prepared")
-        faults = sum((service.faults for service in services), Counter())
-        print(f"callers: {dict(Counter(told.values()))}\nkills: {dict(kills)}\nbalancers: {dict(faults)}")
+        come_to_rest(services, cluster, postgres, told, kills)
         audit(services, told)

@@ -24,9 +24,8 @@ class Request:
 
     def send_to(self, url):
         """Passes the request on, and returns the answer as a stub gives it."""
-        headers = {
-            name: value for name, value in self.headers.items() if name.lower().startswith(("concordat", "prefer"))
-        }
+        passed = ("concordat", "prefer", "authorization")
+        headers = {name: value for name, value in self.headers.items() if name.lower().startswith(passed)}
         answer = call(self.method, url + self.path, self.body or None, 90, headers)
         kept = {name: value for name, value in answer.headers.items() if name.startswith(("concordat", "retry-after"))}
         try:

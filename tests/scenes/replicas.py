@@ -22,14 +22,17 @@ def start(store):
     store.service.wait_for_url(f"{store.url}/readyz", stage.START_SECONDS)
 
 
-def replicas(language, name, role, count, server, coordinators, folder):
-    """Starts `count` processes of the participant LANGUAGE-ROLE, which share a new database."""
+def replicas(language, name, role, count, server, coordinators, folder, **options):
+    """Starts `count` processes of the participant LANGUAGE-ROLE, which share a new database.
+
+    `options` are those of `scene_service`.
+    """
     declared = stage.declarations()[language]
     declared |= {"stores": {name: declared["stores"][name]}}
     stores = [stage.Store(language, role, declared["stores"][name], port, server, None) for port in free_ports(count)]
     stores[0].dialect.create()
     for number, store in enumerate(stores):
         log = folder / f"{store.participant}-{number}.log"
-        store.service = stage.scene_service(language, declared, [store], coordinators, log)
+        store.service = stage.scene_service(language, declared, [store], coordinators, log, **options)
         start(store)
     return stores
