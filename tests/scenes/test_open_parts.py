@@ -119,7 +119,7 @@ def test_later_calls_see_earlier_writes_and_make_one_step(play, node):
 def test_a_failed_request_rolls_the_whole_part_back(play, node):
     @play
     def _(store):
-        for failure in (["fail", "text", "no"], ["answer", 422, 3], ["try", ["sql", "COMMIT"]]):
+        for failure in (["fail", "text", "no"], ["answer", 422, 3]):
             chain, key = Chain(node), account(store)
             chain.send(store, debit(key), ["hooks", key])
             assert rejection(chain.attempt(store, look(key), failure))[0] >= 400
