@@ -10,7 +10,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <resilience4j.version>2.3.0</resilience4j.version>
-    <spring-boot.version>3.5.16</spring-boot.version> <!-- the oldest that is supported; the examples run on the newest -->
+    <spring-boot.version>3.5.16</spring-boot.version> <!-- the tests run on 3.2, and the examples on the newest -->
   </properties>
 
   <dependencies>

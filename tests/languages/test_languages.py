@@ -239,7 +239,7 @@ def test_the_starter_works_with_the_oldest_spring_boot(postgres: PostgresCluster
     """tests/scenes/test_other_versions.py has the oldest frameworks of the other languages."""
     java = Language("java", "oldest")
     run_suite(java, "spring", DATABASE_URL=postgres.url(new_database()))
-    assert "/spring-boot-3.5." in (java.build / "tests/classpath").read_text(encoding="utf-8")
+    assert "/spring-boot-3.2." in (java.build / "tests/classpath").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("script", sorted(FOLDER.glob("*/outside")), ids=lambda script: script.parent.name)

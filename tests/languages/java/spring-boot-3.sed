@@ -1,7 +1,8 @@
-# Turns the tests and the examples into applications for Spring Boot 3.5, whose modules and packages have other names.
-/spring-boot-starter-parent/{n;s|>[0-9.]+<|>3.5.16<|}
+# Turns the tests and the examples into applications for Spring Boot 3.2, whose modules and packages have other names.
+/spring-boot-starter-parent/{n;s|>[0-9.]+<|>3.2.12<|}
 />mybatis-spring</{n;s|>[0-9.]+<|>3.0.5<|}
 /<groupId>org.springframework.boot</{N;s/boot(<.*)spring-boot-starter-kafka/kafka\1spring-kafka/;P;D}
+s/setKafkaAwareTransactionManager/setTransactionManager/
 s/spring-boot-starter-webmvc/spring-boot-starter-web/
 s/spring-boot-starter-flyway/spring-boot-starter-jdbc/
 s/spring-boot-restclient/spring-boot-starter-web/
@@ -11,5 +12,9 @@ s/boot\.(tomcat\.autoconfigure\.servlet|webmvc\.autoconfigure)/boot.autoconfigur
 s/boot\.restclient\.autoconfigure/boot.autoconfigure.web.client/
 s/boot\.restclient/boot.web.client/
 s/TomcatServletWebServerAutoConfiguration/ServletWebServerFactoryAutoConfiguration/
+# Flyway 9 has PostgreSQL built in.
+s/flyway-database-postgresql/flyway-core/
+# Only for the compiler: the suite does not run this bean.
+s/@Bean\(defaultCandidate = false\)/@Bean(autowireCandidate = false)/
 # There only Spring Data offers an EntityManager as a bean, and Liquibase runs if it is on the class path.
 s/^spring.data.jpa.repositories.enabled=false/spring.liquibase.enabled=false/

@@ -20,6 +20,7 @@ import org.springframework.asm.MethodVisitor;
 import org.springframework.asm.Opcodes;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.http.client.ClientHttpRequestInterceptor;
 import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.orm.jpa.JpaTransactionManager;
 import org.springframework.orm.jpa.LocalContainerEntityManagerFactoryBean;
@@ -171,6 +172,20 @@ class HooksTest {
     @Test
     void aRestClientJoinsWhateverItsClassIsCalled() throws Throwable {
         new RenamingLoader("DefaultRestClient").run(HooksTest.class.getName(), "withRestClient");
+    }
+
+    @Test
+    void theApplicationsOwnInterceptorIsStillFoundByItsType() {
+        ClientHttpRequestInterceptor own = (request, body, next) -> next.execute(request, body);
+        new ApplicationContextRunner()
+                .withConfiguration(AutoConfigurations.of(JoiningAutoConfiguration.class))
+                .withBean(ClientHttpRequestInterceptor.class, () -> own)
+                .run(
+                        context -> {
+                            assertThat(context.getBean(ClientHttpRequestInterceptor.class))
+                                    .isSameAs(own);
+                            assertThat(context).hasSingleBean(JoiningInterceptor.class);
+                        });
     }
 
     static void withRestClient() {

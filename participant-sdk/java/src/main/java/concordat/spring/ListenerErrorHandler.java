@@ -58,7 +58,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
             boolean hasProcessor,
             boolean isStrict) {
         ContainerProperties settings = container.getContainerProperties();
-        if (settings.getKafkaAwareTransactionManager() == null
+        if (Reflection.get(settings, "getKafkaAwareTransactionManager").isEmpty()
                 && Reflection.get(settings, "getTransactionManager").isEmpty()) {
             container.setCommonErrorHandler(new ListenerErrorHandler(isStrict));
         } else if (!hasProcessor
