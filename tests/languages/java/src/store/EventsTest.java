@@ -10,8 +10,8 @@ import java.sql.SQLException;
 
 import javax.sql.DataSource;
 
-/** The outbox and the inbox on PostgreSQL. */
-class EventsTest implements EventCases {
+/** The outbox, the inbox and Druid's wall on PostgreSQL. */
+class EventsTest implements EventCases, WallCases {
     private static final PGSimpleDataSource DATABASE = Databases.empty();
 
     @BeforeAll
@@ -23,6 +23,14 @@ class EventsTest implements EventCases {
     @Override
     public DataSource database() {
         return DATABASE;
+    }
+
+    @Override
+    public String jdbcUrl() {
+        return DATABASE.getUrl()
+                + (DATABASE.getUrl().contains("?") ? "&" : "?")
+                + "user="
+                + DATABASE.getUser();
     }
 
     @Override

@@ -52,7 +52,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import javax.sql.DataSource;
 
 /** What the scenes do not show of MySQL. test_java_mysql.py starts the servers. */
-class OnMysql implements EventCases {
+class OnMysql implements EventCases, WallCases {
     private static final DataSource SHOP = new DriverManagerDataSource(url("shop", "owner"));
     private static final DataSource MODEST = new DriverManagerDataSource(url("shop", "modest"));
 
@@ -96,6 +96,11 @@ class OnMysql implements EventCases {
     @Override
     public DataSource database() {
         return SHOP;
+    }
+
+    @Override
+    public String jdbcUrl() {
+        return url("shop", "owner");
     }
 
     @Override

@@ -332,7 +332,7 @@ public final class Mysql implements Dialect {
     /** The list is the whole server's. The id of a joined part does not name its database. */
     private Set<String> preparedXids(Connection connection) throws SQLException {
         Set<String> xids = new HashSet<>();
-        try (Statement statement = connection.createStatement();
+        try (Statement statement = Database.own(connection).createStatement();
                 ResultSet rows = statement.executeQuery("XA RECOVER")) {
             while (rows.next()) {
                 String id = new String(rows.getBytes("data"), StandardCharsets.ISO_8859_1);
@@ -387,7 +387,7 @@ public final class Mysql implements Dialect {
 
     @Override
     public void publish(Connection connection, OutboxRow row) throws SQLException {
-        try (PreparedStatement insert = connection.prepareStatement(PUBLISH)) {
+        try (PreparedStatement insert = Database.own(connection).prepareStatement(PUBLISH)) {
             Database.bind(insert, row.values());
             insert.executeUpdate();
         }

@@ -96,7 +96,7 @@ final class MysqlProcedures {
     private static String send(Connection connection, ObjectNode request, Runnable onEnded)
             throws SQLException {
         String sql = request.path("send").asText();
-        try (Statement statement = connection.createStatement()) {
+        try (Statement statement = Database.own(connection).createStatement()) {
             request.set(
                     "rows", statement.execute(sql) ? rows(statement.getResultSet()) : Json.array());
             if (sql.startsWith("XA COMMIT") || sql.startsWith("XA ROLLBACK")) {

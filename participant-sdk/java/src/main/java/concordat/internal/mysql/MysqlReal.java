@@ -3,6 +3,7 @@ package concordat.internal.mysql;
 import concordat.Isolation;
 import concordat.internal.inner.Levels;
 import concordat.internal.inner.RealTransaction;
+import concordat.internal.participant.Database;
 
 import java.sql.Connection;
 import java.sql.ResultSet;
@@ -74,7 +75,7 @@ final class MysqlReal implements RealTransaction {
     @Override
     public long mark() throws SQLException {
         long sum = 0;
-        try (Statement statement = connection.createStatement();
+        try (Statement statement = Database.own(connection).createStatement();
                 ResultSet rows = statement.executeQuery(COUNTERS)) {
             while (rows.next()) {
                 sum += rows.getLong(2);

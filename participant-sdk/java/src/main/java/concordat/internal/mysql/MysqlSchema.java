@@ -1,5 +1,7 @@
 package concordat.internal.mysql;
 
+import concordat.internal.participant.Database;
+
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -31,7 +33,7 @@ public final class MysqlSchema {
             throws SQLException {
         Set<String> existing = new HashSet<>();
         for (String sql : LISTS) {
-            try (Statement query = connection.createStatement();
+            try (Statement query = Database.own(connection).createStatement();
                     ResultSet rows = query.executeQuery(sql)) {
                 while (rows.next()) {
                     existing.add(rows.getString(1) + " " + rows.getString(2));

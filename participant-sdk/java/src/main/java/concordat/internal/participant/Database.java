@@ -2,6 +2,7 @@ package concordat.internal.participant;
 
 import concordat.Transactions;
 import concordat.TryLater;
+import concordat.internal.adapters.DruidFilters;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.shared.Failure;
@@ -40,10 +41,23 @@ public final class Database implements Transactions {
         T of(Connection connection) throws Exception;
     }
 
+    /**
+     * Returns the connection on which the library creates its statements. Druid's `wall` would
+     * reject them, so they pass below its filters. A connection of the work stays as it is, because
+     * its guard must see each write.
+     */
+    public static Connection own(Connection connection) throws SQLException {
+        return !DruidFilters.mayExist()
+                        || connection.isWrapperFor(GuardedConnection.class)
+                        || connection.isWrapperFor(OtherConnection.class)
+                ? connection
+                : DruidFilters.bypass(connection);
+    }
+
     /** Returns the first column of the first row. */
     public static Object query(Connection connection, String sql, Object... values)
             throws SQLException {
-        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+        try (PreparedStatement statement = own(connection).prepareStatement(sql)) {
             bind(statement, values);
             try (ResultSet rows = statement.executeQuery()) {
                 return rows.next() ? rows.getObject(1) : null;
@@ -61,7 +75,7 @@ public final class Database implements Transactions {
     /** Does the same, and returns the value of each query that has a row. */
     public static List<Object> queryAll(Connection connection, String sql, Object... values)
             throws SQLException {
-        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+        try (PreparedStatement statement = own(connection).prepareStatement(sql)) {
             bind(statement, values);
             List<Object> results = new ArrayList<>();
             for (boolean hasRows = statement.execute();
@@ -102,7 +116,7 @@ public final class Database implements Transactions {
 
     /** Sends all statements of the text in one message. */
     public static Void execute(Connection connection, String sql) throws SQLException {
-        try (Statement statement = connection.createStatement()) {
+        try (Statement statement = own(connection).createStatement()) {
             statement.setEscapeProcessing(false);
             statement.execute(sql);
             return null;

@@ -157,6 +157,8 @@ public final class OtherConnection {
             return send(text, object, method, arguments);
         } else if (name.equals("getConnection")) {
             return proxy;
+        } else if (name.equals("isWrapperFor") && arguments[0] == OtherConnection.class) {
+            return true;
         } else if (object == target && name.equals("close")) {
             liftRestriction();
         } else if (name.equals("setReadOnly") && isSessionRestricted && restriction == READ_ONLY) {

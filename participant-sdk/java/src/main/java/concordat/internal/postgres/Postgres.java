@@ -404,7 +404,7 @@ public final class Postgres implements Dialect {
 
     /** Each statement is a message of its own, because COMMIT PREPARED refuses to share one. */
     private boolean commitAll(Connection connection, List<Call> calls) throws SQLException {
-        try (Statement statement = connection.createStatement()) {
+        try (Statement statement = Database.own(connection).createStatement()) {
             for (Call call : calls) {
                 statement.addBatch(ending(call, true));
             }

@@ -144,7 +144,7 @@ final class PostgresLocals implements RealTransaction.Locals {
                 names.stream()
                         .map(PostgresLocals::current)
                         .collect(Collectors.joining(", ", "SELECT ", ""));
-        try (Statement statement = connection.createStatement();
+        try (Statement statement = Database.own(connection).createStatement();
                 ResultSet row = statement.executeQuery(sql)) {
             row.next();
             for (String name : names) {

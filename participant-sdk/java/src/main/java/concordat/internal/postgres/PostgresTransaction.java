@@ -112,7 +112,7 @@ final class PostgresTransaction implements WorkTransaction {
     public void leave(Connection connection, Call call, Integer undoes, String result)
             throws SQLException {
         String sql = ending + "; " + database.select("leave", 4);
-        try (PreparedStatement statement = connection.prepareStatement(sql)) {
+        try (PreparedStatement statement = Database.own(connection).prepareStatement(sql)) {
             Database.bind(statement, call.xid(), call.branch(), undoes, result);
             statement.execute();
         }
