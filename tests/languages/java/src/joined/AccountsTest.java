@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import concordat.Joining;
 import concordat.JoiningRehearsal;
 import concordat.Participants;
+import concordat.Steps;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -25,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArrayList;
 
 /** An existing Spring Boot service joins by its settings alone. */
 @SpringBootTest(
@@ -97,6 +99,14 @@ class AccountsTest {
         var read = send("GET", "/ledger/" + id, rehearsal.begin());
         assertThat(read.body()).isEqualTo("100 100");
         assertThat(receipt(read)).contains("-");
+    }
+
+    @Test
+    void aStepHasTheMatchedRouteAndNotTheListedPattern() throws Exception {
+        List<String> endpoints = new CopyOnWriteArrayList<>();
+        Steps.watch(joining, step -> endpoints.add(step.at("/joined/endpoint").asText()));
+        send("POST", "/ledger/" + id + "/text", rehearsal.begin());
+        assertThat(endpoints).containsOnly("POST /ledger/{id}/{ending}");
     }
 
     @Test

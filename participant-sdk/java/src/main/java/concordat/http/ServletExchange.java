@@ -14,6 +14,7 @@ import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletRequestWrapper;
 import jakarta.servlet.http.HttpServletResponse;
+import jakarta.servlet.http.MappingMatch;
 
 import java.io.IOException;
 import java.util.Map;
@@ -26,6 +27,9 @@ final class ServletExchange implements ServerExchange<ServletException> {
             Set.of(
                     "org.springframework.web.servlet.DispatcherServlet.EXCEPTION",
                     RequestDispatcher.ERROR_EXCEPTION);
+
+    private static final String MATCHED_ROUTE =
+            "org.springframework.web.servlet.HandlerMapping.bestMatchingPattern";
 
     private final HttpServletRequest request;
     private final HttpServletResponse response;
@@ -88,7 +92,7 @@ final class ServletExchange implements ServerExchange<ServletException> {
         ServletRoutes.send(response, "application/problem+json", problem);
     }
 
-    /** Notices handled exceptions, and refuses asynchronous handlers. */
+    /** Notices the route and handled exceptions, and refuses asynchronous handlers. */
     private final class WatchedRequest extends HttpServletRequestWrapper {
         WatchedRequest() {
             super(ServletExchange.this.request);
@@ -100,6 +104,11 @@ final class ServletExchange implements ServerExchange<ServletException> {
             // Open-in-view sets this attribute when it finds the session of the part.
             if (name.endsWith(".PARTICIPATE") && Scopes.current() instanceof Part part) {
                 part.noteViewSession();
+            } else if (name.equals(MATCHED_ROUTE)
+                    && value instanceof String route
+                    && Scopes.current() instanceof Part part) {
+                boolean hasPrefix = getHttpServletMapping().getMappingMatch() == MappingMatch.PATH;
+                part.noteRoute(method() + " " + (hasPrefix ? getServletPath() : "") + route);
             }
             super.setAttribute(name, value);
         }

@@ -59,6 +59,7 @@ public final class Part implements Scopes.Scope {
     private final List<String> readsUnderWay = new ArrayList<>();
     private final Set<String> fences = new HashSet<>();
     private final Doubts doubts;
+    private String route; // null until a framework has matched one
     private String failure;
     private String guardedFailure;
     private boolean hasDoubtedCall;
@@ -150,9 +151,15 @@ public final class Part implements Scopes.Scope {
                 origin.headers);
     }
 
+    /** Names the step's endpoint by the framework's route. Only the first one counts. */
+    public synchronized void noteRoute(String endpoint) {
+        route = route == null ? endpoint : route;
+    }
+
     /** Returns the body of the request that adds the part's step, under a new name. */
-    public ObjectNode newStep() {
-        String endpoint = origin.endpoint;
+    public synchronized ObjectNode newStep() {
+        noteRoute(origin.endpoint);
+        String endpoint = route;
         while (endpoint.getBytes(StandardCharsets.UTF_8).length > MOST_ENDPOINT_BYTES) {
             endpoint = endpoint.substring(0, endpoint.offsetByCodePoints(endpoint.length(), -1));
         }
