@@ -42,11 +42,17 @@ record ConcordatProperties(
         @DefaultValue("5s") Duration grace,
         @DefaultValue("10s") Duration stopTimeout,
         @DefaultValue("30s") Duration deadline) {
+    /** A service without a load balancer registers its own address. An empty URL registers none. */
+    @Override
+    public String url() {
+        return url == null ? instanceUrl : url;
+    }
+
     Participants.Builder builder(DataSource database) {
         return Participants.builder(database)
                 .coordinators(coordinators.toArray(String[]::new))
                 .groups(groups)
-                .url(url)
+                .url(url())
                 .instanceUrl(instanceUrl)
                 .secretFile(secretFile == null ? null : Path.of(secretFile))
                 .token(token)

@@ -141,8 +141,7 @@ public final class Recovery {
 
     private void register(String subject, String name, List<String> nodes) {
         if (settings.url != null && !nodes.isEmpty()) {
-            registrations.computeIfAbsent(
-                    subject, key -> new Registration(name, settings.url, nodes, settings.requests));
+            registrations.computeIfAbsent(subject, key -> new Registration(name, nodes, settings));
         }
     }
 
@@ -185,6 +184,9 @@ public final class Recovery {
                     if (mayRegister && registration.isDue()) {
                         attempt(name, () -> registration.attempt(inquiries::request, ids));
                     }
+                    attempt(
+                            "the replicas of " + name,
+                            () -> registration.replaceSilentReplica(inquiries::request, ids));
                 });
         if (dialects.installed().map(Dialect::awaitsRepair).orElse(true)) {
             dialects.check();

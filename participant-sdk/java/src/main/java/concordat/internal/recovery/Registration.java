@@ -24,17 +24,24 @@ final class Registration {
     private final String body;
     private final List<String> coordinators;
     private final Requests requests;
+    private final Takeover takeover; // null if the URL is not that of this process
     private volatile String problem;
+    private boolean isAccepted; // by the last attempt
     private boolean isRegistered;
     private boolean isRemoved;
     private int pause = 1;
     private int pollsLeft;
 
-    Registration(String name, String url, List<String> coordinators, Requests requests) {
+    Registration(String name, List<String> coordinators, Recovery.Settings settings) {
+        String url = settings.url();
         this.name = name;
         this.body = Json.object().put("base_url", url).toString();
         this.coordinators = coordinators;
-        this.requests = requests;
+        this.requests = settings.requests();
+        this.takeover =
+                url.equals(settings.instanceUrl())
+                        ? new Takeover(name, url, coordinators, requests)
+                        : null;
         this.problem = name + " is not registered yet";
     }
 
@@ -72,6 +79,15 @@ final class Registration {
         return true;
     }
 
+    /** Call it once in each poll. A replica that the group has refused does not take over. */
+    void replaceSilentReplica(
+            BiFunction<String, Supplier<Requests.Response>, Requests.Response> send,
+            Map<String, String> headers) {
+        if (takeover != null && isAccepted) {
+            takeover.poll(send, headers);
+        }
+    }
+
     /** `send` sends a request to a coordinator, unless that one is known to be silent. */
     void attempt(
             BiFunction<String, Supplier<Requests.Response>, Requests.Response> send,
@@ -79,6 +95,7 @@ final class Registration {
         String why = "";
         String refusal = null;
         boolean isKnown = isRegistered;
+        isAccepted = false;
         for (String coordinator : coordinators) {
             String url =
                     coordinator + "/v1/participants/" + name + (isRegistered ? "?renew=true" : "");
@@ -87,6 +104,7 @@ final class Registration {
             int status = response.status();
             if (status / 100 == 2) {
                 isRegistered = true;
+                isAccepted = true;
                 problem = null;
                 return;
             }
