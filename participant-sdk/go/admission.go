@@ -43,22 +43,25 @@ func (p *Participants[Tx]) answerInPlace(ctx context.Context, c *participant.Cal
 	return "", participant.Busy()
 }
 
-// joinInPlace runs the work of a joined request.
-func (p *Participants[Tx]) joinInPlace(ctx context.Context, xid string, run func() error) error {
+// placeForPart waits for the place of a joined part.
+func (p *Participants[Tx]) placeForPart(ctx context.Context, xid string) (participant.Place, error) {
 	if place := p.places.TakeForRequest(ctx, xid); place != participant.NoPlace {
-		defer p.places.Release(place)
 		if p.takesWork() {
-			return run()
+			return place, nil
 		}
+		p.places.Release(place)
 	} else if ctx.Err() != nil {
-		return joining.PartUnavailable(context.Cause(ctx))
+		return place, joining.PartUnavailable(context.Cause(ctx))
 	}
 	p.protocol.metrics.Count(participant.NotDoneMetric, "overloaded")
+	const remedy = ": try again, or raise MaxPrepares and the size of the pool"
+	cause := "the service is busy" + remedy
 	if p.isStopping.Load() {
-		return joining.PartUnavailable(errors.New("the service is stopping"))
+		cause = "the service is stopping"
+	} else if p.places.AreAllOpen() {
+		cause = "the service is busy with open parts" + remedy
 	}
-	return joining.PartUnavailable(errors.New(
-		"the service is busy: try again, or raise MaxPrepares and the size of the pool"))
+	return participant.NoPlace, joining.PartUnavailable(errors.New(cause))
 }
 
 func (p *Participants[Tx]) takesWork() bool {

@@ -108,6 +108,12 @@ func (b *ActiveBranch) markHooks() (drop func()) {
 	}
 }
 
+func (b *ActiveBranch) countHooks() int {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	return len(b.hooks.AfterCommit) + len(b.hooks.AfterAbort)
+}
+
 // begin readies the branch for a run of its function.
 func (b *ActiveBranch) begin(ctx context.Context, database branchDatabase) {
 	b.mutex.Lock()

@@ -36,7 +36,7 @@ func (p *Participants[Tx]) Transaction(
 	case hasLocal:
 		return notBegun("", "the context has a local transaction, which cannot join: call Transaction first")
 	case outer != nil:
-		return outer.Blocks.Run("a nested transaction", func() error { return call.join(ctx, outer) })
+		return p.enter(ctx, outer, joining.WriteAccess, call.function, inPart)
 	}
 	return call.transact(ctx, options)
 }
@@ -79,24 +79,13 @@ func (c caller) newPart(xid string, callers []string) *joining.Part {
 	}
 }
 
-// join serves a transaction inside a part that has another database, or none. It acts as a callee in the same process.
-func (c caller) join(ctx context.Context, outer *joining.Part) error {
-	outer.HasCalled.Store(true)
-	inner := c.newPart(outer.XID, outer.Chain())
-	err := c.runPart(ctx, inner, c.work)
-	if err == nil {
-		outer.Collect(inner.Collected()...)
-	}
-	shared.ResumePanic(ctx, c.doubts.Log, err)
-	return err
-}
-
 func (c caller) transact(ctx context.Context, options TransactionOptions) error {
 	if request := joining.OrdinaryOf(ctx); request != nil {
 		request.Transactions.Add(1)
 		defer request.Transactions.Add(-1)
 	}
 	part := c.newPart(c.groups.newJoinedXID(), nil)
+	part.IsCaller, part.Tickets = true, joining.NewTickets()
 	if err := c.open(ctx, part.XID, options); err != nil {
 		return err
 	}
@@ -128,7 +117,7 @@ func (c caller) open(ctx context.Context, xid string, options TransactionOptions
 }
 
 func (c caller) commit(ctx context.Context, part *joining.Part) error {
-	found, err := part.Nodes.CommitSaga(ctx, part.XID, part.Collected())
+	found, err := part.Nodes.CommitSaga(ctx, part.XID, part.Collected(), part.Tickets.Counts())
 	switch {
 	case err != nil:
 	case client.HasOutcome(found):

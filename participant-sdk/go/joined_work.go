@@ -21,10 +21,11 @@ var (
 		"writes of the request: use WithTx, or give it concordat.Outside(ctx)"}
 )
 
-// joinedWork applies the rules for inner transactions to the work of one part. Any goroutine may use it.
+// joinedWork applies the rules for inner transactions to the work of one request. Any goroutine may use it.
 type joinedWork struct {
 	ctx          context.Context // for the library's own statements, which nothing interrupts
 	part         *joining.Part
+	session      inner.Session
 	transactions *inner.Transactions
 
 	mutex   sync.Mutex
@@ -32,10 +33,10 @@ type joinedWork struct {
 }
 
 func beginJoinedWork(
-	ctx context.Context, part *joining.Part, session inner.Session, watch *adapters.Watch,
+	ctx context.Context, part *joining.Part, session inner.Session, transactions *inner.Transactions,
+	watch *adapters.Watch,
 ) (w *joinedWork, err error) {
-	transactions := inner.New(session, !watch.SeesStatements, part.Doubts.IsStrict, part.Doubt)
-	w = &joinedWork{ctx: ctx, part: part, transactions: transactions}
+	w = &joinedWork{ctx: ctx, part: part, session: session, transactions: transactions}
 	watch.Set(transactions.Watch)
 	part.Writers = w.writers
 	if !watch.SeesPool {
@@ -70,6 +71,25 @@ func (w *joinedWork) isOutermost(ctx context.Context) bool {
 
 func (w *joinedWork) run(ctx context.Context, level sql.IsolationLevel, work func(context.Context) error) error {
 	return w.transactions.Run(w.ctx, level, func() error { return work(context.WithValue(ctx, outermostKey{}, false)) })
+}
+
+func (w *joinedWork) isFurtherRead() bool {
+	return w.part.Ticket != nil && w.part.Access == joining.ReadAccess
+}
+
+// runInSavepoint undoes the work if that fails.
+func (w *joinedWork) runInSavepoint(work func() error) (isUndone bool, err error) {
+	const savepoint = "SAVEPOINT concordat_read"
+	if err := w.session.Send(w.ctx, savepoint); err != nil {
+		return false, err
+	}
+	if err = work(); err != nil && w.session.Send(w.ctx, "ROLLBACK TO "+savepoint) != nil {
+		return false, err
+	}
+	if lost := w.session.Send(w.ctx, "RELEASE "+savepoint); lost != nil {
+		return false, cmp.Or(err, lost)
+	}
+	return err != nil, err
 }
 
 func (w *joinedWork) lend() { w.fail(w.transactions.Lend(w.ctx)) }

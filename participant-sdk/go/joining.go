@@ -18,7 +18,8 @@ var errNoTransaction = errors.New("concordat: the request has no transaction, so
 // Endpoints lists the endpoints that join transactions. Each entry is a pattern of [http.ServeMux], such as
 // "POST /accounts/{id}/debit", whichever router the application has.
 type Endpoints struct {
-	// Joining endpoints write once in a transaction. After that, the service answers its requests with 409.
+	// Joining endpoints share one transaction of the database. Without Options.InstanceURL, the service answers 409
+	// once a request of the transaction has written.
 	Joining []string
 	// Independent endpoints may be called several times in a transaction. Each call must write other rows.
 	Independent []string
@@ -37,8 +38,14 @@ func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Han
 	if problem := p.joiningProblem(); problem != "" {
 		panic("concordat: " + problem)
 	}
-	return p.groups.middleware(endpoints, p.runPart, p.protocol.doubts).Wrap
+	middleware := p.groups.middleware(endpoints, p.runPart, p.protocol.doubts)
+	middleware.Replica = p.replica
+	return middleware.Wrap
 }
+
+// Forward is a middleware that passes a request on to the replica which has the transaction's earlier work. Join does
+// that too. Put Forward around all other middleware if that reads the body, changes the request, or must not run twice.
+func (p *Participants[Tx]) Forward(next http.Handler) http.Handler { return p.replica.Wrap(next) }
 
 // Join is [Participants.Join] for a service without a database, whose handlers only call other services.
 func (c *Client) Join(endpoints Endpoints) func(http.Handler) http.Handler {
@@ -83,6 +90,7 @@ func (t *Transport) base() http.RoundTripper { return cmp.Or(t.Base, http.Defaul
 
 // RoundTrip implements [http.RoundTripper]. It returns the endpoint's response, whatever its status.
 func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	request = joining.WithoutTickets(request)
 	part, onlyReads := joining.PartOf(request.Context()), joining.IsRead(request.Method)
 	switch {
 	case part != nil && (!onlyReads || !part.Blocks.HasEnded()):

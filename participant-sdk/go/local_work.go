@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
@@ -29,7 +30,7 @@ var (
 //
 // In an endpoint that has joined, the commit waits for the caller's decision. Inside [Participants.Transaction], a
 // participant's function or an outer WithTx, the work is part of that transaction. In both cases an error fails all
-// the work, even if the caller ignores it.
+// the work, even if the caller ignores it. In the joined work of another service, this one takes part too.
 func (p *Participants[Tx]) WithTx(ctx context.Context, work func(ctx context.Context, tx Tx) error) error {
 	return p.WithIsolatedTx(ctx, sql.LevelDefault, work)
 }
@@ -43,10 +44,15 @@ func (p *Participants[Tx]) WithIsolatedTx(
 		return err
 	}
 	if local := p.protocol.localWorkOf(ctx); local != nil {
-		return local.nested.Run("a nested transaction", func() error { return local.runNested(ctx, level, work) })
+		return local.runBlock(ctx, level, work)
 	}
-	switch request := joining.OrdinaryOf(ctx); {
-	case joining.PartOf(ctx) != nil, request.IsSuspended() && request.IsListed:
+	switch outer, request := joining.PartOf(ctx), joining.OrdinaryOf(ctx); {
+	case outer != nil && p.joiningProblem() != "":
+		return fmt.Errorf("%w: %s", errNotInTransaction, p.joiningProblem())
+	case outer != nil:
+		inPart := func(ctx context.Context) error { return p.WithIsolatedTx(ctx, level, work) }
+		return p.enter(ctx, outer, outer.Access, outer.Endpoint, inPart)
+	case request.IsSuspended() && request.IsListed:
 		return errNotInTransaction
 	case request.IsSuspended():
 		if err := p.protocol.doubts.Raise(besideTransaction); err != nil {
@@ -60,6 +66,9 @@ func (p *Participants[Tx]) WithIsolatedTx(
 // The transaction stops working when the handler or function that has begun it returns. If a handler calls Tx outside
 // WithTx, the rest of its work is one transaction.
 func (p *Participants[Tx]) Tx(ctx context.Context) (tx Tx, ok bool) {
+	if enclosing := p.enclosingContext(ctx); enclosing != nil {
+		ctx = enclosing
+	}
 	if local := p.protocol.localWorkOf(ctx); local != nil {
 		return local.take(), true
 	}
@@ -78,7 +87,32 @@ type localWork[Tx any] struct {
 	joined   *joinedWork        // nil unless the work is a joined part
 }
 
-// runNested runs a WithTx whose context has this work.
+// runBlock runs a WithTx whose context has this work.
+func (w *localWork[Tx]) runBlock(
+	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
+) error {
+	const description = "a nested transaction"
+	joined := w.joined
+	if joined == nil || !joined.isFurtherRead() || !joined.isOutermost(ctx) {
+		return w.nested.Run(description, func() error { return w.runNested(ctx, level, work) })
+	}
+	// A handler that finds no row returns that error from WithTx, and answers 404. The part must survive it.
+	var undone error
+	undoable := func(ctx context.Context, tx Tx) error {
+		forget, hooks := w.nested.Mark(), w.branch.countHooks()
+		isUndone, err := joined.runInSavepoint(func() error { return work(ctx, tx) })
+		if !isUndone || w.branch.countHooks() != hooks {
+			return err
+		}
+		forget()
+		joined.part.NoteUndone(err)
+		undone = err
+		return nil
+	}
+	err := w.nested.Run(description, func() error { return w.runNested(ctx, level, undoable) })
+	return cmp.Or(err, undone)
+}
+
 func (w *localWork[Tx]) runNested(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {

@@ -7,8 +7,10 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
+	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -22,6 +24,10 @@ type Options struct {
 	// URL is the base URL at which coordinators and other participants reach this service. If it is set, the service
 	// registers its participants.
 	URL string
+	// InstanceURL is the base URL at which the other replicas of the service reach this process, such as
+	// "http://10.0.3.7:8080". With it a joined transaction may call the service several times. It needs SecretFile, and
+	// a pool that was opened with [Driver] or [WatchPgx].
+	InstanceURL string
 	// SecretFile names a file with the output of `concordat participant secret NAME`, one secret a line. Without it,
 	// any client that reaches the service can commit and abort.
 	SecretFile string
@@ -101,7 +107,22 @@ func (o Options) checkGroups() {
 	}
 }
 
+func (o Options) checkInstanceURL() {
+	switch {
+	case o.InstanceURL == "":
+	case !joining.IsOwner(o.InstanceURL):
+		panic("concordat: InstanceURL must be http:// or https:// with a host and perhaps a port, " +
+			"and have no path, query or user")
+	case ipOf(o.InstanceURL).IsUnspecified():
+		panic("concordat: other replicas cannot call the wildcard address " + o.InstanceURL +
+			": set InstanceURL to an address of this process")
+	case o.SecretFile == "":
+		panic("concordat: InstanceURL needs a secret to sign tickets: set SecretFile")
+	}
+}
+
 func (o Options) withDefaults(connections int) Options {
+	o.InstanceURL = strings.TrimSuffix(o.InstanceURL, "/")
 	o.MaxPrepares = cmp.Or(o.MaxPrepares, 8)
 	if connections > 0 {
 		o.MaxPrepares = max(1, min(o.MaxPrepares, connections-2))

@@ -34,6 +34,8 @@ type Participants[Tx any] struct {
 	places         *participant.Places
 	questions      participant.Questions
 	repetitions    participant.Repetitions
+	replica        *joining.Replica
+	openParts      sync.Map // of *openPart[Tx], by the name of the step
 
 	background     context.Context // ends with Stop
 	stopBackground context.CancelFunc
@@ -46,7 +48,7 @@ type Participants[Tx any] struct {
 }
 
 // New creates the participants of a service on a store. It does not use the database yet. It panics if coordinators
-// on other machines cannot call Options.URL, or if Options.Name or Options.Groups is invalid.
+// on other machines cannot call Options.URL, or if Options.Name, Groups or InstanceURL is invalid.
 func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	if isUncallable(options) {
 		panic("concordat: coordinators on other machines cannot call " + options.URL +
@@ -55,6 +57,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	joining.CheckName(options.Name)
 	options.checkGroups()
 	options = options.withDefaults(connectionsOf(store))
+	options.checkInstanceURL()
 	p := &Participants[Tx]{options: options, token: shared.NewToken(options.Token, options.TokenFile, options.Log)}
 	p.decisions = adapters.NewDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
@@ -96,6 +99,7 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 		Token: options.Token, TokenFile: options.TokenFile, TLS: options.TLS, Propagator: options.Propagator,
 		Name: options.Name, Strict: options.Strict,
 	})
+	p.replica = joining.NewReplica(options.Name, options.InstanceURL, options.URL, options.TLS, p.secrets, options.Log)
 	if options.Name != "" {
 		p.addRegistration(options.Name)
 	}
@@ -206,15 +210,17 @@ func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Con
 	}()
 }
 
-// Stop puts new work off. It waits up to Options.StopTimeout for the branches that this process has prepared, and for
-// their hooks. Then it ends recovery and releases its connections. Call it before the HTTP server shuts down, so that
-// the decisions can still arrive.
+// Stop puts new work off. It waits up to Options.StopTimeout for the branches that this process has prepared or keeps
+// open, and for their hooks. Then it rolls back what is still open, ends recovery and releases its connections. Call it
+// before the HTTP server shuts down, so that further requests and the decisions can still arrive.
 func (p *Participants[Tx]) Stop() {
 	if !p.isStopping.Swap(true) {
 		p.drain()
 		p.stopBackground()
 	}
 	<-p.background.Done()
+	p.awaitOpenParts()
+	p.replica.Close()
 	p.loops.Wait()
 	p.decisions.Close()
 	p.mysqlDecisions.KeepIdle(0)

@@ -178,7 +178,7 @@ func (s *Saga) close() (done []string, ending error) {
 }
 
 func (s *Saga) commit(ctx context.Context, done []string) error {
-	found, err := s.client.nodes.CommitSaga(ctx, s.XID, done)
+	found, err := s.client.nodes.CommitSaga(ctx, s.XID, done, nil)
 	switch {
 	case err != nil:
 		return causedBy(ErrOutcomeUnknown, s.XID, err)

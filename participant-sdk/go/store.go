@@ -42,6 +42,29 @@ func transact[Tx any](
 	return transactWith(ctx, transactorOf(store), poolTimeout, work)
 }
 
+// holdTransaction begins a transaction that may outlive the request. release gives the store the result of the work,
+// which must not be nil, and returns when the connection is free.
+func holdTransaction[Tx any](
+	ctx context.Context, store Store[Tx], poolTimeout time.Duration,
+) (tx adapters.Transaction[Tx], release func(result error), err error) {
+	begun, results, ended := make(chan adapters.Transaction[Tx]), make(chan error), make(chan error)
+	var result error
+	wait := func(tx adapters.Transaction[Tx]) error {
+		if result == nil { // a store may try again, but a handler and its calls cannot be repeated
+			begun <- tx
+			result = <-results
+		}
+		return result
+	}
+	go func() { ended <- shared.Recovering(func() error { return transact(ctx, store, poolTimeout, wait) }) }()
+	select {
+	case tx = <-begun:
+		return tx, func(result error) { results <- result; <-ended }, nil
+	case err = <-ended:
+		return tx, nil, err
+	}
+}
+
 func transactWith[Tx any](
 	ctx context.Context, transactor adapters.TransactFunc[Tx], poolTimeout time.Duration,
 	work func(adapters.Transaction[Tx]) error,

@@ -1,18 +1,26 @@
 package concordattest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
+)
+
+const (
+	pollWait  = 2 * time.Second
+	ownerWait = time.Minute
 )
 
 // Group plays the coordinators of joined transactions, on a port of the loopback interface. It calls the services
-// directly, so they need neither Start nor their routes. It has no time-outs.
+// directly, so they need neither Start nor their routes. Its transactions have no time-outs.
 type Group struct {
 	// URL is the value for concordat.Options.Coordinators and concordat.NewClient.
 	URL string
@@ -20,24 +28,38 @@ type Group struct {
 	t        testing.TB
 	mutex    sync.Mutex
 	services map[string]Service
-	open     map[string][]joinedStep // by xid
+	open     map[string]*joinedTransaction // by xid
 }
 
-type joinedStep struct{ Name, Participant string }
+type joinedTransaction struct {
+	steps    []*joinedStep
+	counts   map[string]int
+	failure  string
+	isClosed bool // the caller's work has ended
+	closed   chan struct{}
+}
+
+type joinedStep struct {
+	name    string
+	target  target
+	settled chan struct{} // closed unless an owner has yet to vote, or to hear of the abort
+	settle  func()
+}
 
 // groupRequest has what the group reads of any request.
 type groupRequest struct {
-	joinedStep
-	Steps []string
-	xid   string
-	waits bool
+	Name, Participant, Failure string
+	Steps                      []string
+	Counts                     map[string]int
+	xid                        string
+	waits, staysOpen           bool
 }
 
 type members = map[string]any
 
 // NewGroup starts a group. When the test ends, it aborts the open transactions and stops.
 func NewGroup(t testing.TB) *Group {
-	g := &Group{t: t, services: map[string]Service{}, open: map[string][]joinedStep{}}
+	g := &Group{t: t, services: map[string]Service{}, open: map[string]*joinedTransaction{}}
 	router := http.NewServeMux()
 	router.Handle("PUT /v1/transactions/{xid}", g.handler(g.begin))
 	router.Handle("POST /v1/transactions/{xid}/steps", g.handler(g.step))
@@ -45,13 +67,21 @@ func NewGroup(t testing.TB) *Group {
 	router.Handle("POST /v1/transactions/{xid}/abort", g.handler(g.abort))
 	server := httptest.NewServer(router)
 	t.Cleanup(func() {
+		g.abortAll() // the owners of open parts need the server
 		server.Close()
-		for xid := range g.open {
-			g.abort(groupRequest{xid: xid})
-		}
+		g.abortAll()
 	})
 	g.URL = server.URL
 	return g
+}
+
+func (g *Group) abortAll() {
+	g.mutex.Lock()
+	open := maps.Clone(g.open)
+	g.mutex.Unlock()
+	for xid := range open {
+		g.abort(groupRequest{xid: xid})
+	}
 }
 
 // Register adds a service under its concordat.Options.Name.
@@ -65,6 +95,7 @@ func (g *Group) handler(serve func(groupRequest) (int, members)) http.HandlerFun
 	return func(response http.ResponseWriter, request *http.Request) {
 		prefer := request.Header.Get("Prefer")
 		parsed := groupRequest{xid: request.PathValue("xid"), waits: !strings.HasPrefix(prefer, "wait=0")}
+		parsed.staysOpen = strings.Contains(prefer, "stay-open")
 		if err := json.NewDecoder(request.Body).Decode(&parsed); err != nil {
 			http.Error(response, err.Error(), http.StatusBadRequest)
 			return
@@ -78,7 +109,7 @@ func (g *Group) handler(serve func(groupRequest) (int, members)) http.HandlerFun
 func (g *Group) begin(request groupRequest) (int, members) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	g.open[request.xid] = nil
+	g.open[request.xid] = &joinedTransaction{closed: make(chan struct{})}
 	return http.StatusCreated, members{"state": "active"}
 }
 
@@ -86,61 +117,118 @@ func (g *Group) begin(request groupRequest) (int, members) {
 func (g *Group) step(request groupRequest) (int, members) {
 	g.mutex.Lock()
 	defer g.mutex.Unlock()
-	steps, isOpen := g.open[request.xid]
+	tx := cmp.Or(g.open[request.xid], &joinedTransaction{isClosed: true})
+	branch := slices.IndexFunc(tx.steps, func(step *joinedStep) bool { return step.name == request.Name })
 	switch {
-	case !isOpen:
+	case branch >= 0:
+	case tx.isClosed:
 		return http.StatusConflict, members{"code": "registration-closed"}
 	case g.services[request.Participant] == nil:
 		return http.StatusUnprocessableEntity, members{"detail": "call Group.Register for " + request.Participant}
-	case !slices.Contains(steps, request.joinedStep):
-		steps = append(steps, request.joinedStep)
-		g.open[request.xid] = steps
+	default:
+		branch = len(tx.steps)
+		tx.steps = append(tx.steps, newStep(request, g.services[request.Participant]))
 	}
-	branch := slices.Index(steps, request.joinedStep)
+	if request.staysOpen {
+		return g.openStep(request, tx, branch)
+	} else if !request.waits {
+		return http.StatusAccepted, members{"branch": branch, "phase": "preparing"}
+	}
+	tx.steps[branch].settle()
+	return http.StatusOK, members{"branch": branch, "phase": "prepared"}
+}
+
+func newStep(request groupRequest, service Service) *joinedStep {
+	settled := make(chan struct{})
+	step := &joinedStep{
+		request.Name, target{service, request.xid, request.Participant, nil}, settled,
+		sync.OnceFunc(func() { close(settled) }),
+	}
+	if !request.staysOpen {
+		step.settle()
+	}
+	return step
+}
+
+// openStep answers the owner of an open part. It gives up the mutex while it waits.
+func (g *Group) openStep(request groupRequest, tx *joinedTransaction, branch int) (int, members) {
 	if request.waits {
-		return http.StatusOK, members{"branch": branch, "phase": "prepared"}
+		g.mutex.Unlock()
+		select {
+		case <-tx.closed:
+		case <-time.After(pollWait):
+		}
+		g.mutex.Lock()
 	}
-	return http.StatusAccepted, members{"branch": branch, "phase": "preparing"}
+	if tx.failure = cmp.Or(tx.failure, request.Failure); tx.failure != "" {
+		tx.steps[branch].settle()
+		return http.StatusConflict, members{"code": "registration-closed"}
+	}
+	part := members{"remaining_ms": ownerWait.Milliseconds(), "count": 0}
+	if tx.isClosed {
+		part["count"] = cmp.Or(tx.counts[request.Name], 1)
+	}
+	return http.StatusAccepted, members{"branch": branch, "phase": "preparing", "part": part}
 }
 
 func (g *Group) commit(request groupRequest) (int, members) {
-	names, targets, wasOpen := g.close(request.xid)
-	slices.Sort(names)
-	slices.Sort(request.Steps)
+	failure, wasOpen := g.end(request, "")
 	switch {
 	case !wasOpen:
 		return http.StatusNotFound, members{"code": "transaction-not-found"}
-	case !slices.Equal(names, request.Steps):
-		g.end(targets, "abort")
-		return http.StatusOK, members{"outcome": "aborted", "detail": "the receipts differ from the steps"}
+	case failure != "":
+		return http.StatusOK, members{"outcome": "aborted", "detail": failure}
 	}
-	g.end(targets, "commit")
 	return http.StatusOK, members{"outcome": "committed"}
 }
 
 func (g *Group) abort(request groupRequest) (int, members) {
-	_, targets, _ := g.close(request.xid)
-	g.end(targets, "abort")
+	g.end(request, "the caller has aborted")
 	return http.StatusOK, members{"outcome": "aborted"}
 }
 
-// close refuses further steps, and returns those of the transaction.
-func (g *Group) close(xid string) (names []string, targets []target, wasOpen bool) {
-	g.mutex.Lock()
-	defer g.mutex.Unlock()
-	steps, wasOpen := g.open[xid]
-	delete(g.open, xid)
-	for _, step := range steps {
-		names = append(names, step.Name)
-		targets = append(targets, target{g.services[step.Participant], xid, step.Participant, nil})
+// end commits the transaction unless there is a failure, which it returns.
+func (g *Group) end(request groupRequest, failure string) (_ string, wasOpen bool) {
+	tx := g.close(request, failure)
+	if tx == nil {
+		return "", false
 	}
-	return names, targets, wasOpen
-}
-
-func (g *Group) end(targets []target, operation string) {
-	for branch, target := range targets {
-		if _, err := target.call(context.Background(), operation, branch, nil); err != nil {
-			g.t.Errorf("concordattest: the %s of %s has failed: %v", operation, target.participant, err)
+	for _, step := range tx.steps {
+		select {
+		case <-step.settled:
+		case <-time.After(ownerWait):
+			failure = "the open part of " + step.target.participant + " has not voted"
 		}
 	}
+	g.mutex.Lock()
+	delete(g.open, request.xid)
+	failure = cmp.Or(tx.failure, failure)
+	g.mutex.Unlock()
+	operation := "commit"
+	if failure != "" {
+		operation = "abort"
+	}
+	for branch, step := range tx.steps {
+		if _, err := step.target.call(context.Background(), operation, branch, nil); err != nil {
+			g.t.Errorf("concordattest: the %s of %s has failed: %v", operation, step.target.participant, err)
+		}
+	}
+	return failure, true
+}
+
+// close refuses further steps, and answers the owners. It returns nil unless the transaction was open.
+func (g *Group) close(request groupRequest, failure string) *joinedTransaction {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	tx := g.open[request.xid]
+	if tx == nil || tx.isClosed {
+		return nil
+	}
+	isUnseen := func(step *joinedStep) bool { return !slices.Contains(request.Steps, step.name) }
+	if len(tx.steps) != len(request.Steps) || slices.ContainsFunc(tx.steps, isUnseen) {
+		failure = cmp.Or(failure, "the receipts differ from the steps")
+	}
+	tx.isClosed, tx.counts, tx.failure = true, request.Counts, cmp.Or(tx.failure, failure)
+	close(tx.closed)
+	return tx
 }

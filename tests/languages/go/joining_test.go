@@ -134,8 +134,8 @@ func TestWorkWithTheWrongContextFails(t *testing.T) {
 	contains(t, j.WithTx(ended, place), "has ended")
 	contains(t, send(ended, http.MethodPost, url), "has ended")
 	contains(t, j.client.Transaction(t.Context(), defaults, func(ctx context.Context) error {
-		return j.WithTx(ctx, place)
-	}), "would commit outside")
+		return newService(concordat.SQL(j.db), concordat.Options{}).WithTx(ctx, place)
+	}), "set Options.Name")
 	contains(t, j.WithTx(t.Context(), func(ctx context.Context, _ *sql.Tx) error {
 		return j.Transaction(ctx, defaults, place)
 	}), "call Transaction first")

@@ -58,7 +58,7 @@ func serve(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	service := concordat.New(concordat.Pgx(pool), concordat.Options{
+	options := concordat.Options{
 		Strict:       true,
 		Batches:      true,
 		Name:         "stock",
@@ -66,7 +66,11 @@ func serve(ctx context.Context, address string) error {
 		Coordinators: os.Getenv("CONCORDAT_COORDINATORS"),
 		Token:        os.Getenv("CONCORDAT_TOKEN"),
 		SecretFile:   os.Getenv("CONCORDAT_SECRET_FILE"),
-	}).Start()
+	}
+	if options.SecretFile != "" {
+		options.InstanceURL = options.URL // a transaction may then take several goods
+	}
+	service := concordat.New(concordat.Pgx(pool), options).Start()
 	defer service.Stop() // the server still receives the decisions
 	if err := service.Install(ctx); err != nil {
 		return err

@@ -32,7 +32,9 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 	handleOf := func(ctx context.Context, tx *sqlTransaction) DB {
 		handle := db.WithContext(context.WithoutCancel(ctx)) // has its own copy of the statement
 		markHooks := func() func() { return mark(ctx) }
-		connPool := &gormTransaction{tx.tx, &tx.Guard, tx.isMySQL, markHooks, map[string]func(){}, &Watch{}}
+		connPool := &gormTransaction{
+			tx.tx, &tx.Guard, tx.Guard.edition.Load(), tx.isMySQL, markHooks, map[string]func(){}, &Watch{},
+		}
 		if !tx.watch.SeesStatements {
 			tx.watch.SeesStatements, connPool.seer = true, &tx.watch
 		}
@@ -73,6 +75,7 @@ func HasAutocommit(handle any) bool {
 type gormTransaction struct {
 	tx        *sql.Tx
 	guard     *guard
+	edition   int32
 	isMySQL   bool
 	markHooks func() (drop func())
 	dropHooks map[string]func() // by the name of the savepoint
@@ -81,9 +84,9 @@ type gormTransaction struct {
 
 func (t *gormTransaction) GetDBConn() (*sql.DB, error) { return nil, errOtherConnection }
 
-func (t *gormTransaction) Commit() error { return t.guard.abandon() }
+func (t *gormTransaction) Commit() error { return t.guard.abandon(t.edition) }
 
-func (t *gormTransaction) Rollback() error { return t.guard.abandon() }
+func (t *gormTransaction) Rollback() error { return t.guard.abandon(t.edition) }
 
 func (t *gormTransaction) ExecContext(ctx context.Context, statement string, values ...any) (sql.Result, error) {
 	t.lockFor(ctx, statement, values)
@@ -97,7 +100,9 @@ func (t *gormTransaction) ExecContext(ctx context.Context, statement string, val
 
 // lockFor takes the guard. It keeps a statement that ends the transaction from MySQL, which only XA would reject.
 func (t *gormTransaction) lockFor(ctx context.Context, statement string, values []any) {
-	t.guard.lock()
+	if !t.guard.lockFor(t.edition) {
+		return // its *sql.Tx has ended
+	}
 	t.seer.see(ctx, statement, values, peekSQL(t.tx))
 	if t.isMySQL && endingStatement.MatchString(statement) {
 		t.guard.end()
@@ -147,7 +152,7 @@ func (t *gormTransaction) PrepareContext(ctx context.Context, statement string) 
 }
 
 func (t *gormTransaction) StmtContext(ctx context.Context, statement *sql.Stmt) *sql.Stmt {
-	t.guard.lock()
+	t.guard.lockFor(t.edition)
 	defer t.guard.unlock()
 	return t.tx.StmtContext(ctx, statement)
 }

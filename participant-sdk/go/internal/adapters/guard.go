@@ -43,14 +43,28 @@ type guard struct {
 	Refuse   refuseFunc
 	hasEnded bool
 	cause    error // why the transaction has ended, unless the work has ended it
-	isClosed bool  // the library holds the mutex; only its goroutine uses this field
+	isClosed bool  // the library holds the mutex; only the library uses this field
 
 	unscanned atomic.Int32 // queries that the handle has put off
+	edition   atomic.Int32 // of the handles that are valid
 }
 
 // lock waits for the statement under way. It notices if that statement was a COMMIT or a ROLLBACK.
 func (g *guard) lock() {
 	g.mutex.Lock()
+	g.noticeEnd()
+}
+
+// lockFor is lock for a handle. A revoked one gets false, and must not touch the connection.
+func (g *guard) lockFor(edition int32) (isValid bool) {
+	g.mutex.Lock()
+	if isValid = edition == g.edition.Load(); isValid {
+		g.noticeEnd()
+	}
+	return isValid
+}
+
+func (g *guard) noticeEnd() {
 	if !g.hasEnded {
 		if isIdle, _ := g.inspect(); isIdle {
 			g.end()
@@ -76,10 +90,11 @@ func (g *guard) fail(cause error) {
 }
 
 // abandon serves the Commit and Rollback methods of a handle. Both discard the work.
-func (g *guard) abandon() error {
-	g.lock()
+func (g *guard) abandon(edition int32) error {
 	defer g.unlock()
-	g.end()
+	if g.lockFor(edition) {
+		g.end()
+	}
 	return g.Refuse(EndedReason)
 }
 
@@ -89,6 +104,13 @@ func (g *guard) closeHandle() {
 		g.lock()
 		g.isClosed = true
 	}
+}
+
+// revoke undoes closeHandle for later handles only.
+func (g *guard) revoke() {
+	g.edition.Add(1)
+	g.isClosed = false
+	g.unlock()
 }
 
 // check returns why the library cannot send a statement of its own.

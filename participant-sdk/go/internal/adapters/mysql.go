@@ -33,7 +33,7 @@ func NewMySQLStore[Tx any](
 		return func(ctx context.Context, work func(Transaction[Tx]) error) error {
 			return pool.transact(ctx, refuse, isBare, func(tx *MySQLTransaction) error {
 				access := TxAccess{Query: tx.query, MySQL: tx, Watch: &tx.watch}
-				return work(Transaction[Tx]{handleOf(ctx, tx.sqlTransaction), access, tx.closeHandle})
+				return work(openSQL(ctx, tx.sqlTransaction, handleOf, access, tx.closeHandle))
 			})
 		}
 	}

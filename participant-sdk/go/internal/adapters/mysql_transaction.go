@@ -5,19 +5,22 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"strconv"
 	"strings"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
 
 // MySQLTransaction is a *sql.Tx on MySQL, which a branch may turn into an XA transaction. It holds the connection,
-// so that the pool never gets one that is still inside XA. Only the library's goroutine uses it.
+// so that the pool never gets one that is still inside XA. One goroutine uses it at a time.
 type MySQLTransaction struct {
 	*sqlTransaction
 	xaID string // set when XA START has succeeded
 	Part string // the random half of a joined branch's id
 
 	isAutocommitOff bool
+	isIdleLimited   bool
 	isPreparing     bool
 	IsEndSent       bool // the server may have prepared or committed the work
 	isEndDone       bool
@@ -102,6 +105,15 @@ func (t *MySQLTransaction) SuspendAutocommit(ctx context.Context) error {
 	return t.query(ctx, nil, "SET @concordat_autocommit = @@autocommit, autocommit = 0")
 }
 
+// LimitIdleTime makes the server end the session if that stays idle for so long. reset restores the former limit.
+func (t *MySQLTransaction) LimitIdleTime(ctx context.Context, limit time.Duration) error {
+	setting := "SESSION wait_timeout = " + strconv.Itoa(int(max(limit, 0)/time.Second)+1)
+	if !t.isIdleLimited {
+		t.isIdleLimited, setting = true, "@concordat_wait_timeout = @@SESSION.wait_timeout, "+setting
+	}
+	return t.query(ctx, nil, "SET "+setting)
+}
+
 // closeHandle follows the application's function. With XA it ends the *sql.Tx, which waits for the statements of other
 // goroutines and closes open rows. The server rejects the driver's ROLLBACK, so the work stays.
 func (t *MySQLTransaction) closeHandle() {
@@ -184,6 +196,9 @@ func (t *MySQLTransaction) reset(ctx context.Context) (err error) {
 	}
 	if err == nil && t.isAutocommitOff {
 		err = send(ctx, nil, "SET autocommit = @concordat_autocommit")
+	}
+	if err == nil && t.isIdleLimited {
+		err = send(ctx, nil, "SET SESSION wait_timeout = @concordat_wait_timeout")
 	}
 	return err
 }

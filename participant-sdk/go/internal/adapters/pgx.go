@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -67,6 +68,7 @@ type pgxStore[
 	refuse refuseFunc
 	mark   savepointMarker
 	probe  sync.Once
+	ended  atomic.Pointer[Tx] // a savepoint that has ended, and so rejects all statements
 }
 
 // watchPool returns the context in which the transaction takes its connection.
@@ -131,10 +133,17 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		return queryPgx[Row, Tag](tx)(ctx, to, statement, values...)
 	}
 	access.Between = guard.between(access.Query)
-	handle := pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
-		tx: tx, guard: guard, watch: access.Watch, markHooks: func() func() { return s.mark(ctx) },
+	newHandle := func(ctx context.Context) Tx {
+		return any(&pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]{
+			tx: tx, ended: &s.ended, guard: guard, edition: guard.edition.Load(), watch: access.Watch,
+			markHooks: func() func() { return s.mark(ctx) },
+		}).(Tx)
 	}
-	if err := work(Transaction[Tx]{any(&handle).(Tx), access, guard.closeHandle}); err != nil {
+	open := Transaction[Tx]{Handle: newHandle(ctx), TxAccess: access, CloseHandle: guard.closeHandle}
+	if access.Watch.SeesPool {
+		open.NewHandle, open.Revoke = newHandle, func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }
+	}
+	if err := work(open); err != nil {
 		if guard.closeHandle(); shared.IsReadOnlyServer(err) && !guard.hasEnded {
 			if conn, canClose := any(tx.Conn()).(interface{ Close(context.Context) error }); canClose {
 				_ = conn.Close(ctx)
@@ -143,6 +152,27 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		return err
 	}
 	return guard.commit(func() error { return tx.Commit(ctx) })
+}
+
+// revoke sends statements only the first time.
+func (s *pgxStore[Tx, _, _, _, _, _, _, _, _, _, _]) revoke(
+	ctx context.Context, guard *guard, setSavepoint func(context.Context) (Tx, error),
+) error {
+	if err := guard.check(); err != nil {
+		return err
+	}
+	if s.ended.Load() == nil {
+		savepoint, err := setSavepoint(ctx)
+		if err == nil {
+			err = savepoint.Commit(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		s.ended.Store(&savepoint)
+	}
+	guard.revoke()
+	return nil
 }
 
 func queryPgx[Row PgxRow, Tag any](querier pgxQuerier[Row, Tag]) QueryFunc {

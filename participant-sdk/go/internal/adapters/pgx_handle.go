@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -15,18 +16,29 @@ const unseenStatement = "SELECT set_config(unknown, unknown, true)"
 // pgxHandle implements pgx.Tx, and passes each call through the guard.
 type pgxHandle[Tx any, Row PgxRow, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn any] struct {
 	tx        PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]
+	ended     *atomic.Pointer[Tx] // takes the place of tx when the handle is revoked
 	guard     *guard
+	edition   int32
 	watch     *Watch
 	markHooks func() (drop func())
 	dropHooks func() // nil unless the handle is a savepoint
 }
 
+// lock takes the guard, and returns the receiver of the handle's statement.
+func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]) lock() (
+	tx PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn],
+) {
+	if h.guard.lockFor(h.edition) {
+		return h.tx
+	}
+	return any(*h.ended.Load()).(PgxTx[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn])
+}
+
 func (h *pgxHandle[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, Objects, Conn]) Begin(
 	ctx context.Context,
 ) (Tx, error) {
-	h.guard.lock()
 	defer h.guard.unlock()
-	tx, err := h.tx.Begin(ctx)
+	tx, err := h.lock().Begin(ctx)
 	if err != nil {
 		return tx, err
 	}
@@ -43,7 +55,7 @@ func isPgxOption(value any) bool {
 
 // see runs under the guard.
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) see(ctx context.Context, statement string, values []any) {
-	if !h.watch.isOn() {
+	if !h.watch.isOn() || h.edition != h.guard.edition.Load() {
 		return
 	}
 	for len(values) > 0 && isPgxOption(values[0]) {
@@ -86,29 +98,31 @@ func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) Rollback(ctx context.Contex
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, _, _]) end(ctx context.Context, end func(context.Context) error) error {
 	if h.dropHooks == nil {
-		return h.guard.abandon()
+		return h.guard.abandon(h.edition)
 	}
-	h.guard.lock()
 	defer h.guard.unlock()
+	if !h.guard.lockFor(h.edition) {
+		return h.guard.Refuse(EndedReason)
+	}
 	return end(ctx)
 }
 
 func (h *pgxHandle[_, _, Tag, _, _, _, _, _, _, _, _]) Exec(
 	ctx context.Context, statement string, values ...any,
 ) (Tag, error) {
-	h.guard.lock()
+	tx := h.lock()
 	defer h.guard.unlock()
 	h.see(ctx, statement, values)
-	return h.tx.Exec(ctx, statement, values...)
+	return tx.Exec(ctx, statement, values...)
 }
 
 func (h *pgxHandle[_, _, _, Rows, _, _, _, _, _, _, _]) Query(
 	ctx context.Context, statement string, values ...any,
 ) (Rows, error) {
-	h.guard.lock()
+	tx := h.lock()
 	defer h.guard.unlock()
 	h.see(ctx, statement, values)
-	return h.tx.Query(ctx, statement, values...)
+	return tx.Query(ctx, statement, values...)
 }
 
 // scanFunc implements pgx.Row.
@@ -123,16 +137,16 @@ func (h *pgxHandle[_, Row, _, _, _, _, _, _, _, _, _]) QueryRow(
 	h.guard.unscanned.Add(1)
 	scanned := sync.OnceFunc(func() { h.guard.unscanned.Add(-1) })
 	return any(scanFunc(func(to ...any) error {
-		h.guard.lock()
+		tx := h.lock()
 		defer h.guard.unlock()
 		scanned()
 		h.see(ctx, statement, values)
-		return h.tx.QueryRow(ctx, statement, values...).Scan(to...)
+		return tx.QueryRow(ctx, statement, values...).Scan(to...)
 	})).(Row)
 }
 
 func (h *pgxHandle[_, _, _, _, Batch, Results, _, _, _, _, _]) SendBatch(ctx context.Context, batch Batch) Results {
-	h.guard.lock()
+	tx := h.lock()
 	defer h.guard.unlock()
 	if queued := shared.Field(reflect.ValueOf(batch), "QueuedQueries"); queued.Kind() == reflect.Slice {
 		for _, query := range queued.Seq2() {
@@ -140,29 +154,31 @@ func (h *pgxHandle[_, _, _, _, Batch, Results, _, _, _, _, _]) SendBatch(ctx con
 			h.see(ctx, shared.TextOf(shared.Field(query, "SQL")), values)
 		}
 	}
-	return h.tx.SendBatch(ctx, batch)
+	return tx.SendBatch(ctx, batch)
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, Table, Source, _, _, _]) CopyFrom(
 	ctx context.Context, table Table, columns []string, source Source,
 ) (int64, error) {
-	h.guard.lock()
+	tx := h.lock()
 	defer h.guard.unlock()
-	return h.tx.CopyFrom(ctx, table, columns, source)
+	return tx.CopyFrom(ctx, table, columns, source)
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, Prepared, _, _]) Prepare(
 	ctx context.Context, name, statement string,
 ) (Prepared, error) {
-	h.guard.lock()
+	tx := h.lock()
 	defer h.guard.unlock()
-	return h.tx.Prepare(ctx, name, statement)
+	return tx.Prepare(ctx, name, statement)
 }
 
 func (h *pgxHandle[_, _, _, _, _, _, _, _, _, Objects, _]) LargeObjects() Objects {
 	if _, isBare := h.tx.(bareTx); isBare { // it sends statements
 		h.guard.lock()
 		defer h.guard.unlock()
+	} else if h.edition != h.guard.edition.Load() {
+		return any(*h.ended.Load()).(interface{ LargeObjects() Objects }).LargeObjects()
 	}
 	return h.tx.LargeObjects()
 }

@@ -39,7 +39,7 @@ func NewSQLStore[Tx any](
 		if store.Bare() == nil && tx.canBeBare() {
 			store.bare.Store(&bare)
 		}
-		return runSQL(tx, handleOf(ctx, tx), work)
+		return runSQL(ctx, tx, handleOf, work)
 	}
 	store.Transact = func(ctx context.Context, work func(Transaction[Tx]) error) error {
 		return transact(ctx, false, work)
@@ -52,9 +52,12 @@ func NewSQLStore[Tx any](
 	return store
 }
 
-func runSQL[Tx any](tx *sqlTransaction, handle Tx, work func(Transaction[Tx]) error) error {
+func runSQL[Tx any](
+	ctx context.Context, tx *sqlTransaction, handleOf func(context.Context, *sqlTransaction) Tx,
+	work func(Transaction[Tx]) error,
+) error {
 	access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
-	open, commit := Transaction[Tx]{handle, access, tx.Guard.closeHandle}, tx.tx.Commit
+	open, commit := openSQL(ctx, tx, handleOf, access, tx.Guard.closeHandle), func() error { return tx.tx.Commit() }
 	if tx.bare != nil {
 		open.Begin, open.CloseHandle, commit = tx.beginBare, tx.closeBareHandle, tx.checkEnded
 	}
@@ -62,6 +65,17 @@ func runSQL[Tx any](tx *sqlTransaction, handle Tx, work func(Transaction[Tx]) er
 		return err
 	}
 	return tx.Guard.commit(commit)
+}
+
+func openSQL[Tx any](
+	ctx context.Context, tx *sqlTransaction, handleOf func(context.Context, *sqlTransaction) Tx, access TxAccess,
+	closeHandle func(),
+) Transaction[Tx] {
+	open := Transaction[Tx]{Handle: handleOf(ctx, tx), TxAccess: access, CloseHandle: closeHandle}
+	if tx.watched != nil {
+		open.Revoke, open.NewHandle = tx.revoke, func(ctx context.Context) Tx { return handleOf(ctx, tx) }
+	}
+	return open
 }
 
 // IsFull is true if a further statement would wait for a connection.
@@ -142,6 +156,34 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 	}
 	t.querier, t.Guard.inspect, t.Guard.rollback = t.tx, t.inspect, t.rollback
 	return err
+}
+
+// revoke puts a new *sql.Tx around the same transaction of the server. That one belongs to no request's context,
+// whose end would roll it back.
+func (t *sqlTransaction) revoke(context.Context) error {
+	if err := t.Guard.check(); err != nil {
+		return err
+	}
+	ctx, wasOpen := context.Background(), true
+	if t.isMySQL { // closeHandle has ended the *sql.Tx
+		t.bare = &bareDriverTx{conn: t.watched}
+		ctx = context.WithValue(ctx, bareKey{}, t.bare)
+	} else {
+		t.watched.keepsTx.Store(true)
+		wasOpen = t.closeTx()
+		t.watched.keepsTx.Store(false)
+	}
+	tx, err := t.conn.BeginTx(ctx, nil)
+	if err != nil {
+		t.Guard.fail(err)
+		return err
+	}
+	if t.tx, t.querier = tx, tx; !wasOpen {
+		t.Guard.end()
+		return t.Guard.check()
+	}
+	t.Guard.revoke()
+	return nil
 }
 
 // unwatch precedes the return of the connection to its pool.

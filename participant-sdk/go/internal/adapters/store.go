@@ -33,6 +33,10 @@ type Transaction[Tx any] struct {
 	Handle Tx // for the participant's function
 	TxAccess
 	CloseHandle func() // waits for statements under way, and lets no further one through the handle
+	// Revoke follows CloseHandle. All handles then fail, and the transaction is open again, for the library and for the
+	// result of NewHandle. Both are nil unless the pool is watched.
+	Revoke    func(ctx context.Context) error
+	NewHandle func(ctx context.Context) Tx
 }
 
 // TransactFunc runs the work in a transaction. It commits if the work returns nil.

@@ -66,6 +66,9 @@ type watchedConn struct {
 	contextConn
 	owner atomic.Pointer[Watch] // nil unless a store's transaction has the connection
 
+	keepsTx atomic.Bool // the library is closing a *sql.Tx whose transaction goes on
+	kept    driver.Tx   // that transaction, until the next BeginTx
+
 	// Only the owner uses these fields.
 	hasBatches bool
 	detaches   bool // XA PREPARE has left the session free
@@ -153,12 +156,34 @@ func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (dr
 	if bare, isBare := ctx.Value(bareKey{}).(*bareDriverTx); isBare && bare.conn == c {
 		return bare, nil
 	}
+	if kept := c.kept; kept != nil {
+		c.kept = nil
+		return kept, nil
+	}
 	if c.owner.Load() == nil {
 		if err := tellPoolUser(ctx); err != nil {
 			return nil, err
 		}
 	}
-	return c.contextConn.BeginTx(ctx, options)
+	tx, err := c.contextConn.BeginTx(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	return keepableTx{tx, c}, nil
+}
+
+// keepableTx is a transaction of the driver that can outlive its *sql.Tx.
+type keepableTx struct {
+	driver.Tx
+	conn *watchedConn
+}
+
+func (t keepableTx) Rollback() error {
+	if t.conn.keepsTx.Load() {
+		t.conn.kept = t
+		return nil
+	}
+	return t.Tx.Rollback()
 }
 
 func (c *watchedConn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
@@ -187,7 +212,7 @@ func (c *watchedConn) ResetSession(ctx context.Context) error {
 
 func (c *watchedConn) IsValid() bool {
 	validator, canTell := c.contextConn.(driver.Validator)
-	return !canTell || validator.IsValid()
+	return c.kept == nil && (!canTell || validator.IsValid())
 }
 
 func (c *watchedConn) CheckNamedValue(value *driver.NamedValue) error {

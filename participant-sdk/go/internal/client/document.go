@@ -32,12 +32,19 @@ type Document struct {
 	LastError string `json:"last_error"`
 	Result    json.RawMessage
 	Prepare   *struct{ Database, Prefer, Body string } // of a joined step whose part carries its vote
+	Part      *OpenPart
 
 	Code, Effect string
 	Retryable    bool
 
 	Text       json.RawMessage `json:"-"`
 	HTTPStatus int             `json:"-"`
+}
+
+// OpenPart is the leader's view of a part that stays open.
+type OpenPart struct {
+	RemainingMS int64 `json:"remaining_ms"`
+	Count       int   // of its requests, as the caller has seen them; 0 until the caller's work has ended
 }
 
 // IsRejection is true if the coordinators will not carry the request out, however often it is repeated.

@@ -35,9 +35,20 @@ func (c *Nodes) AwaitStep(ctx context.Context, xid string, step []byte, prefer s
 	}
 }
 
-// CommitSaga returns the decided transaction, or a rejection.
-func (c *Nodes) CommitSaga(ctx context.Context, xid string, steps []string) (*Document, error) {
-	return c.decide(ctx, xid, shared.Commit, map[string]any{"steps": append([]string{}, steps...)})
+// PollStep is SendStep for the owner of an open part. It leaves a silent node before a new leader gives the part up.
+func (c *Nodes) PollStep(ctx context.Context, xid string, step []byte, prefer string) (*Document, error) {
+	exchange := c.NewExchange(http.MethodPost, xid, "/steps", step)
+	exchange.Prefer, exchange.Attempt = prefer, 2*usualWait
+	return exchange.Fetch(ctx, func(found *Document) bool { return found.Phase != "" })
+}
+
+// CommitSaga returns the decided transaction, or a rejection. The counts are those of open parts.
+func (c *Nodes) CommitSaga(ctx context.Context, xid string, steps []string, counts map[string]int) (*Document, error) {
+	body := map[string]any{"steps": append([]string{}, steps...)}
+	if len(counts) > 0 {
+		body["counts"] = counts
+	}
+	return c.decide(ctx, xid, shared.Commit, body)
 }
 
 // AbortSaga returns the decided transaction, or a rejection.

@@ -1,5 +1,5 @@
 // Package inner runs the application's transactions inside the one real transaction of a joined part.
-// docs/internals/inner-transactions.md has the rules. An error of a transaction fails the part, so none is a savepoint.
+// docs/internals/inner-transactions.md has the rules. They need no savepoints, because their errors fail the part.
 package inner
 
 import (
@@ -48,8 +48,13 @@ type Session interface {
 	// Commit does what a COMMIT does, except that it keeps the transaction open.
 	Commit(ctx context.Context, isStrict bool) (hasUnclearSetting bool, err error)
 	HasWritten(ctx context.Context) (bool, error)
-	// End follows the work, and returns whether that needs a step. On MySQL, locks alone need none after a redirect.
-	End(ctx context.Context, hasHooks, isRedirect bool) (needsStep bool, err error)
+	// Send runs a statement of the library between those of the handle.
+	Send(ctx context.Context, statement string) error
+	// End follows the work of each request, and returns whether the part has written or locked rows. On MySQL, locks
+	// alone do not count after a redirect.
+	End(ctx context.Context, hasHooks, isRedirect bool) (holdsRows bool, err error)
+	// LimitIdleTime follows End. The database ends the session if that stays idle for so long.
+	LimitIdleTime(ctx context.Context, limit time.Duration) error
 	// Abandon follows work that is not prepared. Its rollback would undo a RESET, and keep the SET before a Restart.
 	Abandon(ctx context.Context)
 }
@@ -84,6 +89,7 @@ type Transactions struct {
 	isUsed  bool // the real transaction has had an inner one
 	isHeld  bool
 	isWhole bool // the work is one transaction by its own wish
+	isStale bool // an earlier request has taken the snapshot
 	isLent  bool // the application has the handle outside a transaction
 	open    int
 	hasEnd  bool // an inner transaction has ended, and settle has not run
@@ -114,11 +120,29 @@ func New(session Session, isBlind, isStrict bool, doubt func(*shared.Doubt) erro
 	}
 }
 
+// Next returns the transactions of a further request, after Close. The first of them commits the last one of t.
+func (t *Transactions) Next(doubt func(*shared.Doubt) error) *Transactions {
+	next := New(t.session, t.isBlind, true, doubt)
+	next.level, next.isUsed, next.isHeld, next.writers = t.Level(), true, true, 1
+	t.observe(func(seen *observations) { next.seen.hasRead, next.isStale = seen.hasRead, seen.hasRead || !t.isMySQL })
+	return next
+}
+
+// IsDirty is true if the text of a statement has shown a write or a lock.
+func (t *Transactions) IsDirty() (isDirty bool) {
+	t.observe(func(seen *observations) { isDirty = seen.isDirty })
+	return isDirty
+}
+
 // Declare makes all the work one transaction at this level. It comes first.
-func (t *Transactions) Declare(ctx context.Context, level sql.IsolationLevel) error {
+func (t *Transactions) Declare(ctx context.Context, level sql.IsolationLevel) (err error) {
 	t.steps.Lock()
 	defer t.steps.Unlock()
-	err := t.renew(ctx, level)
+	if !t.isHeld {
+		err = t.renew(ctx, level)
+	} else if level > t.level {
+		err = t.doubt(StrongerLevel)
+	}
 	t.isHeld, t.isWhole, t.usual = true, true, level
 	return err
 }
@@ -205,7 +229,7 @@ func (t *Transactions) beginAlone(ctx context.Context, level sql.IsolationLevel)
 	if err != nil {
 		return err
 	}
-	isLater := t.isUsed && !t.isWhole
+	isLater := t.isUsed && !t.isWhole || t.isStale
 	isOld := isLater && (t.level == sql.LevelRepeatableRead ||
 		!t.isMySQL && t.level == sql.LevelSerializable && level != t.level)
 	t.observe(func(seen *observations) {

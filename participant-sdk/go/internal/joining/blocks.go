@@ -46,6 +46,18 @@ func (b *Blocks) enter(description *string) bool {
 	return true
 }
 
+// Mark returns a function that forgets the failures from now on, for work that was undone.
+func (b *Blocks) Mark() (forget func()) {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	before := b.failure
+	return func() {
+		b.mutex.Lock()
+		defer b.mutex.Unlock()
+		b.failure = before
+	}
+}
+
 func (b *Blocks) HasEnded() bool {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()

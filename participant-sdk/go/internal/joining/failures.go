@@ -9,8 +9,15 @@ import (
 
 var (
 	ErrAlreadyJoined = partError{http.StatusConflict, "already-joined", errors.New(
-		"this service already takes part in the transaction: do its work in one request, or list the endpoint " +
-			"as independent")}
+		"this service already takes part in the transaction: set Options.InstanceURL, do its work in one " +
+			"request, or list the endpoint as independent")}
+	ErrPartLost = partError{http.StatusConflict, "part-lost", errors.New(
+		"the transaction's earlier work is no longer open here: it has ended, or InstanceURL names several processes")}
+	errOutOfTurn = partError{http.StatusConflict, "out-of-turn", errors.New(
+		"another request of the transaction is running here, or has used this ticket: call a service in sequence, " +
+			"and repeat no call")}
+	errInvalidTicket = partError{http.StatusBadRequest, "invalid-ticket", errors.New(
+		openHeader + " is malformed, or has a ticket of this service that is doubled or that its secret has not signed")}
 	ErrBypassed = errors.New("the handler has not taken its transaction from the context, so its writes would " +
 		"commit by themselves: give the request's context to WithTx or Tx of the service")
 	ErrCannotPrepare = errors.New("endpoints need prepared transactions to join")

@@ -69,7 +69,11 @@ func (r *heldResponse) failure() error {
 	return nil
 }
 
-func (r *heldResponse) releaseWith(receipts []string) {
+func (r *heldResponse) releaseWith(receipts []string, tickets *Tickets) {
+	r.header.Del(openHeader)
+	if len(tickets.all()) > 0 {
+		r.header.Set(openHeader, tickets.header())
+	}
 	r.header.Set(stepsHeader, cmp.Or(strings.Join(receipts, ","), noReceipts))
 	r.header.Set("Cache-Control", "no-store")
 	r.release()
@@ -77,6 +81,7 @@ func (r *heldResponse) releaseWith(receipts []string) {
 
 func (r *heldResponse) releaseFailure() {
 	r.header.Del(stepsHeader)
+	r.header.Del(openHeader)
 	r.release()
 }
 

@@ -55,6 +55,7 @@ type Middleware struct {
 	RunPart PartRunner
 	Doubts  *shared.Doubts
 	Listed  *http.ServeMux
+	Replica *Replica // nil without a database
 }
 
 func (m Middleware) Wrap(next http.Handler) http.Handler {
@@ -73,9 +74,33 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 		case !isListed:
 			writeProblem(response, errNotListed)
 		default:
-			m.serve(response, request, m.newPart(request, endpoint), next)
+			if part := m.newPart(request, endpoint); m.readTickets(response, request, part) {
+				m.serve(response, request, part, next)
+			}
 		}
 	})
+}
+
+// readTickets returns false if it has answered the request, or has forwarded it.
+func (m Middleware) readTickets(response http.ResponseWriter, request *http.Request, part *Part) bool {
+	tickets, err := ticketsOf(request.Header)
+	if err == nil && tickets != nil {
+		part.Tickets, part.known = NewTickets(tickets...), tickets
+	}
+	var owner string
+	if err == nil && part.Access != independentAccess {
+		part.Ticket, owner, err = m.Replica.route(request, tickets)
+	}
+	if err == nil && owner != "" {
+		if err = checkBody(request); err == nil {
+			m.Replica.forward(response, request, owner)
+			return false
+		}
+	}
+	if err != nil {
+		writeProblem(response, err)
+	}
+	return err == nil
 }
 
 func (m Middleware) traced(request *http.Request) context.Context {
@@ -100,8 +125,8 @@ func (m Middleware) serve(response http.ResponseWriter, request *http.Request, p
 	ctx, held := m.traced(request), holdResponse(response)
 	err := m.RunPart(ctx, part, func(ctx context.Context) error {
 		next.ServeHTTP(held, request.WithContext(ctx))
-		part.IsRedirect = held.status >= http.StatusMultipleChoices
-		part.FindsNothing = held.status == http.StatusNotFound && IsRead(request.Method)
+		part.IsRedirect = held.status >= http.StatusMultipleChoices && held.status < http.StatusBadRequest
+		part.FindsNothing = held.status == http.StatusNotFound && IsRead(request.Method) && !held.isTooLarge
 		return held.failure()
 	})
 	shared.ResumePanic(ctx, m.Doubts.Log, err)
@@ -112,11 +137,11 @@ func (m Middleware) serve(response http.ResponseWriter, request *http.Request, p
 	case part.Refusal() != nil: // logged once
 		writeProblem(response, part.Refusal())
 	case err == ErrFailureStatus && part.FindsNothing:
-		held.releaseWith(nil)
-	case err == ErrFailureStatus, onlyRedirects && (err == nil || err == ErrBypassed):
+		held.releaseWith(receipts, part.Tickets)
+	case err != nil && part.WorkErr == ErrFailureStatus, onlyRedirects && (err == nil || err == ErrBypassed):
 		held.releaseFailure()
 	case err == nil:
-		held.releaseWith(receipts)
+		held.releaseWith(receipts, part.Tickets)
 	case errors.Is(err, ErrCannotPrepare): // logged once
 		writeProblem(response, err)
 	default:

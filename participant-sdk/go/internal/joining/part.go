@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"fmt"
 	"regexp"
 	"slices"
 	"sync"
@@ -21,6 +22,8 @@ const (
 	transactionHeader = "Concordat-Transaction"
 	callersHeader     = "Concordat-Callers"
 	stepsHeader       = "Concordat-Steps"
+	openHeader        = "Concordat-Open"
+	forwardedHeader   = "Concordat-Forwarded"
 	noReceipts        = "-"
 
 	ReadAccess        = "read"
@@ -47,15 +50,20 @@ type Part struct {
 	WorkErr               error              // what the application's own function has returned
 	Level                 sql.IsolationLevel // that the endpoint declares
 	Doubts                *shared.Doubts
+	IsCaller              bool     // the part has opened the transaction
+	Tickets               *Tickets // nil if the request has not allowed parts to stay open
+	Ticket                *Ticket  // of the open part that this request continues, or nil
 	// FindsNothing says that a reader has answered with 404. A PartRunner resets it if the work has written.
 	FindsNothing bool
 	// Writers is inner.Transactions.Writers, or nil without a database.
 	Writers func() int
 
+	known    []Ticket     // those of the request
 	reads    atomic.Int32 // GET and HEAD under way
 	mutex    sync.Mutex
 	receipts []string
 	doubt    error
+	undone   error
 	fences   map[string]bool
 }
 
@@ -73,13 +81,55 @@ func (p *Part) Run(ctx context.Context, work func(context.Context) error) error 
 		_ = p.Doubt(noReceipt("a GET or HEAD was still under way when the work ended"))
 	}
 	failure := cmp.Or(p.Blocks.Close(), p.Refusal(), context.Cause(ctx))
-	p.FindsNothing = p.FindsNothing && failure == nil && len(p.Collected()) == 0
+	if !p.FindsNothing {
+		p.mutex.Lock()
+		defer p.mutex.Unlock()
+		return cmp.Or(p.WorkErr, failure, p.undone)
+	}
+	if p.FindsNothing = failure == nil && (p.Ticket != nil || !p.hasNewSteps()); p.FindsNothing && p.Ticket != nil {
+		return nil
+	}
 	return cmp.Or(p.WorkErr, failure)
 }
 
-// Doubt raises a doubt. If it returns an error, the part fails.
+// hasNewSteps is false if the calls have only continued parts that were open before.
+func (p *Part) hasNewSteps() bool {
+	return slices.ContainsFunc(p.Collected(), func(receipt string) bool {
+		return !slices.ContainsFunc(p.known, func(ticket Ticket) bool { return ticket.ID == receipt })
+	})
+}
+
+// NoteUndone takes the error of a reader's transaction that has left nothing. Only a 404 then saves the part.
+func (p *Part) NoteUndone(err error) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.undone = cmp.Or(p.undone, fmt.Errorf("a nested transaction has failed: %w", err))
+}
+
+// MayStayOpen is true if further requests could continue the part.
+func (p *Part) MayStayOpen() bool {
+	return p.Tickets != nil && !p.IsCaller && p.Access != independentAccess
+}
+
+// Enter readies the part of another service of this process, as if p called it. The replica is that service's.
+func (p *Part) Enter(inner *Part, replica *Replica) (err error) {
+	p.HasCalled.Store(true)
+	inner.Tickets, inner.known = p.Tickets, p.Tickets.all()
+	if inner.Access == independentAccess {
+		return nil
+	}
+	if inner.Ticket, err = replica.ticketIn(p.XID, inner.known); inner.Ticket != nil && inner.Ticket.Owner != replica.URL {
+		return errOtherReplica
+	}
+	return err
+}
+
+// Doubt raises a doubt. If it returns an error, the part fails. A further request is always strict.
 func (p *Part) Doubt(doubt *shared.Doubt) error {
 	err := p.Doubts.Raise(doubt)
+	if p.Ticket != nil {
+		err = doubt
+	}
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	p.doubt = cmp.Or(p.doubt, err)

@@ -27,8 +27,7 @@ func (p *Part) Call(base http.RoundTripper, request *http.Request) (response *ht
 		if response, err = p.send(base, request); err != nil {
 			return fmt.Errorf("there is no receipt: %w", err)
 		}
-		_, missing := receiptsOf(response)
-		return missing
+		return p.collectFrom(response, onlyReads)
 	}
 	var failure error
 	if !onlyReads {
@@ -71,18 +70,42 @@ func (p *Part) send(base http.RoundTripper, request *http.Request) (*http.Respon
 			request.Header.Set(name, value)
 		}
 	}
-	response, err := base.RoundTrip(request)
-	if err == nil {
-		receipts, _ := receiptsOf(response)
-		p.Collect(receipts...)
+	if p.Tickets != nil {
+		request.Header.Set(openHeader, p.Tickets.header())
 	}
-	return response, err
+	return base.RoundTrip(request)
 }
 
-func receiptsOf(response *http.Response) ([]string, error) {
+// WithoutTickets removes the headers that an application has copied from its own request.
+func WithoutTickets(request *http.Request) *http.Request {
+	if request.Header.Values(openHeader) != nil || request.Header.Values(forwardedHeader) != nil {
+		request = request.Clone(request.Context())
+		request.Header.Del(openHeader)
+		request.Header.Del(forwardedHeader)
+	}
+	return request
+}
+
+// collectFrom returns an error if the response has no receipt.
+func (p *Part) collectFrom(response *http.Response, onlyReads bool) error {
+	tickets, malformed := ticketsOf(response.Header)
+	receipts, err := receiptsOf(response, onlyReads && len(tickets) > 0)
+	if err != nil {
+		return err
+	} else if malformed != nil {
+		return fmt.Errorf("the answer %d has no receipt, because its %s is malformed", response.StatusCode, openHeader)
+	}
+	p.Tickets.Merge(tickets...)
+	p.Collect(receipts...)
+	return nil
+}
+
+// receiptsOf takes a 404 without steps, and that of a read which may have continued an open part.
+func receiptsOf(response *http.Response, mayContinue bool) ([]string, error) {
 	receipts := listOf(response.Header, stepsHeader)
 	isInvalid := func(receipt string) bool { return !validReceipt.MatchString(receipt) }
-	isHarmless := response.StatusCode == http.StatusNotFound && slices.Equal(receipts, []string{noReceipts})
+	isHarmless := response.StatusCode == http.StatusNotFound &&
+		(slices.Equal(receipts, []string{noReceipts}) || mayContinue && !slices.ContainsFunc(receipts, isInvalid))
 	switch {
 	case response.StatusCode >= http.StatusBadRequest && !isHarmless:
 		return nil, fmt.Errorf("the answer %d has no receipt, and its body says why", response.StatusCode)

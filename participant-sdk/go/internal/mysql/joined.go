@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/inner"
@@ -22,7 +23,7 @@ const (
 // openedPart is the result of concordat_open_part().
 type openedPart struct {
 	inner.Opening
-	Part, ID, Lock string // Lock is empty unless the part is a reader
+	Part, ID, Lock string // Lock is empty unless the part is a reader that has not written
 	Begin          []string
 }
 
@@ -103,7 +104,7 @@ func (s *session) HasWritten(ctx context.Context) (bool, error) {
 	return s.shown == inner.Writes, nil
 }
 
-func (s *session) End(ctx context.Context, hasHooks, isRedirect bool) (needsStep bool, err error) {
+func (s *session) End(ctx context.Context, _, isRedirect bool) (holdsRows bool, err error) {
 	isReader := s.opened.Lock != ""
 	if err := s.tx.Check(ctx); err != nil || !isReader && !isRedirect && s.shown >= inner.Locks {
 		return true, err
@@ -113,8 +114,17 @@ func (s *session) End(ctx context.Context, hasHooks, isRedirect bool) (needsStep
 		if err = s.tx.Begin(ctx, s.opened.Lock); shared.MySQLErrorOf(err).Number == shared.MySQLDuplicateKey {
 			err = participant.ErrJoinedMeanwhile
 		}
+		s.opened.Lock = ""
 	}
-	return hasWritten || hasHooks, err
+	return hasWritten, err
+}
+
+func (s *session) Send(ctx context.Context, statement string) error {
+	return s.tx.SendTogether(ctx, []string{statement})
+}
+
+func (s *session) LimitIdleTime(ctx context.Context, limit time.Duration) error {
+	return s.tx.LimitIdleTime(ctx, limit)
 }
 
 // Abandon has nothing to do, because no rollback undoes a SET of MySQL.

@@ -21,6 +21,16 @@ type Hooks struct {
 
 func (h Hooks) IsEmpty() bool { return len(h.AfterCommit)+len(h.AfterAbort) == 0 }
 
+// Add appends the hooks of a further request. They keep their own context.
+func (h *Hooks) Add(more Hooks) {
+	for _, hook := range more.AfterCommit {
+		h.AfterCommit = append(h.AfterCommit, func(context.Context) error { return hook(more.Ctx) })
+	}
+	for _, hook := range more.AfterAbort {
+		h.AfterAbort = append(h.AfterAbort, func(context.Context) error { return hook(more.Ctx) })
+	}
+}
+
 type preparedBranch struct {
 	Hooks
 	preparedAt time.Time

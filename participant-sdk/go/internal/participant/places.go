@@ -34,6 +34,7 @@ const (
 	ordinaryPlace
 	sparePlace
 	blockerPass
+	openPlace // an ordinary one that an open part has
 )
 
 // patience says when a waiting call is refused.
@@ -64,6 +65,8 @@ type Places struct {
 	taken    [blockerPass + 1]int
 	queue    []*waiter
 	queued   int       // waiters that count for MaxQueued
+	open     int       // ordinary places that open parts have
+	openedAt time.Time // when such a part has last become open
 	freedAt  time.Time // when an ordinary place has last come free
 	failedAt time.Time // when a call has last waited in vain
 
@@ -79,7 +82,8 @@ func (p *Places) TakeForCall(ctx context.Context, xid string) Place {
 	return p.take(ctx, xid, untilStandstill)
 }
 
-// TakeForRequest does the same for a joined request. No coordinator repeats that, so it waits for the longest time.
+// TakeForRequest does the same for a joined request. No coordinator repeats that, so it waits for the longest time,
+// unless open parts have all places.
 func (p *Places) TakeForRequest(ctx context.Context, xid string) Place {
 	return p.take(ctx, xid, untilLongestWait)
 }
@@ -102,7 +106,7 @@ func (p *Places) take(ctx context.Context, xid string, patience patience) Place 
 		if left <= 0 {
 			return <-w.granted
 		}
-		timer.Reset(left)
+		timer.Reset(min(left, standstillWait)) // open parts may have all places by then
 	}
 }
 
@@ -139,6 +143,10 @@ func (p *Places) leaveIfDue(w *waiter, isCancelled bool) time.Duration {
 		limit = briefWait
 	case untilStandstill:
 		limit = min(limit, max(0, p.freedAt.Sub(w.arrivedAt))+standstillWait)
+	case untilLongestWait:
+		if p.open >= p.Count {
+			limit = min(limit, p.openedAt.Sub(w.arrivedAt)+standstillWait)
+		}
 	}
 	if left := limit - time.Since(w.arrivedAt); left > 0 && !isCancelled {
 		return left
@@ -152,9 +160,30 @@ func (p *Places) leaveIfDue(w *waiter, isCancelled bool) time.Duration {
 	return 0
 }
 
+// KeepOpen notes that an open part has the place. Release the result instead of the argument.
+func (p *Places) KeepOpen(place Place) Place {
+	if place != ordinaryPlace {
+		return place
+	}
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.open, p.openedAt = p.open+1, time.Now()
+	return openPlace
+}
+
+// AreAllOpen is true if open parts have all places.
+func (p *Places) AreAllOpen() bool {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.open >= p.Count
+}
+
 func (p *Places) Release(place Place) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
+	if place == openPlace {
+		p.open, place = p.open-1, ordinaryPlace
+	}
 	if p.taken[place]--; place == ordinaryPlace {
 		p.freedAt = time.Now()
 		p.restartDelay()

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -198,7 +199,16 @@ func (s *session) End(ctx context.Context, hasHooks, _ bool) (hasWritten bool, e
 		s.Abandon(ctx)
 		err = s.tx.Query(ctx, nil, "ROLLBACK; BEGIN; "+s.opened.RejoinUnlocked+"; "+s.opened.Closing)
 	}
-	return hasWritten || hasHooks, err
+	return hasWritten, err
+}
+
+func (s *session) Send(ctx context.Context, statement string) error {
+	return s.tx.Between(ctx, nil, statement)
+}
+
+func (s *session) LimitIdleTime(ctx context.Context, limit time.Duration) error {
+	milliseconds := strconv.FormatInt(max(participant.Milliseconds(limit), 1), 10)
+	return s.tx.Query(ctx, nil, "SET LOCAL idle_in_transaction_session_timeout = "+milliseconds)
 }
 
 func (s *session) Abandon(ctx context.Context) {

@@ -35,6 +35,7 @@ type settings struct {
 	Groups                groupList
 	Strict                bool
 	SecretFile            string `json:"secret_file"`
+	InstanceURL           string `json:"instance_url"`
 	TokenFile             string `json:"token_file"`
 }
 

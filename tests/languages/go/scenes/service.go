@@ -40,6 +40,7 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	options.MaxQueued = 64
 	options.Name, options.Coordinators = settings.Participant, strings.Join(settings.Coordinators, ",")
 	options.SecretFile, options.TokenFile = settings.SecretFile, settings.TokenFile
+	options.InstanceURL = settings.InstanceURL
 	ofClient := concordat.ClientOptions{Strict: settings.Strict, TokenFile: settings.TokenFile}
 	s.client = concordat.NewClient(options.Coordinators, ofClient)
 	s.locks = s.client.Locks(concordat.LocksOptions{Owner: settings.Participant})
