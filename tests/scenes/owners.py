@@ -76,6 +76,7 @@ def running_owners(server_of, group, node, folder):
 
     def create(store):
         store.dialect.create()
+        store.sql("ALTER TABLE item ADD COLUMN label text")  # the migrations of two replicas would collide
         store.secret = secret_file(folder, store.participant).read_text(encoding="ascii").strip()
 
     owners, services = [], []
