@@ -17,6 +17,7 @@ service = AsyncParticipants(
     name="orders",
     coordinators=os.environ["CONCORDAT_COORDINATORS"].split(","),
     url=os.environ.get("SERVICE_URL"),
+    instance_url=os.environ.get("INSTANCE_URL"),
     secret_file=os.environ.get("CONCORDAT_SECRET_FILE"),
     strict=True,
     batches=True,

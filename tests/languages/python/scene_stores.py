@@ -316,7 +316,7 @@ def django_databases(stores):
 
 
 def configure_django(stores):
-    settings.configure(DATABASES=django_databases(stores))
+    settings.configure(DATABASES=django_databases(stores), ALLOWED_HOSTS=["*"])
     django.setup()
 
 

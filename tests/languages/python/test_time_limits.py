@@ -6,7 +6,7 @@ import pytest
 from concordat_sdk import Client, http_calls
 from concordat_sdk.errors import Unavailable
 from concordat_sdk.interactive import Interactive
-from concordat_sdk.joining.part import DatabasePart
+from concordat_sdk.joining.part import DatabasePart, Entry
 from concordat_sdk.joining.scope import PartFailed
 from concordat_sdk.recovery import Recovery
 from concordat_sdk.store import run
@@ -56,7 +56,7 @@ def answer_once(monkeypatch, state):
 
 
 def part_of(service):
-    entry = SimpleNamespace(xid="x", access="write", headers={}, callers=[])
+    entry = Entry("x", "POST /orders")
     return DatabasePart(entry, "orders", service._runtime, None)
 
 

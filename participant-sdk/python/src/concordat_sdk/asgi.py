@@ -11,8 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from concordat_sdk import web
+from concordat_sdk._internal.open_parts import forwarding
 from concordat_sdk.concurrency import run, uninterrupted
-from concordat_sdk.joining.callee import Callee, HeldResponse, Joins, Request
+from concordat_sdk.joining.callee import Callee, HeldResponse, Joins, Request, _forward
 from concordat_sdk.joining.scope import TRANSACTION, _PlainRequest
 from concordat_sdk.participants import AsyncParticipants, Participants
 
@@ -69,6 +70,8 @@ class JoiningMiddleware:
     async def _serve(self, request: Request, scope: Any, receive: web.Receive) -> HeldResponse:
         """With a blocking store the part has a thread of its own, which waits while the loop runs the application."""
         handle, loop = functools.partial(self._handle, scope, receive), asyncio.get_running_loop()
+        if owner := self._callee._owner_of(request):
+            return await loop.run_in_executor(self._threads, _forward, owner, await forwarding.of_asgi(scope, receive))
         if self._callee.member.is_async or self._callee.member.runtime is None:
             return await self._callee.serve(request, handle, HeldResponse())
 

@@ -45,6 +45,8 @@ class Attempt(ABC):
 
     is_broken = False  # the connection was lost before anything could commit
     _use: str | None = None  # that is stored with the claimed work
+    _holds_rows = False  # joined work has written or locked, and has the lock against a second request
+    _tx: Any  # of the store. That of an open part changes with the thread
     _answer: Reply | None = None  # to a prepare that this attempt has recorded, if its work must not run
 
     def __init__(self, store: Adapter, info: SchemaInfo) -> None:
@@ -77,6 +79,14 @@ class Attempt(ABC):
     async def _end_part(self, xid: str, inner: InnerTransactions, access: str, has_hooks: bool) -> bool:
         """Does what `end_joined` does, after `_open_part`. Raises AlreadyJoined."""
         raise NotImplementedError
+
+    async def _limit_idle_time(self, milliseconds: int) -> None:
+        """Lets the database end the session if it stays idle. The limit ends with the attempt."""
+        raise NotImplementedError
+
+    async def _misses_write(self, xid: str, participant: str) -> bool:
+        """Tells an open part whether an independent request has written, as far as the database can."""
+        return False
 
     @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Any]:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from concordat_sdk import codec
 from concordat_sdk.exchange import HOLD_SECONDS, Exchange, duration
@@ -10,6 +11,7 @@ from concordat_sdk.http_calls import Response
 
 COMPLETION_SECONDS = 3  # that a decision waits for the participants
 MAX_REASON_BYTES = 1024
+_POLL_SECONDS = 4  # a new leader gives up a closed part whose owner is silent for 5 s
 
 
 class Interactive:
@@ -43,7 +45,19 @@ class Interactive:
 
     async def commit(self, steps: Sequence[str]) -> Response:
         """Asks for the commit. A successful response has the outcome."""
-        return await self._decide("commit", {"steps": steps}, self._exchange.deadline)
+        return await self._commit(steps, {})
+
+    async def _commit(self, steps: Sequence[str], counts: Mapping[str, int]) -> Response:
+        members = {"steps": steps, **({"counts": counts} if counts else {})}
+        return await self._decide("commit", members, self._exchange.deadline)
+
+    async def _repeat_step(
+        self, step: str, prefer: str, hold: int, seconds: float, is_wanted: Callable[[], bool]
+    ) -> Response:
+        """Returns the first answer for the step of an open part."""
+        limits: dict[str, Any] = {"hold": hold, "seconds": seconds, "attempt": _POLL_SECONDS, "is_wanted": is_wanted}
+        path = f"{self._path}/steps"
+        return await self._exchange.request("POST", path, step, expects=("phase",), prefer=prefer, **limits)
 
     async def abort(self, reason: str, seconds: float | None = None) -> Response:
         """Asks for the abort. A successful response has the outcome."""

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
+from concordat_sdk._internal.open_parts.instance import checked_instance_url
 from concordat_sdk._internal.token import Token
 from concordat_sdk.group_list import Group, checked
 from concordat_sdk.http_calls import base_urls
@@ -21,6 +22,8 @@ class Options(TypedDict, total=False):
     coordinators: the base URLs of all nodes.
     groups: all groups, in place of `coordinators`, for a service that takes part in several.
     url: the base URL at which coordinators and participants reach this service. Without it, it does not register.
+    instance_url: the URL at which the other replicas reach this process, without a path. With it a transaction may call
+        the service several times. It needs `secret_file`. Several workers of gunicorn need `concordat_sdk.gunicorn`.
     secret_file: a file with the output of `concordat participant secret NAME`, one secret a line. Without it, any
         client that reaches the service can commit and abort.
     token: the token for coordinators with an access file.
@@ -49,6 +52,7 @@ class Options(TypedDict, total=False):
     coordinators: Iterable[str]
     groups: Sequence[Group]
     url: str | None
+    instance_url: str | None
     secret_file: str | None
     token: str | None
     token_file: str | None
@@ -89,6 +93,7 @@ class Settings:
     batches: bool = False
     strict: bool = False
     token_file: str | None = None
+    instance_url: str | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.ignored_tables, str):
@@ -96,6 +101,7 @@ class Settings:
         for name in ("prepared_transactions", "batches", "strict"):
             if not isinstance(value := getattr(self, name), bool):
                 raise TypeError(f"{name} must be True or False, not {value!r}")
+        object.__setattr__(self, "instance_url", checked_instance_url(self.instance_url, self.secret_file))
         if self.groups:
             object.__setattr__(self, "groups", checked(self.groups))
             if base_urls(self.coordinators):

@@ -9,6 +9,7 @@ from concordat_sdk._internal.admissions import Admissions
 from concordat_sdk._internal.blockers import Answer
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.facts import Facts
+from concordat_sdk._internal.open_parts.registry import OpenParts
 from concordat_sdk.concurrency import Scheduler, Tasks, Threads, pause
 from concordat_sdk.connections import DecisionConnections
 from concordat_sdk.database import Database
@@ -44,6 +45,7 @@ class Runtime:
         self.branches = OpenBranches(store, self.scheduler, settings.max_prepares, self.max_queued)
         self.branches._blockers.read = self._read_blockers
         self._facts = Facts(settings, self.scheduler, self._read_facts)
+        self._open_parts = OpenParts(self.scheduler)
         default_parts = MAX_ASYNC_PARTS if store.is_async else 3 * settings.max_prepares
         self.parts = threading.Semaphore(settings.max_parts or default_parts)  # it is only tried, so it never blocks
 

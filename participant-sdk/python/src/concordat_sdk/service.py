@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import gc
 import logging
 import os
 import threading
@@ -16,7 +17,8 @@ from typing import Any, Generic, TypeAlias, TypeVar
 from concordat_sdk import metrics, secret, tracing
 from concordat_sdk._internal.admissions import Admission
 from concordat_sdk._internal.identity import HEADER
-from concordat_sdk._internal.inner.blocks import inner_block, set_level
+from concordat_sdk._internal.inner.blocks import set_level
+from concordat_sdk._internal.open_parts.instance import Instance
 from concordat_sdk._internal.work_state import current_work
 from concordat_sdk.batches import INTERRUPTED, Batches, is_batch, read_batch
 from concordat_sdk.calls import ORDERS, Call, Reply, later, read_call, rejection
@@ -67,6 +69,7 @@ class Service(Generic[Tx]):
             self._active_runtime,
             settings.groups,
         )
+        self._member._locate(Instance(settings.instance_url, settings.secret_file, settings.url, settings.tls))
         if settings.name:
             store.enable_joining()
         if settings.strict:  # work must notice the connections that were taken before it began
@@ -88,6 +91,8 @@ class Service(Generic[Tx]):
         with _fork_locks.setdefault(process, threading.Lock()):
             if process != self._process:
                 _inherited.append(self._runtime)
+                if self._runtime._open_parts.by_id:
+                    gc.freeze()  # or the child's exit would finalize these parts, and roll the parent's work back
                 self.metrics.reset()
                 self._reset()
                 self._process = process
@@ -101,9 +106,8 @@ class Service(Generic[Tx]):
     @contextlib.asynccontextmanager
     async def _local_transaction(self, level: str | None) -> AsyncIterator[Tx]:
         if scope := current_scope():
-            with scope.nested(self._store) as handle:
-                async with inner_block(scope._work, self._store, handle, level) as tx:
-                    yield tx
+            async with self._member._block(scope, level, admits_guests=False) as tx:
+                yield tx
         else:
             async with self._store.transaction() as tx:
                 await set_level(self._store, tx, level)
@@ -173,6 +177,7 @@ class Service(Generic[Tx]):
             recovery = Recovery(self._runtime)
             recovery.start()
             self._recovery, self._was_started, self._runtime.branches.is_stopping = recovery, True, False
+            self._runtime._open_parts.has_stopped = False
             return True
 
     async def _log_problems(self) -> None:
@@ -189,8 +194,11 @@ class Service(Generic[Tx]):
         self._leave_parent()
         branches, end = self._runtime.branches, time.monotonic() + self._settings.stop_timeout
         branches.is_stopping, self._was_started = True, False
-        if recovery := self._recovery:
+        recovery, open_parts = self._recovery, self._runtime._open_parts
+        if recovery or open_parts.by_id:
             await branches.drain(self._settings.stop_timeout)
+        await open_parts.stop()
+        if recovery:
             await recovery.stop()
             self._recovery = None
         await branches.wait_for_hooks(max(end - time.monotonic(), 1))

@@ -74,7 +74,6 @@ def schema_sql() -> str:
 class PostgresAttempt(Attempt):
     """Runs the work in the store's own transaction. Each claim returns the SQL that ends the work."""
 
-    _tx: Any
     _ending: str
     _catalog: Catalog
     _real: PostgresServer
@@ -186,7 +185,15 @@ class PostgresAttempt(Attempt):
 
     async def end_joined(self, xid: str, has_hooks: bool) -> bool:
         await self._end()
-        return bool(await self._call("has_written", xid)) or has_hooks
+        self._holds_rows = bool(await self._call("has_written", xid))
+        return self._holds_rows or has_hooks
+
+    async def _limit_idle_time(self, milliseconds: int) -> None:
+        await self._real.query(f"SET LOCAL idle_in_transaction_session_timeout = {milliseconds:d}")
+
+    async def _misses_write(self, xid: str, participant: str) -> bool:
+        values = f"{literal(xid)}, {literal(participant)}"
+        return bool(await self._real.query(f"SELECT {self.info.schema}.concordat_misses_write({values})"))
 
     async def claim_joined(self, xid: str, branch: int) -> bool:
         return await self._claim("claim_joined", xid, branch)

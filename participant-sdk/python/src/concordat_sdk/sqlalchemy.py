@@ -20,7 +20,13 @@ from concordat_sdk.branch import Branch
 from concordat_sdk.errors import WorkEnded
 from concordat_sdk.gate import Gate, is_closed, is_in_transaction
 from concordat_sdk.joining.scope import current_scope
-from concordat_sdk.joining.sqlalchemy_connections import BorrowedConnection, lend_connections, pass_through
+from concordat_sdk.joining.sqlalchemy_connections import (
+    BorrowedConnection,
+    _guard_methods,
+    _unguard_methods,
+    lend_connections,
+    pass_through,
+)
 from concordat_sdk.joining.sqlalchemy_sessions import SharedSessions, awaits_outcome, watch_sessions
 from concordat_sdk.mysql.gate import MysqlGate
 from concordat_sdk.mysql.sqlalchemy import DRIVERS, ConnectionLink, HeldConnection
@@ -64,15 +70,17 @@ class SessionWork:
         self.connection: sa.Connection | None = None  # set for a branch
         self.held: HeldConnection | None = None  # set for a branch on MySQL
         self._session = session
+        self._gate: Gate
+        self._is_kept_open = False  # further requests use the connection, and the session has ended its work
         # A branch never leaves this block, so the session cannot begin another transaction.
         self._root = session.begin().__enter__()
         setattr(session, TRANSACTION, self)
 
     def open_gate(self) -> Gate:
         """Makes this the transaction of a branch. Returns the gate that its statements pass."""
-        connection = self.connection = self._session.connection()
-        gate = MysqlGate(self.held.is_in_transaction) if self.held else _postgres_gate(connection)
-        pass_through(gate, connection)
+        connection = self.connection = self.connection or self._session.connection()
+        gate = self._gate = MysqlGate(self.held.is_in_transaction) if self.held else _postgres_gate(connection)
+        (_guard_methods if self._is_kept_open else pass_through)(gate, connection)
         self._session.commit = _refuse_commit  # type: ignore[method-assign]
         return gate
 
@@ -91,7 +99,8 @@ class SessionWork:
             yield
         finally:  # this hook comes last, so the others can still read the session's objects
             is_needed = bool(scope) and (awaits_outcome(session) or bool(self._root._connections))
-            branch.after_outcome(functools.partial(call, self.report), is_needed=is_needed)
+            if not self._is_kept_open:
+                branch.after_outcome(functools.partial(call, self.report), is_needed=is_needed)
             if scope:
                 scope.shared.close()
 
@@ -113,10 +122,30 @@ class SessionWork:
         """Runs the listeners for `before_commit`, and flushes. Afterwards the session takes no statements."""
         gate.require_transaction()
         gate.admit_caller()
+        if self._is_kept_open:
+            return
         self._root._prepare_impl()
         self._take_connection()
         if self._session._flushing:  # that flush will fail at the gate, and roll back
             raise WorkEnded("another thread or task still flushes the session of the work")
+
+    def _keep_open(self, tx: Any) -> Callable[[], contextlib.AbstractContextManager[Any]]:
+        """Between requests any thread may send the library's statements, and none passes a gate of the past."""
+
+        def leave_gate() -> None:
+            self._gate._admitted = None
+            _unguard_methods(cast("sa.Connection", self.connection))
+
+        @contextlib.contextmanager
+        def lend() -> Iterator[Any]:
+            try:
+                yield tx
+            finally:
+                leave_gate()
+
+        self._is_kept_open = True
+        leave_gate()
+        return lend
 
     def end(self, error: BaseException | None) -> None:
         """Commits, or rolls back after an error. For a branch it ends only the connection's transaction."""
@@ -298,6 +327,9 @@ class SQLAlchemyStore:
     def discard_connection(self, tx: Session) -> None:
         """Closes the connection of a failed transaction."""
         tx.connection().invalidate()
+
+    def _keep_open(self, tx: Session) -> Any:
+        return getattr(tx, TRANSACTION)._keep_open(tx)
 
     @contextlib.contextmanager
     def guard_work(self, tx: Session, branch: Branch) -> Iterator[Session]:

@@ -74,6 +74,9 @@ class AsyncSQLAlchemyStore:
         """Closes the connection of a failed transaction."""
         await (await tx.connection()).invalidate()
 
+    def _keep_open(self, tx: AsyncSession) -> Any:
+        return getattr(tx.sync_session, TRANSACTION)._keep_open(tx)
+
     @asynccontextmanager
     async def guard_work(self, tx: AsyncSession, branch: Branch) -> AsyncIterator[AsyncSession]:
         """Yields the session. It cannot commit, it ends with the function, and its listeners follow the outcome."""

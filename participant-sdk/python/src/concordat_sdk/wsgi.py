@@ -10,9 +10,10 @@ from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from concordat_sdk import web
 from concordat_sdk._internal import own_rows
+from concordat_sdk._internal.open_parts import forwarding
 from concordat_sdk.client import Client
 from concordat_sdk.concurrency import run
-from concordat_sdk.joining.callee import Callee, HeldResponse, Request
+from concordat_sdk.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk.joining.scope import _PlainRequest
 from concordat_sdk.participants import Participants
 
@@ -56,7 +57,10 @@ class JoiningMiddleware:
                 return self._app(environ, start_response)
         endpoint = self._callee.find(method, path, self._route_of(environ))
         request = Request(method, endpoint, web.wsgi_headers(environ), environ)
-        response = run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
+        if owner := self._callee._owner_of(request):
+            response = _forward(owner, forwarding.of_wsgi(environ))
+        else:
+            response = run(self._callee.serve(request, functools.partial(self._handle, environ), HeldResponse()))
         response._limit_waits()
         start_response(f"{response.status} {http.client.responses.get(response.status, 'Unknown')}", response.headers)
         return [bytes(response.body)]

@@ -16,6 +16,7 @@ CONCORDAT = {
     "name": "bank",
     "coordinators": os.environ["CONCORDAT_COORDINATORS"].split(","),
     "url": os.environ.get("SERVICE_URL"),
+    "instance_url": os.environ.get("INSTANCE_URL"),
     "secret_file": os.environ.get("CONCORDAT_SECRET_FILE"),
     "strict": True,
 }

@@ -48,4 +48,4 @@ class LockWatch:
 
 
 def _effects(scope: Scope) -> int:
-    return len(scope.receipts) + (scope._work.inner.commits if scope._work.inner else 0)
+    return scope._confirmations + (scope._work.inner.commits if scope._work.inner else 0)

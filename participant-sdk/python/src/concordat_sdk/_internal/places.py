@@ -46,6 +46,8 @@ class Ticket:
     arrived_at: float = 0
     seconds: float = 0
     is_queued: bool = False  # it counts against max_queued
+    is_joined: bool = False
+    is_open: bool = False  # an open part has this place
 
 
 class Places:
@@ -76,7 +78,9 @@ class Places:
         self._on_idle = on_idle
         self._lets_pass = lets_pass
         self._lock = threading.RLock()  # a signal handler may call stop()
-        self._free = count
+        self._count = self._free = count
+        self._open = 0  # places of open parts
+        self._opened_at = 0.0
         self._has_spare = True
         self._waiting: dict[Ticket, None] = {}  # the oldest first
         self._queued = 0
@@ -91,7 +95,7 @@ class Places:
 
     def request(self, xid: str, seconds: float | None = None) -> Ticket:
         """Returns at once. Call `leave` afterwards in any case. `seconds` replaces the limits of the queue."""
-        ticket = Ticket(xid)
+        ticket = Ticket(xid, is_joined=seconds is not None)
         with self._lock:
             if self._is_closed() or self._grant(ticket):
                 return ticket
@@ -124,12 +128,25 @@ class Places:
             self._has_spare |= right is Right.SPARE
             if right is Right.PLACE:
                 self._free += 1
+                self._open -= ticket.is_open
                 self._freed_at = time.monotonic()
                 self._ask_soon(self._freed_at)
             decided = self._decide()
         _wake(decided)
         if not self.working:
             self._on_idle()
+
+    def keep_open(self, ticket: Ticket) -> None:
+        """Hears that the work stays open for further requests."""
+        with self._lock:
+            if ticket.right is Right.PLACE:
+                ticket.is_open, self._opened_at = True, time.monotonic()
+                self._open += 1
+
+    @property
+    def are_all_open(self) -> bool:
+        """Whether open parts have all places. They may be waiting for the very callers that wait here."""
+        return 0 < self._count <= self._open
 
     def refuse_waiting(self) -> None:
         """Ends all waits."""
@@ -235,6 +252,8 @@ class Places:
 
     def _deadline(self, ticket: Ticket) -> float:
         end = ticket.arrived_at + ticket.seconds
+        if ticket.is_joined and self.are_all_open:
+            return min(end, self._opened_at + STALL_SECONDS)
         return min(end, max(ticket.arrived_at, self._freed_at) + STALL_SECONDS) if ticket.is_queued else end
 
     def _hear(self, asked: Any) -> None:

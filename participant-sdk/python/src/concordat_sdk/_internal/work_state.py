@@ -24,6 +24,7 @@ class WorkState:
         self.is_strict = doubts.is_strict
         self.is_open = False
         self.inner: InnerTransactions | None = None  # if the store lends its connection
+        self.others: list[InnerTransactions] = []  # of its blocks in second databases
         self.fenced: set[str] = set()  # the names of locks
         self.failure: Exception | None = None
         self.has_only_rolled_back = True  # no other cause has failed the work

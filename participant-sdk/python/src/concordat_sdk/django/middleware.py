@@ -15,10 +15,11 @@ from django.http import HttpRequest, HttpResponse  # type: ignore[import-untyped
 from django.urls import Resolver404, resolve  # type: ignore[import-untyped]
 
 from concordat_sdk import web
+from concordat_sdk._internal.open_parts import forwarding
 from concordat_sdk.concurrency import run
 from concordat_sdk.django.service import get_service
 from concordat_sdk.django.views import view
-from concordat_sdk.joining.callee import Callee, HeldResponse, Request
+from concordat_sdk.joining.callee import Callee, HeldResponse, Request, _forward
 from concordat_sdk.joining.part import DatabasePart
 from concordat_sdk.joining.scope import _PlainRequest
 from concordat_sdk.participants import Participants
@@ -97,6 +98,8 @@ class JoiningMiddleware(BranchesMiddleware):
             return self._get_response(request)
 
     def _join(self, request: HttpRequest, joined: Request) -> HttpResponse:
+        if owner := self._callee._owner_of(joined):
+            return _response_of(_forward(owner, _forwarded(request)))
         response: Any = None
 
         async def handle(held: HeldResponse) -> None:
@@ -144,6 +147,27 @@ def _match(request: HttpRequest) -> Any:
         return resolve(request.path_info, getattr(request, "urlconf", None))
     except Resolver404:
         return None
+
+
+def _forwarded(request: HttpRequest) -> forwarding.Forwarded:
+    """Earlier middleware may have read `body`, which stays, or a multipart form, whose bytes are gone."""
+    scope, body = getattr(request, "scope", None), getattr(request, "_body", None)
+    if body is None and not getattr(request, "_read_started", False):
+        body = forwarding.read_body(request.read)
+    target = forwarding.asgi_target(scope) if scope else forwarding.raw_target(request.META) or request.get_full_path()
+    return forwarding.Forwarded(request.method, target, forwarding.headers_of(request.META), body)
+
+
+def _response_of(held: HeldResponse) -> HttpResponse:
+    response = HttpResponse(bytes(held.body), status=held.status)
+    del response["Content-Type"]
+    response._has_been_logged = True
+    for name, value in held.headers:
+        if name.lower() == "set-cookie":
+            response.cookies.load(value)
+        else:
+            response[name] = f"{response[name]}, {value}" if name in response else value
+    return response
 
 
 def _hold(response: Any, held: HeldResponse) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from typing import Any
@@ -13,6 +14,7 @@ from django.db import InterfaceError, OperationalError, connections, transaction
 from concordat_sdk._internal.django_bystanders import OwnRows, database_of, watch_connections
 from concordat_sdk._internal.django_hooks import hook_problem
 from concordat_sdk._internal.django_lending import LENT, Lending, with_tenant
+from concordat_sdk._internal.django_parking import Parked, Session
 from concordat_sdk._internal.inner.proxies import first_value
 from concordat_sdk.branch import Branch
 from concordat_sdk.django.rollbacks import forbid_silent_rollback
@@ -37,6 +39,7 @@ class DjangoStore:
 
     def __init__(self, using: str = "default") -> None:
         self._using = using
+        self._spares: dict[int, list[Session]] = {}  # by process
 
     @contextmanager
     def transaction(self) -> Iterator[Any]:
@@ -109,6 +112,9 @@ class DjangoStore:
             callbacks, connection.run_on_commit = connection.run_on_commit, []
             for _savepoints, callback, *_ in callbacks:
                 branch.after_commit(callback)
+
+    def _keep_open(self, _tx: Any) -> Callable[[], AbstractContextManager[Any]]:
+        return Parked(self._using, self._spares.setdefault(os.getpid(), [])).lent
 
     def bind_hook(self, hook: Callable[[], object]) -> Callable[[], object]:
         """Returns a function that runs the hook in the present tenant of django-tenants."""
@@ -191,13 +197,14 @@ class _DecisionConnection:
 class _HeldConnection(DriverLink):
     def __init__(self, connection: Any) -> None:
         super().__init__(connection.connection)
-        self._connection = connection
+        self._alias = connection.alias
 
     def close(self) -> None:
-        if not self._connection.closed_in_transaction:
+        connection = connections[self._alias]  # an open part moves between threads
+        if not connection.closed_in_transaction:
             with suppress(Exception):  # a backend with a pool would keep the session
                 self.rows("KILL CONNECTION_ID()")
-            self._connection.close()
+            connection.close()
 
 
 class _Handle(Proxy):

@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import json
 import logging
+import os
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from typing import Any, Protocol
 
 from concordat_sdk import tracing
 from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.inner.statements import checked_level
+from concordat_sdk._internal.open_parts.forwarding import Forwarded, Owner
+from concordat_sdk._internal.open_parts.instance import OWN_PORTS, worker_ports
+from concordat_sdk._internal.open_parts.tickets import FORWARDED, OPEN, Tickets, read_tickets
 from concordat_sdk.errors import Doubt
 from concordat_sdk.exchange import is_xid
 from concordat_sdk.joining.endpoints import Endpoint, endpoints_of
@@ -33,7 +38,13 @@ log = logging.getLogger("concordat")
 
 MAX_RESPONSE = 1 << 20
 MAX_CALLERS = 16
-STATUSES = {"invalid-xid": 400, "endpoint-does-not-join": 400, "response-too-large": 500, "unavailable": 503}
+STATUSES = {
+    "invalid-xid": 400,
+    "invalid-ticket": 400,
+    "endpoint-does-not-join": 400,
+    "response-too-large": 500,
+    "unavailable": 503,
+}
 REDIRECTS = (301, 302, 303, 307, 308)
 NEEDS_THREADS = "a joined request waits for a call of the coordinator: give the server threads (gunicorn --threads 48)"
 
@@ -68,7 +79,7 @@ class HeldResponse:
 
     def _limit_waits(self) -> None:
         """Keeps outer middleware in this context from waiting for the rows of the part."""
-        if isinstance(self._part, DatabasePart) and self._part._is_prepared:
+        if isinstance(self._part, DatabasePart) and self._part._awaits_decision():
             own_rows.request_waits.set(self._part._awaits_decision)
 
     def set_header(self, name: str, value: str | None) -> None:
@@ -107,6 +118,7 @@ class Callee:
         self._endpoints = endpoints_of(joins, independent)
         self._levels = [(Endpoint(one, False), checked_level(level)) for one, level in (isolation or {}).items()]
         self._warnings: set[str] = set()
+        self.member._has_endpoints = True
 
     def find(self, method: str, path: str, route: str | None = None) -> Endpoint | None:
         """Returns the listed endpoint of a request."""
@@ -122,8 +134,12 @@ class Callee:
         """Lets the handler fill the response. Returns it, or a problem document. Errors of the handler pass."""
         part: Part | None = None
         try:
-            entry = _entry_of(request)
+            entry, owner = self._enter(request)
+            if owner is not None:
+                raise PartFailed("part-lost", f"the work of this transaction is at {owner.url}")
             self._check_server(request.environ)
+            if entry._tickets and self._shares_port(request.environ):
+                entry = replace(entry, _is_reachable=False)
             part = response._part = self.member.part(entry)
             with tracing.span(f"join {entry.endpoint}", {"concordat.xid": entry.xid}, request.headers):
                 async with part.running():
@@ -142,9 +158,42 @@ class Callee:
         self._check_handle(request, part.scope)
         # A redirect without work leads to a login page or the like, so the caller must not take it for a success.
         if part.scope.receipts or response.status not in REDIRECTS:
-            response.set_header(STEPS, ",".join(part.scope.receipts) or "-")
-            response.set_header("Cache-Control", "no-store")
+            _add_receipts(response, part.scope)
         return response
+
+    def _owner_of(self, request: Request) -> Owner | None:
+        """Returns the other replica that must serve the request. Otherwise call `serve`, which also rejects."""
+        if request.headers.get(OPEN.lower(), "-") != "-":
+            with contextlib.suppress(PartFailed):
+                return self._enter(request)[1]
+        return None
+
+    def _enter(self, request: Request) -> tuple[Entry, Owner | None]:
+        """Checks the tickets of this process's services. That of this service decides, and else the first one."""
+        entry, header, is_forwarded = _entry_of(request), request.headers.get(OPEN.lower()), _is_forwarded(request)
+        tickets = [] if header is None else read_tickets(header)
+        if tickets is None:
+            raise PartFailed("invalid-ticket", f"the header {OPEN} is malformed")
+        owners = []
+        for name, instance in self.member._with_seconds() if tickets and entry.access != "independent" else ():
+            own = [one for one in tickets if one.participant == name]
+            if len(own) > 1:
+                raise PartFailed("invalid-ticket", f"the header {OPEN} has several tickets of {name}")
+            for ticket in own:
+                instance.check(entry.xid, ticket)
+                owners.append(None if ticket.owner == instance.url else Owner(ticket.owner, instance))
+        if is_forwarded and (not owners or owners[0]):
+            raise PartFailed("part-lost", f"a forwarded request has no ticket of this replica: {OWN_PORTS}")
+        return entry if header is None else replace(entry, _tickets=Tickets(tickets)), next(iter(owners), None)
+
+    def _shares_port(self, environ: Mapping[str, Any]) -> bool:
+        """Test clients claim to have several processes, so only known servers are believed."""
+        is_known = any(name in environ for name in ("gunicorn.socket", "uwsgi.version", "mod_wsgi.version"))
+        if not (is_known and environ.get("wsgi.multiprocess")) or os.getpid() in worker_ports:
+            return False
+        if any(instance.option for _, instance in self.member._with_seconds()):
+            self._warn_once(f"several workers share a port, so a transaction can write here only once: {OWN_PORTS}")
+        return True
 
     def _check_server(self, environ: Mapping[str, Any]) -> None:
         """Test clients and wsgiref deny that they have threads, so only known servers are believed."""
@@ -172,6 +221,28 @@ def problem(failure: PartFailed) -> HeldResponse:
     return _document(failure)
 
 
+def _forward(owner: Owner, request: Forwarded) -> HeldResponse:
+    """Blocks until the owner has answered. Returns its response, or a problem document."""
+    try:
+        status, headers, body = owner.send(request)
+    except PartFailed as failure:
+        return problem(failure)
+    return HeldResponse(status, headers, bytearray(body))
+
+
+def _is_forwarded(request: Request) -> bool:
+    return FORWARDED.lower() in request.headers
+
+
+def _add_receipts(response: HeldResponse, scope: Scope) -> None:
+    response.set_header(STEPS, ",".join(scope.receipts) or "-")
+    response.set_header("Cache-Control", "no-store")
+    if scope._tickets and (tickets := scope._tickets.header()) != "-":
+        response.set_header(OPEN, tickets)
+        if scope._rehearsal:
+            scope._rehearsal._learn(scope.xid, tickets)
+
+
 def _document(failure: PartFailed) -> HeldResponse:
     status = STATUSES.get(failure.code, 409)
     document = {"title": HTTPStatus(status).phrase, "status": status, "code": failure.code, "detail": str(failure)}
@@ -187,10 +258,13 @@ async def _handle(handler: Handler, response: HeldResponse, part: Part, is_read:
     finally:
         response.write(b"")  # the framework may have wrapped or swallowed the error for the size
     response.set_header(STEPS, None)
-    if is_read and response.status == 404 and await part._has_no_effect():  # to find nothing is an answer
-        response.set_header(STEPS, "-")
-        response.set_header("Cache-Control", "no-store")
-    if response.has_failed or response.status >= 400 or (part.always_takes_step and response.status in REDIRECTS):
+    response.set_header(OPEN, None)
+    if is_read and response.status == 404:  # to find nothing is an answer
+        if part._goes_on_after_404():
+            return
+        if await part._has_no_effect():
+            _add_receipts(response, part.scope)
+    if response.has_failed or response.status >= 400 or (response.status in REDIRECTS and part._may_lead_to_login()):
         raise _HandlerFailed
 
 

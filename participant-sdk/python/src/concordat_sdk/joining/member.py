@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import contextlib
+import weakref
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from concordat_sdk import errors, tracing
+from concordat_sdk._internal import own_rows
 from concordat_sdk._internal.doubts import Doubts
 from concordat_sdk._internal.inner.blocks import inner_block
+from concordat_sdk._internal.open_parts.further import further_part
+from concordat_sdk._internal.open_parts.instance import Instance
+from concordat_sdk._internal.open_parts.tickets import Tickets
+from concordat_sdk._internal.private_context import InPrivateContext
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.concurrency import uninterrupted
 from concordat_sdk.exchange import Exchange
 from concordat_sdk.group_list import Group, new_joined_xid
 from concordat_sdk.interactive import COMPLETION_SECONDS, Interactive
 from concordat_sdk.joining.part import DatabasePart, Entry, Part
-from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope
+from concordat_sdk.joining.scope import SERVICE_NAME, PartFailed, Scope, _opening, current_scope, outside
 from concordat_sdk.results import Aborted, NotBegun, OutcomeUnknown, read_status, result_of
 from concordat_sdk.runtime import Runtime
 
@@ -25,6 +32,9 @@ OUTER_TRANSACTION = (
     "joined work needs a database transaction of its own, but this thread is inside atomic(): end that block first, "
     "decorate a calling view with transaction.non_atomic_requests, or use TransactionTestCase in a test"
 )
+_MAX_CALLERS = 16
+
+_located: list[weakref.ref[Member]] = []  # the services with an instance_url
 
 
 class Member:
@@ -46,9 +56,32 @@ class Member:
         self._groups = groups
         self.runtime = runtime
         self._doubts = Doubts()  # of a client
+        self._instance: Instance | None = None  # of a service
+        self._has_endpoints = False
+        self._rehearsal: Any = None
+
+    def _locate(self, instance: Instance) -> None:
+        self._instance = instance
+        if instance.option:
+            _located.append(weakref.ref(self, _located.remove))
+
+    def _with_seconds(self) -> list[tuple[str | None, Instance]]:
+        """Returns this service, and then the other databases of its server. A process may run several servers."""
+        own = self._instance and self._instance.option
+        found = [(self.name, self._instance)] if self._instance else []
+        for other in filter(None, (reference() for reference in _located.copy())):
+            instance = other._instance
+            if other is not self and instance and (instance.option == own if own else not other._has_endpoints):
+                found.append((other.name, instance))
+        return found
 
     def part(self, entry: Entry) -> Part:
         """Returns a new part. Raises PartFailed if the setup does not allow one."""
+        part = self._new_part(entry)
+        part.scope._rehearsal = self._rehearsal
+        return part
+
+    def _new_part(self, entry: Entry) -> Part:
         if self.runtime is None:
             part = Part(entry, self.name)
             part.scope._work = WorkState(self._doubts)
@@ -58,7 +91,12 @@ class Member:
             raise PartFailed("unavailable", NO_NAME)
         if runtime.database.store.has_outer_transaction():
             raise PartFailed("unavailable", OUTER_TRANSACTION)
-        return DatabasePart(entry, self.name, runtime, self._interactive(entry.xid))
+        ticket = entry._tickets.of(self.name) if entry._tickets and entry.access != "independent" else None
+        if ticket and self._instance:
+            return further_part(entry, ticket, self._instance, runtime)
+        part = DatabasePart(entry, self.name, runtime, self._interactive(entry.xid))
+        part._instance = self._instance
+        return part
 
     @contextlib.asynccontextmanager
     async def transaction(
@@ -72,7 +110,7 @@ class Member:
         xid = new_joined_xid(self._groups)
         try:
             part, transaction = (
-                self.part(Entry(xid, function, isolation=isolation, is_caller=True)),
+                self.part(Entry(xid, function, isolation=isolation, is_caller=True, _tickets=Tickets())),
                 self._interactive(xid),
             )
         except PartFailed as failure:
@@ -92,12 +130,59 @@ class Member:
     @contextlib.asynccontextmanager
     async def _nested(self, scope: Scope, level: str | None) -> AsyncIterator[Any]:
         store, inner = self.runtime().database.store if self.runtime else None, scope._work.inner
-        with scope.nested(store) as handle:
-            if store is None or (inner and inner.has_handle and not level):
+        if store is None or (scope.owner is store and inner and inner.has_handle and not level):
+            with scope.nested(store) as handle:
                 yield handle
-                return
-            async with inner_block(scope._work, store, handle, level, admits_guests=True) as tx:
+        else:
+            async with self._block(scope, level, admits_guests=True) as tx:
                 yield tx
+
+    @contextlib.asynccontextmanager
+    async def _block(self, scope: Scope, level: str | None, *, admits_guests: bool) -> AsyncIterator[Any]:
+        """An inner transaction in this service's database. In work of another service it is a second part."""
+        assert self.runtime is not None
+        store = self.runtime().database.store
+        own = next((one for one in scope._with_seconds() if one.owner is store), None if scope.is_open else scope)
+        async with contextlib.nullcontext(own) if own else InPrivateContext(self._second_part(scope)) as here:
+            with here.nested(store) as handle:
+                async with inner_block(here._work, store, handle, level, admits_guests=admits_guests) as tx:
+                    yield tx
+
+    @contextlib.asynccontextmanager
+    async def _second_part(self, scope: Scope) -> AsyncIterator[Scope]:
+        """The block is like a call of this service. It stays in the context of `scope`, which also takes its calls."""
+        call, steps, opened = f"a block of {self.name or 'another service'}", "-", ""
+        if not scope.begin_call(call, True):
+            raise errors.NoTransaction("the transaction of this context has ended: use concordat_sdk.outside()")
+        scope.is_handle_used = True
+        known = scope._tickets.of(self.name) if scope._tickets else None
+        tickets = scope._tickets and Tickets([known] if known else [])
+        callers = scope._chain[:_MAX_CALLERS]
+        try:
+            if scope._rehearsal:
+                scope._rehearsal._include(self)
+            with outside(), own_rows.unlimited():
+                part = self.part(
+                    replace(scope._entry, callers=callers, isolation=None, is_caller=False, _tickets=tickets)
+                )
+                part.scope._work.is_strict |= scope._work.is_strict
+                async with part.running():
+                    scope._work.others += filter(None, [part.scope._work.inner])
+                    scope._seconds.append(part.scope)
+                    try:
+                        yield part.scope
+                    finally:
+                        scope._seconds.remove(part.scope)
+            steps, opened = ",".join(part.scope.receipts) or "-", tickets.header() if tickets else ""
+        except (PartFailed, errors.Doubt) as failure:
+            scope._work.fail(failure)
+            raise
+        except BaseException as error:
+            failed = PartFailed("part-failed", f"{call} has failed: {errors.describe(error)}")
+            scope._work.fail(failed, is_rollback=known is None)
+            raise
+        finally:
+            scope._end_call(call, True, 200, steps, opened)
 
     async def _abort(self, transaction: Interactive, part: Part, error: BaseException) -> None:
         """Raises Aborted unless the error is the work's own. Its message is not sent, for it may have private data."""
@@ -115,7 +200,8 @@ class Member:
 
 
 async def _commit(transaction: Interactive, part: Part) -> None:
-    xid, response = part.scope.xid, await transaction.commit(part.scope.receipts)
+    xid, tickets = part.scope.xid, part.scope._tickets
+    response = await transaction._commit(part.scope.receipts, tickets.counts() if tickets else {})
     await part.follow_outcome()
     if response.code == "already-decided":
         raise Aborted(xid, response.detail, False)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import uuid
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -13,6 +12,10 @@ from concordat_sdk import codec, errors, metrics, tracing
 from concordat_sdk._internal.inner.server import AlreadyJoined
 from concordat_sdk._internal.inner.statements import OPAQUE
 from concordat_sdk._internal.inner.transactions import InnerTransactions
+from concordat_sdk._internal.open_parts.instance import Instance
+from concordat_sdk._internal.open_parts.owner import STAY_OPEN, OpenPart
+from concordat_sdk._internal.open_parts.tickets import Tickets
+from concordat_sdk._internal.places import Ticket
 from concordat_sdk.branch import BranchState
 from concordat_sdk.calls import Call, member, read_call
 from concordat_sdk.database import Attempt
@@ -24,7 +27,9 @@ from concordat_sdk.work import RollBack
 PLACE_SECONDS = 5
 HOOK_SECONDS = 3  # that a caller waits for its hooks
 MAX_ENDPOINT_BYTES = 200
-ALREADY_JOINED = "already takes part in this transaction: make one call that writes, after all reads"
+ALREADY_JOINED = (
+    "already takes part in this transaction: set its option instance_url, or make one call that writes, after all reads"
+)
 NO_VOTE = "a vote needs a free thread of the server, and /v1/branches at the service's url"
 _UNSEEN_WRITE = (
     "an independent request of this transaction has written here, and this request cannot see its rows: "
@@ -43,6 +48,8 @@ class Entry:
     headers: Mapping[str, str] = field(default_factory=dict)
     isolation: str | None = None
     is_caller: bool = False
+    _tickets: Tickets | None = None  # None if the caller knows no open parts
+    _is_reachable: bool = True  # instance_url leads to this process alone
 
 
 class Part:
@@ -52,6 +59,7 @@ class Part:
 
     def __init__(self, entry: Entry, name: str | None) -> None:
         self.scope = Scope(entry.xid, [*entry.callers, name] if name else entry.callers, entry.headers)
+        self.scope._entry, self.scope._tickets = entry, entry._tickets
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[Any]:
@@ -67,11 +75,22 @@ class Part:
         """Tells whether the work could end now without a receipt. The part must roll back afterwards."""
         return self.scope._work.has_only_rolled_back and not (self.scope.receipts or self.scope._under_way)
 
+    def _goes_on_after_404(self) -> bool:
+        """Tells whether a read that has found nothing is a success of this part."""
+        return False
+
+    def _may_lead_to_login(self) -> bool:
+        """Tells whether a redirect would get a receipt although the request may have done nothing."""
+        return self.always_takes_step
+
 
 class DatabasePart(Part):
     """A part whose work runs in a local transaction, which becomes a prepared branch if it has written."""
 
     _attempt: Attempt
+    _place_ticket: Ticket
+    _instance: Instance | None = None
+    _opened: OpenPart | None = None
 
     def __init__(self, entry: Entry, name: str, runtime: Runtime, transaction: Interactive) -> None:
         super().__init__(entry, name)
@@ -85,24 +104,21 @@ class DatabasePart(Part):
         self.scope._work = self._state._work
         self._inner: InnerTransactions | None = None
         self._carried: dict[str, str] | None = None  # the PREPARE that came with the step
-        self._receipt = uuid.uuid4().hex
+        self._receipt = runtime._open_parts.new_id()
         self._has_begun = False
         self._is_prepared = False
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[Any]:
-        """Surrounds the work, and yields the store's handle. It ends after the vote."""
+        """Surrounds the work, and yields the store's handle. It ends after the vote, unless the part stays open."""
         failure: BaseException | None = None
         try:
-            with self._admitted():
-                async with self._place(), self._local_transaction() as tx, self._work(tx) as handle:
-                    try:
-                        yield handle
-                    except BaseException as error:
-                        failure = error
-                        raise
-                if self._is_prepared:
-                    await self._wait_for_vote()
+            async with self._connection() as tx, self._work(tx) as handle:
+                try:
+                    yield handle
+                except BaseException as error:
+                    failure = error
+                    raise
         except Exception as error:  # noqa: BLE001 - it is raised below, without a changed context
             failure = failure or self._explain(error)
         if failure is not None:
@@ -117,6 +133,18 @@ class DatabasePart(Part):
                     branches.settle(*key, ended["outcome"])
         if self._state.hook_job is not None:
             await self._runtime.scheduler.wait_for_all([self._state.hook_job], HOOK_SECONDS)
+
+    @contextlib.asynccontextmanager
+    async def _connection(self) -> AsyncIterator[Any]:
+        """Yields the store's transaction. Afterwards it takes the step, if the work needs one."""
+        with self._admitted():
+            async with contextlib.AsyncExitStack() as held:
+                await held.enter_async_context(self._place())
+                yield (tx := await held.enter_async_context(self._local_transaction()))
+                if await self._needs_step():
+                    await self._take_step(held, tx)
+            if self._opened is None and self._is_prepared:
+                await self._wait_for_vote()
 
     @contextlib.contextmanager
     def _admitted(self) -> Iterator[None]:
@@ -133,7 +161,8 @@ class DatabasePart(Part):
         branches = self._runtime.branches
         ticket = await branches._places.take(self._entry.xid, PLACE_SECONDS)
         if ticket is None:
-            raise self._busy("max_prepares")
+            raise self._busy("max_prepares" + ": open parts have all places" * branches._places.are_all_open)
+        self._place_ticket = ticket
         try:
             yield
         except BaseException:
@@ -189,8 +218,6 @@ class DatabasePart(Part):
         if state.unwritten and state._work.inner:
             await state._work.inner.hold_for_writes()
         await state.write_remaining(tx)
-        if await self._needs_step():
-            await self._prepare()
 
     async def _join(self) -> None:
         entry, work = self._entry, self._state._work
@@ -198,7 +225,7 @@ class DatabasePart(Part):
             self._has_begun = await self._attempt.join(entry.xid, self._name, entry.access)
         elif server := await self._attempt._open_part(entry.xid, self._name, entry.access):
             self._has_begun, self._inner = True, self._database._inner(server, work)
-            self._inner.has_handle = entry.is_caller
+            self._inner.has_handle, server.may_stay_open = entry.is_caller, self._may_stay_open
             if server.misses_write:
                 work.doubt("unseen-write", _UNSEEN_WRITE, place=entry.endpoint)
             if entry.is_caller or entry.isolation:
@@ -228,8 +255,28 @@ class DatabasePart(Part):
             return self._state._work.has_only_rolled_back and not await self._needs_step()
         return False
 
-    async def _prepare(self) -> None:
-        step = await self._send_step(waits=False, prefer="carry-vote")
+    @property
+    def _may_stay_open(self) -> bool:
+        entry = self._entry
+        is_wanted = entry._tickets is not None and not entry.is_caller and entry.access != "independent"
+        return is_wanted and entry._is_reachable and bool(self._instance and self._instance.option)
+
+    @property
+    def _is_rehearsed(self) -> bool:
+        return self._transaction._exchange is not self._runtime.exchange(self._entry.xid)
+
+    async def _take_step(self, held: contextlib.AsyncExitStack, tx: Any) -> None:
+        """The transaction of a store that does not lend its connection may belong to this thread, so it prepares."""
+        stays_open = self._may_stay_open and self._attempt._holds_rows and self._state._work.inner is not None
+        step = await self._send_step(waits=False, prefer=STAY_OPEN if stays_open else "carry-vote")
+        if stays_open and self._instance and "part" in step:
+            self._state.branch.branch = step["branch"]
+            self._opened = OpenPart(self, self._instance, held, tx, step["part"]["remaining_ms"])
+            await self._opened.begin()
+        else:
+            await self._prepare(step)
+
+    async def _prepare(self, step: dict[str, Any]) -> None:
         branch = self._state.branch.branch = step["branch"]
         self._carried = step.get("prepare")
         if not await self._attempt.claim_joined(self._entry.xid, branch):
@@ -237,11 +284,12 @@ class DatabasePart(Part):
         await self._attempt.prepare()
         self._is_prepared = True
         self._runtime.branches.keep(self._state)
-        if self._transaction._exchange is self._runtime.exchange(self._entry.xid):  # no coordinator knows a rehearsal
+        if not self._is_rehearsed:  # no coordinator knows a rehearsal
             self._runtime.branches._await_decision(self._entry.xid, branch)
 
     def _awaits_decision(self) -> bool:
-        return self._runtime.branches.is_kept(self._entry.xid, self._state.branch.branch)
+        is_open = self._opened is not None and not self._opened.is_closed
+        return is_open or self._runtime.branches.is_kept(self._entry.xid, self._state.branch.branch)
 
     async def _carry_vote(self) -> str | None:
         """Serves the PREPARE that came with the step. Returns the preference that reports a yes."""
@@ -266,13 +314,17 @@ class DatabasePart(Part):
         if step["phase"] != "prepared":
             why = step.get("last_error") or NO_VOTE
             raise PartFailed("transaction-closed", f"the step of {self._name} is {step['phase']}: {why}")
-        self.scope.receipts.append(self._receipt)
+        self.scope._confirm([self._receipt], ())
 
-    async def _send_step(self, waits: bool, prefer: str | None) -> dict[str, Any]:
+    def _step(self, **members: object) -> str:
         endpoint = self._entry.endpoint.encode(errors="replace")[:MAX_ENDPOINT_BYTES].decode(errors="ignore")
         joined = {"callers": self._entry.callers, "endpoint": endpoint}
-        step = codec.encode({"name": self._receipt, "participant": self._name, "joined": joined})
-        response = await self._transaction.step(step, waits, tracing.trace_headers(self._entry.headers), prefer)
+        if self._entry.is_caller and (counts := self._entry._tickets and self._entry._tickets.counts()):
+            members["counts"] = counts
+        return codec.encode({"name": self._receipt, "participant": self._name, "joined": joined, **members})
+
+    async def _send_step(self, waits: bool, prefer: str | None) -> dict[str, Any]:
+        response = await self._transaction.step(self._step(), waits, tracing.trace_headers(self._entry.headers), prefer)
         if response.is_success:
             return response.body
         if response.status in (404, 409) and response.code != "participant-paused":

@@ -6,12 +6,13 @@ import contextlib
 import contextvars
 import re
 import threading
-from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
 from typing import Any, Literal
 
 from concordat_sdk import tracing
 from concordat_sdk._internal import own_rows, work_state
 from concordat_sdk._internal.doubts import Doubts
+from concordat_sdk._internal.open_parts.tickets import FORWARDED, OPEN, Ticket, Tickets, read_tickets
 from concordat_sdk._internal.work_state import WorkState
 from concordat_sdk.errors import Doubt, NoTransaction, describe
 
@@ -22,6 +23,7 @@ READS = ("GET", "HEAD")
 RECEIPT = re.compile(r"[a-z0-9-]{1,32}")
 SERVICE_NAME = re.compile(r"[a-z0-9-]{1,63}")
 
+_NOT_COPIED = (OPEN.lower(), FORWARDED.lower())
 _NO_RECEIPT = "{}. Put a call that may fail into concordat_sdk.outside()"
 
 _current: contextvars.ContextVar[Scope | _PlainRequest | Literal["outside"] | None]
@@ -63,6 +65,11 @@ class Scope:
         self._under_way: list[str] = []
         self._reads_under_way: list[str] = []
         self._work = WorkState(Doubts())  # a part replaces it
+        self._tickets: Tickets | None = None  # None if the caller knows no open parts
+        self._confirmations = 0  # responses with receipts
+        self._seconds: list[Scope] = []  # of the running blocks in other databases
+        self._entry: Any = None
+        self._rehearsal: Any = None
 
     def fail(self, reason: str) -> None:
         """Makes the part fail at its end. The first reason counts."""
@@ -117,19 +124,35 @@ class Scope:
 
     def end_call(self, call: str, needs_receipt: bool, status: int, steps: str) -> None:
         """Records the response to a call. The status 0 means that there is none."""
+        self._end_call(call, needs_receipt, status, steps, "")
+
+    def _end_call(self, call: str, needs_receipt: bool, status: int, steps: str, opened: str) -> None:
         receipts = [one.strip() for one in steps.split(",")]
+        tickets = read_tickets(opened) if opened and self._tickets else []
         with self._lock:
             (self._under_way if needs_receipt else self._reads_under_way).remove(call)
-            if self.is_open and all(map(RECEIPT.fullmatch, receipts)):
-                self.receipts += [one for one in dict.fromkeys(receipts) if one not in ("-", *self.receipts)]
+            if self.is_open and tickets is not None and all(map(RECEIPT.fullmatch, receipts)):
+                self._confirm([one for one in receipts if one != "-"], tickets)
             elif needs_receipt:
                 self.fail(_lack_of(call, status))
             elif self.is_open:
                 self._work.note_doubt("no-receipt", _NO_RECEIPT.format(_lack_of(call, status)))
 
+    def _confirm(self, receipts: Sequence[str], tickets: Iterable[Ticket]) -> None:
+        self.receipts += [one for one in dict.fromkeys(receipts) if one not in self.receipts]
+        self._confirmations += bool(receipts)
+        if self._tickets:
+            self._tickets.merge(tickets)
+
+    def _with_seconds(self) -> list[Scope]:
+        """Returns the scopes of all databases that the work is using. This one is the last."""
+        return [*self._seconds, self]
+
     def add_headers(self, headers: MutableMapping[str, Any]) -> None:
         """Adds the transaction and the trace context to the headers of an outgoing call."""
         headers[TRANSACTION] = self.xid
+        if self._tickets:
+            headers[OPEN] = self._tickets.header()
         if self._chain:
             headers[CALLERS] = ",".join(self._chain)
         if "traceparent" not in headers:
@@ -202,13 +225,15 @@ def outgoing_call(
     With `strict`, GET and HEAD need a running transaction too.
     """
     scope, needs_receipt = current_scope(), method.upper() not in READS
-    call, responses = f"{method} {path.partition('?')[0]}", [(0, "")]
+    call, responses = f"{method} {path.partition('?')[0]}", [(0, "", "")]
+    for copied in [name for name in headers if name.lower() in _NOT_COPIED]:
+        headers.pop(copied, None)
     if scope and not is_diverted and scope.begin_call(call, needs_receipt):
         try:
             scope.add_headers(headers)
-            yield lambda status, received: responses.append((status, received.get(STEPS, "")))
+            yield lambda status, received: responses.append((status, received.get(STEPS, ""), received.get(OPEN, "")))
         finally:
-            scope.end_call(call, needs_receipt, *responses[-1])
+            scope._end_call(call, needs_receipt, *responses[-1])
         return
     context = _current.get()
     if scope and is_diverted and (needs_receipt or scope.is_open):

@@ -29,6 +29,7 @@ BYPASS = (
     "this write would bypass the transaction, because its connection was opened outside of it: "
     "commit or close the session before the transaction begins"
 )
+_SENDING = ("execute", "scalar", "exec_driver_sql")
 _CHARACTERISTICS = ("isolation_level", "postgresql_readonly", "postgresql_deferrable")
 
 
@@ -118,9 +119,18 @@ class BorrowedConnection(sa.Connection):
 
 def pass_through(gate: Gate, connection: sa.Connection) -> None:
     """Makes each statement of the connection pass the gate."""
-    for name in ("execute", "scalar", "exec_driver_sql"):
-        setattr(connection, name, Gate.statement(gate)(getattr(connection, name)))
+    _guard_methods(gate, connection)
     sa.event.listen(connection, "before_cursor_execute", lambda _connection, _cursor, sql, *_: gate.check_text(sql))
+
+
+def _guard_methods(gate: Gate, connection: sa.Connection) -> None:
+    for name in _SENDING:
+        setattr(connection, name, Gate.statement(gate)(getattr(connection, name)))
+
+
+def _unguard_methods(connection: sa.Connection) -> None:
+    for name in _SENDING:
+        vars(connection).pop(name, None)
 
 
 def lend_connections(engine: sa.Engine) -> None:
@@ -147,8 +157,8 @@ def _lend_by_all_engines() -> None:
 
 def _shared_by(engine: sa.Engine) -> SharedConnection | None:
     scope = current_scope()
-    shared: SharedConnection | None = scope.shared if scope else None
-    return shared if shared and shared.connection.engine.pool is engine.pool else None
+    found: list[SharedConnection] = [one.shared for one in scope._with_seconds() if one.shared] if scope else []
+    return next((one for one in found if one.connection.engine.pool is engine.pool), None)
 
 
 def _refuse_bypass(_cursor: Any, statement: str, *rest: Any) -> None:

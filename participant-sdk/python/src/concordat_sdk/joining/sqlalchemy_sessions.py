@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session, SessionTransaction
 from concordat_sdk.branch import Branch
 from concordat_sdk.gate import Gate
 from concordat_sdk.joining.scope import Scope, current_scope
-from concordat_sdk.joining.sqlalchemy_connections import UNCOMMITTED, SharedConnection
+from concordat_sdk.joining.sqlalchemy_connections import UNCOMMITTED, BorrowedConnection, SharedConnection
 
 OUTCOME_EVENTS = ("after_commit", "after_rollback", "after_soft_rollback")
 
@@ -21,7 +21,8 @@ class SharedSessions(SharedConnection):
     """The sessions of one part. `own` is the store's session. `call(function, *arguments)` runs a listener."""
 
     def __init__(self, own: Session, gate: Gate, scope: Scope, branch: Branch, call: Callable[..., Any]) -> None:
-        super().__init__(own.connection(), gate, scope)
+        work = getattr(own, "_concordat_transaction", None)  # after its first request the session has no connection
+        super().__init__(work.connection if work else own.connection(), gate, scope)
         self._own = own
         self._branch = branch
         self._call = call
@@ -40,7 +41,8 @@ class SharedSessions(SharedConnection):
             if self._has_changes(session):
                 self.scope.fail(UNCOMMITTED)
             if root := session.get_transaction():
-                vars(root).pop("commit", None)
+                if getattr(vars(root).get("commit"), "func", None) == self._commit:  # and not that of another part
+                    del vars(root)["commit"]
                 readers = {one for one in self.borrowers if not one.has_written}
                 root._connections = {bind: one for bind, one in root._connections.items() if one[0] not in readers}
         super().close()
@@ -52,7 +54,9 @@ class SharedSessions(SharedConnection):
     def _commit(self, root: SessionTransaction, _to_root: bool = False) -> None:
         dispatch: Any = root.session.dispatch
         root._prepare_impl()
-        if root._connections and not any(one in self.borrowers for one, *_ in root._connections.values()):
+        borrowed = [one for one, *_ in root._connections.values() if isinstance(one, BorrowedConnection)]
+        lenders = [one._shared for one in borrowed if one in one._shared.borrowers]
+        if root._connections and not lenders:
             SessionTransaction.commit(root)  # the session belongs to another database
             return
         listeners, dispatch.after_commit = dispatch.after_commit, lambda _session: None
@@ -61,8 +65,9 @@ class SharedSessions(SharedConnection):
         finally:
             dispatch.after_commit = listeners
         if any(getattr(dispatch, name) for name in OUTCOME_EVENTS):
-            report = functools.partial(self._call, _report, root)
-            self._branch.after_outcome(report, is_needed=awaits_outcome(root.session))
+            lender = next((one for one in lenders if isinstance(one, SharedSessions)), self)  # may be a second part
+            report = functools.partial(lender._call, _report, root)
+            lender._branch.after_outcome(report, is_needed=awaits_outcome(root.session))
 
 
 def awaits_outcome(session: Session) -> bool:
@@ -82,8 +87,9 @@ def watch_sessions() -> None:
 
 
 def _adopt(session: Session, *_: Any) -> None:
-    if (scope := current_scope()) and scope.is_open and scope.shared:
-        scope.shared.adopt(session)
+    for scope in current._with_seconds() if (current := current_scope()) else ():
+        if scope.is_open and scope.shared:
+            scope.shared.adopt(session)
 
 
 def _report(root: SessionTransaction, is_committed: bool) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager
 from typing import Any
@@ -45,6 +46,7 @@ class MysqlAttempt(Attempt):
         self._part: str | None = None  # of joined work that may write
         self._is_free: bool | None = None  # set once the transaction of a claim has begun
         self._has_ended = False
+        self._limits_idle_time = False
         self._is_clean = False  # the session has no open transaction
 
     @contextlib.asynccontextmanager
@@ -73,6 +75,9 @@ class MysqlAttempt(Attempt):
                     if not (self._has_ended or self._is_nested):
                         await self._clean_up(error)
                     raise
+                finally:
+                    if self._limits_idle_time and self._is_clean:
+                        await self._restore_idle_time()
         except Exception:
             if not self._has_ended:
                 raise
@@ -119,12 +124,21 @@ class MysqlAttempt(Attempt):
         return self._real
 
     async def _end_part(self, xid: str, inner: InnerTransactions, access: str, has_hooks: bool) -> bool:
-        if access != "read" and (has_hooks or inner.has_locked):
-            return True
-        if inner.has_written or await self._real.has_unseen_writes():
+        if (access != "read" and inner.has_locked) or inner.has_written or await self._real.has_unseen_writes():
             await self._real.lock()
-            return True
-        return has_hooks
+            self._holds_rows = True
+        return self._holds_rows or has_hooks
+
+    async def _limit_idle_time(self, milliseconds: int) -> None:
+        saving = "" if self._limits_idle_time else "@concordat_idle = @@SESSION.wait_timeout, "
+        self._limits_idle_time = True
+        await self._send(f"SET {saving}SESSION wait_timeout = {math.ceil(milliseconds / 1000):d}")
+
+    async def _restore_idle_time(self) -> None:
+        try:
+            await self._send("SET SESSION wait_timeout = @concordat_idle")
+        except Exception:  # noqa: BLE001 - the pool must not get the connection with this limit
+            await resolved(self._link.close())
 
     async def _begin_part(self, part: dict[str, Any]) -> bool:
         for statement in part["begin"]:

@@ -59,7 +59,7 @@ class Bystander:
     async def _beside(self, work: WorkState, statement: Statement, opens_cursor: bool) -> AsyncIterator[None]:
         if statement.effect is Effect.WRITES:
             work.doubt("bypass", messages.BYPASS)
-        inner = work.inner if work.inner and work.inner.database == self._database else None
+        inner = next((one for one in (work.inner, *work.others[::-1]) if one and one.database == self._database), None)
         if inner and statement.unlocks and await inner.has_committed_writes():
             work.note_doubt("early-unlock", messages.SESSION_LOCK)  # the statement must run, or the lock would stay
         is_read = statement.effect is not Effect.WRITES and not statement.unlocks

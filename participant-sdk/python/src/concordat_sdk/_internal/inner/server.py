@@ -24,6 +24,7 @@ class Server(ABC):
     """The real transaction of one branch. `opened` is the result of concordat_open_part(), and empty in a function."""
 
     is_mysql = False
+    may_stay_open = False  # so the end of the request must restore all settings
 
     def __init__(self, query: Query, opened: dict[str, Any]) -> None:
         self.query = query
@@ -73,6 +74,9 @@ class Server(ABC):
 
     async def save_settings(self, tx: Transaction) -> None:
         """Reads the local settings of a reader that steps aside."""
+
+    async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
+        """Undoes what earlier requests have left in the session. The end of `ended` has not been sent."""
 
     async def restore_session(self) -> None:
         """Ends work that is not prepared. Undoes the settings of the session that a restart has committed."""

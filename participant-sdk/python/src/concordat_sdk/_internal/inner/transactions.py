@@ -52,6 +52,7 @@ class InnerTransactions:
         self._ended: Transaction | None = None
         self._first_reader: Transaction | None = None  # has fixed the snapshot
         self._broken: Exception | None = None  # the real transaction is gone or in an unknown state
+        self._declared: str | None = None  # the level of a further request's endpoint
         self._turns = Turns(scheduler)
         self._numbers = itertools.count(1)
 
@@ -66,6 +67,14 @@ class InnerTransactions:
         if level and level != await self.server.level():
             await self.server.restart(level, commits=True)
         self._is_whole = self._is_held = True
+
+    async def next_request(self, work: WorkState, level: str | None) -> InnerTransactions:
+        """Follows `close` in a part that stays open. All transactions of the new state machine are later ones."""
+        following = InnerTransactions(self.server, work, self._turns._scheduler)
+        following._is_held = following.has_written = True
+        following._first_reader, following._declared = self._first_reader, level
+        await self.server.next_request(self._ended, work)
+        return following
 
     @property
     def is_sending(self) -> bool:
@@ -313,7 +322,7 @@ class InnerTransactions:
         writes = statement.effect is Effect.WRITES
         if tx.is_read_only and writes:
             self.work.doubt("read-only", messages.READ_ONLY, is_fatal=True)
-        wanted = tx.level or (None if self._is_whole else self.server.default_level)
+        wanted = tx.level or self._declared or (None if self._is_whole else self.server.default_level)
         if wanted is None or not statement.effect:
             return
         with self._own_statements():

@@ -1,0 +1,1 @@
+"""Parts that stay open for further requests. docs/internals/open-parts.md has the protocol."""

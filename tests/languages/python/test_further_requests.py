@@ -1,0 +1,349 @@
+"""What the scenes of open parts leave out: the option, TLS, workers, forks, old handles, and a second database."""
+
+import asyncio
+import contextlib
+import contextvars
+import io
+import os
+import subprocess
+import sys
+import uuid
+
+import concordat_sdk.httpx
+import httpx
+import psycopg
+import pytest
+import sqlalchemy as sa
+from certificates import Certificates
+from concordat_sdk import Aborted, AsyncParticipants, Client, Participants, WorkEnded, outside, schema_sql, wsgi
+from concordat_sdk._internal.open_parts.tickets import Ticket
+from concordat_sdk.django import JoiningMiddleware
+from concordat_sdk.sqlalchemy import SQLAlchemyStore
+from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
+from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
+from django.db import connections
+from django.test import RequestFactory, override_settings
+from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import Session
+from stack import call, free_ports, wait_until
+from stub import Stub
+from support import engine_of, orders_on, prepared, rows
+from test_frameworks import django_store
+
+HERE = "http://127.0.0.1:1"  # no request is sent
+TAKE = "INSERT INTO orders VALUES ('a', 1) ON CONFLICT (id) DO UPDATE SET quantity = orders.quantity + 1"
+
+
+@pytest.fixture
+def secret(tmp_path):
+    (tmp_path / "secret").write_text("0123456789abcdef\n", encoding="ascii")
+    return str(tmp_path / "secret")
+
+
+@pytest.fixture
+def second(empty_url):
+    with psycopg.connect(empty_url, autocommit=True) as connection:
+        connection.execute(schema_sql())
+        connection.execute("CREATE TABLE orders (id text PRIMARY KEY, quantity integer NOT NULL)")
+        yield connection
+        assert prepared(connection) == []
+
+
+def client_of(service, work, status="200 OK"):
+    def app(_environ, start_response):
+        work()
+        start_response(status, [])
+        return []
+
+    transport = httpx.WSGITransport(wsgi.JoiningMiddleware(app, service, joins=["/"]))
+    return httpx.Client(transport=transport, base_url="http://127.0.0.1")
+
+
+def take(service):
+    with service.local_transaction() as connection:
+        connection.execute(TAKE)
+    return connection
+
+
+def ticket_for(service, owner):
+    ticket = service._member._instance.signed("x", Ticket("orders", "a", 1, owner))
+    return {"Concordat-Transaction": "x", "Concordat-Open": str(ticket)}
+
+
+@pytest.mark.parametrize(
+    ("option", "cause"),
+    [("http://a/orders", "only a scheme"), ("http://a:b", "only a scheme"), ("http://[::]:80", "wildcard")],
+)
+def test_a_bad_option_names_its_cause(url, secret, option, cause):
+    with pytest.raises(ValueError, match=cause):
+        orders_on(url, instance_url=option, secret_file=secret)
+    with pytest.raises(ValueError, match="needs a secret"):
+        orders_on(url, instance_url=f"{HERE}/")
+
+
+def test_handles_and_settings_end_with_their_request(url, database, secret):
+    engine, cursors, seen = engine_of(url), [], []
+    service = Participants(SQLAlchemyStore(engine), name="orders", instance_url=HERE, secret_file=secret)
+
+    def use_old_cursors():
+        for cursor in cursors:
+            with pytest.raises(WorkEnded):
+                cursor.execute(TAKE)
+
+    def work():
+        use_old_cursors()
+        with engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+            seen.append(connection.scalar(sa.text("SELECT coalesce(current_setting('app.tenant', true), '')")))
+            connection.exec_driver_sql("SET LOCAL app.tenant = 'north'")
+            connection.exec_driver_sql(TAKE)
+            cursors.append(connection.connection.cursor())
+
+    with JoinedRehearsal(service) as rehearsal:
+        for _ in range(3):
+            client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+            use_old_cursors()
+        rehearsal.commit()
+    assert (seen, rows(database), engine.pool.checkedout()) == ([""] * 3, [("a", 3)], 0)
+    engine.dispose()
+
+
+def test_a_further_redirect_without_a_write_has_no_receipt(url, database, secret):
+    service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret)
+    with JoinedRehearsal(service) as rehearsal:
+        for work, has_receipt in [(lambda: take(service), True)] * 2 + [(lambda: None, False)]:
+            response = client_of(service, work, "302 Found").post("/", headers=rehearsal.headers)
+            assert ("Concordat-Steps" in response.headers) is has_receipt
+        with pytest.raises(Aborted, match="a request has failed"):
+            rehearsal.commit()
+    assert rows(database) == []
+
+
+def test_a_stop_ends_the_parts_that_outlast_its_timeout(url, database, secret):
+    service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret, stop_timeout=0)
+    with JoinedRehearsal(service) as rehearsal:
+        client_of(service, lambda: take(service)).post("/", headers=rehearsal.headers)
+        service.stop()
+        with pytest.raises(Aborted, match="has stopped"):
+            rehearsal.commit()
+
+
+def test_copied_headers_are_removed(node):
+    http = concordat_sdk.httpx.instrument(httpx.Client(trust_env=False))
+    with outside():
+        http.post(node.url, headers={"concordat-open": "-", "Concordat-Forwarded": "1"})
+    assert "concordat" not in str(node.requests[0].headers).lower()
+
+
+def test_the_owner_must_prove_the_host_of_url(url, secret, tmp_path):
+    made = Certificates(tmp_path / "tls", "orders.test")
+    with Stub(lambda *_: (201, {}), tls=made.served()) as owner:
+        for host, status in (("orders.test", 201), ("other.test", 503)):
+            options = {"name": "orders", "url": f"https://{host}", "tls": made.trust(), "secret_file": secret}
+            service = Participants(SQLAlchemyStore(engine_of(url)), **options)
+            response = client_of(service, pytest.fail).post("/", headers=ticket_for(service, owner.url))
+            assert response.status_code == status
+    assert "certificate" in response.text
+
+
+def test_django_forwards_cookies_and_refuses_a_consumed_body(url, secret):
+    service = Participants(django_store(url), name="orders", secret_file=secret)
+    service._defer_start = lambda: True
+    with override_settings(CONCORDAT_JOINS=["/"]), Stub(lambda *_: (201, {}, {"Set-Cookie": "a=1"}), raw=True) as owner:
+        middleware = JoiningMiddleware(pytest.fail, service)
+        whole, consumed = (RequestFactory().post("/", {"a": 1}, headers=ticket_for(service, owner.url)) for _ in "ab")
+        assert (whole.body and whole.POST["a"], consumed.POST["a"]) == ("1", "1")
+        assert middleware(whole).cookies["a"].value == "1"
+        assert b"wrap all other middleware" in middleware(consumed).content
+
+
+def test_wsgi_refuses_a_consumed_body(url, secret):
+    service, started = orders_on(url, name="orders", secret_file=secret), []
+    environ = {f"HTTP_{name.upper().replace('-', '_')}": one for name, one in ticket_for(service, HERE).items()}
+    environ |= {"REQUEST_METHOD": "POST", "PATH_INFO": "/", "CONTENT_LENGTH": "2", "wsgi.input": io.BytesIO()}
+    [body] = wsgi.JoiningMiddleware(None, service, joins=["/"])(environ, lambda *sent: started.append(sent))
+    assert b"wrap all other middleware" in body
+
+
+# A second database.
+
+
+@pytest.mark.parametrize("stays_open", [True, False])
+def test_a_second_database_follows_the_outcome(url, database, empty_url, second, secret, stays_open):
+    engines, heard = [engine_of(url), engine_of(empty_url)], []
+    options = {"instance_url": HERE, "secret_file": secret} if stays_open else {}
+    orders = Participants(SQLAlchemyStore(engines[0]), name="orders")
+    stock = Participants(SQLAlchemyStore(engines[1]), name="stock", **options)
+
+    def work(blocks):
+        for _ in range(blocks):
+            with stock.transaction() as session, Session(engines[0]) as own:
+                sa.event.listen(session, "after_commit", lambda _: heard.append(len(rows(second))))
+                for one in (session, own):
+                    one.execute(sa.text(TAKE))
+                own.commit()
+
+    with JoinedRehearsal(orders):
+        with pytest.raises(ZeroDivisionError), orders.transaction():
+            work(1) or 1 / 0
+        assert (rows(database), rows(second), heard) == ([], [], [])
+        twice = contextlib.nullcontext() if stays_open else pytest.raises(Aborted, match="instance_url")
+        with twice, orders.transaction():
+            work(2)
+        with orders.transaction():
+            work(1)
+    total = 3 if stays_open else 1
+    assert (rows(database), rows(second), heard) == ([("a", total)], [("a", total)], [1] * total)
+    assert [engine.pool.checkedout() for engine in engines] == [0, 0]
+
+
+def test_a_second_block_may_end_in_another_context(empty_url, second):
+    """FastAPI runs the halves of a dependency in two copies of the context."""
+    shop, stock = Client([HERE], name="shop"), orders_on(empty_url, name="stock")
+    with JoinedRehearsal(shop), shop.transaction():
+        block = stock.local_transaction()
+        contextvars.copy_context().run(block.__enter__).execute(TAKE)
+        contextvars.copy_context().run(block.__exit__, None, None, None)
+        assert rows(second) == []
+    assert rows(second) == [("a", 1)]
+
+
+def test_a_second_alias_of_django_keeps_its_persistent_connection(url, database, secret, monkeypatch):
+    shop, sessions = Client([HERE], name="shop"), set()
+    stock = Participants(django_store(url, "second"), name="stock", instance_url=HERE, secret_file=secret)
+    monkeypatch.setitem(connections["second"].settings_dict, "CONN_MAX_AGE", None)
+    connections["second"].close()
+    with JoinedRehearsal(shop):
+        for _ in range(4):
+            with shop.transaction():
+                for _ in range(2):
+                    with stock.local_transaction(), connections["second"].cursor() as cursor:
+                        cursor.execute(f"{TAKE} RETURNING pg_backend_pid()")
+                        sessions.add(cursor.fetchone())
+    assert (rows(database), len(sessions)) == ([("a", 8)], 2)
+    connections["second"].close()
+
+
+def test_a_second_database_with_asyncio(url, database, empty_url, second, secret):
+    async def main():
+        engines = [create_async_engine(one.replace("postgresql:", "postgresql+asyncpg:")) for one in (url, empty_url)]
+        orders, stock = (
+            AsyncParticipants(AsyncSQLAlchemyStore(engine), name=name, instance_url=HERE, secret_file=secret)
+            for engine, name in zip(engines, ("orders", "stock"), strict=True)
+        )
+        async with AsyncJoinedRehearsal(orders), orders.transaction():
+            for service in (stock, orders, stock):
+                async with service.local_transaction() as session:
+                    await session.execute(sa.text(TAKE))
+        for engine in engines:
+            await engine.dispose()
+
+    asyncio.run(main())
+    assert (rows(database), rows(second)) == ([("a", 1)], [("a", 2)])
+
+
+# Processes.
+
+PROGRAM = """
+import os, sys, psycopg
+from concordat_sdk import Participants, wsgi
+from concordat_sdk.psycopg import PsycopgStore
+
+def service(name):
+    options = {one: os.environ[one] for one in ("url", "secret_file")}
+    store = PsycopgStore(lambda: psycopg.connect(os.environ[name]))
+    options |= {"coordinators": [os.environ["node"]], "instance_url": options["url"]}
+    return Participants(store, name=name + os.environ["suffix"], **options)
+
+orders, stock = service("orders"), service("stock")
+
+def take(environ, start_response):
+    with (orders if environ["PATH_INFO"] == "/orders" else stock).local_transaction() as connection:
+        connection.execute(os.environ["sql"])
+    start_response("200 OK", [("Worker", str(os.getpid()))])
+    return []
+
+joining = wsgi.JoiningMiddleware(take, orders, joins=["/orders", "/stock"])
+
+def app(environ, start_response):
+    if environ["PATH_INFO"] == "/worker":
+        start_response("200 OK", [])
+        return [f"{os.getpid()} {orders._member._instance.url}".encode()]
+    environ["HTTP_AUTHORIZATION"] = "Bearer 0123456789abcdef"  # the node of these tests has no secret
+    if environ["PATH_INFO"].startswith("/stock/v1/"):
+        return stock.wsgi(environ, start_response)
+    return joining(environ, start_response)
+"""
+FORK = """
+from concordat_sdk.testing import JoinedRehearsal
+from program import *
+
+def request():
+    environ = {"HTTP_" + name.upper().replace("-", "_"): one for name, one in rehearsal.headers.items()}
+    return b"".join(app(environ | {"REQUEST_METHOD": "POST", "PATH_INFO": "/orders"}, lambda *_: None))
+
+rehearsal = JoinedRehearsal(orders).__enter__()
+request()
+if os.fork() == 0:
+    sys.exit(b"part-lost" not in request())
+assert (os.wait()[1], request()) == (0, b"")
+rehearsal.commit()
+"""
+
+
+@pytest.fixture
+def environment(url, empty_url, second, secret, coordinators, tmp_path):
+    (tmp_path / "program.py").write_text(PROGRAM, encoding="utf-8")
+    own = {"url": f"http://127.0.0.1:{free_ports(1)[0]}", "node": coordinators[0], "suffix": uuid.uuid4().hex}
+    for name, path in (("orders", ""), ("stock", "/stock")):
+        registered = call(
+            "PUT", f"{own['node']}/v1/participants/{name}{own['suffix']}", {"base_url": own["url"] + path}
+        )
+        assert registered.status < 300
+    return os.environ | own | {"orders": url, "stock": empty_url, "secret_file": secret, "sql": TAKE}
+
+
+@contextlib.contextmanager
+def gunicorn(environment, folder, configuration):
+    (folder / "gunicorn.conf.py").write_text(configuration, encoding="utf-8")
+    options = [f"--bind={environment['url'][7:]}", "--workers=2", "--threads=8", "--no-control-socket", "--preload"]
+    with (folder / "log").open("w") as log:
+        command = [sys.executable, "-m", "gunicorn", *options, "program:app"]
+        server = subprocess.Popen(command, cwd=folder, env=environment, stderr=log)
+    try:
+        wait_until(lambda: call("GET", f"{environment['url']}/worker").status == 200, "gunicorn answers")
+        yield concordat_sdk.httpx.instrument(httpx.Client(trust_env=False, timeout=60))
+    finally:
+        server.terminate()
+        server.wait(60)
+
+
+def test_each_worker_of_gunicorn_is_a_replica(environment, database, second, tmp_path):
+    """The requests for /stock carry only the ticket of the second database."""
+    with gunicorn(environment, tmp_path, "from concordat_sdk.gunicorn import post_fork") as http:
+        workers = {}
+
+        def has_met_both():
+            workers.update([call("GET", f"{environment['url']}/worker").text.split()])
+            return len(workers) == 2
+
+        wait_until(has_met_both, "both workers answer")
+        addresses = [*workers.values(), environment["url"]]
+        for path in ("/orders", "/stock"):
+            with Client([environment["node"]], name="shop").transaction():
+                owners = {http.post(one + path).raise_for_status().headers["Worker"] for one in addresses}
+            assert owners == {next(iter(workers))}
+        wait_until(lambda: rows(database) == rows(second) == [("a", 3)], "both transactions commit")
+
+
+def test_workers_on_one_port_prepare_and_name_the_remedy(environment, database, tmp_path):
+    with gunicorn(environment, tmp_path, "") as http:
+        with pytest.raises(Aborted), Client([environment["node"]], name="shop").transaction():
+            first, further = (http.post(f"{environment['url']}/orders") for _ in range(2))
+        wait_until(lambda: prepared(database) == [], "the abort arrives")
+    assert ("Concordat-Open" in first.headers, further.json()["code"]) == (False, "already-joined")
+    assert "concordat_sdk.gunicorn import post_fork" in (tmp_path / "log").read_text(encoding="utf-8")
+
+
+def test_the_child_of_a_fork_leaves_the_parts_alone(environment, database, tmp_path):
+    subprocess.run([sys.executable, "-c", FORK], cwd=tmp_path, env=environment, check=True, timeout=60)
+    assert rows(database) == [("a", 2)]
