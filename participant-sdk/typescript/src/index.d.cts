@@ -54,6 +54,11 @@ export interface ParticipantOptions {
   groups?: readonly Group[] | undefined;
   /** The base URL of this service. With it the service registers its participants. */
   url?: string | undefined;
+  /**
+   * The scheme, host and port at which other replicas reach this very process. With it a joined transaction may call the
+   * service several times. It needs `secretFile`, and one of the package's stores.
+   */
+  instanceUrl?: string | undefined;
   /** A file with the output of `concordat participant secret NAME`. Without it any client can commit and abort. */
   secretFile?: string | undefined;
   /** The token for coordinators with an access file. */
@@ -146,8 +151,8 @@ export class Participants<Tx> {
   /** Begins to register the participants and to end branches in doubt. Call it before the application's migrations. */
   start(): void;
   /**
-   * Puts new work off, and waits up to `stopTimeout` for the branches that this process has prepared, and for their
-   * hooks. Call it before the server and the pool close.
+   * Puts new work off, and waits up to `stopTimeout` for the open parts and prepared branches of this process, and for
+   * their hooks. Call it before the server and the pool close.
    */
   stop(): Promise<void>;
   /** Returns what keeps the service from taking part, with the remedy, or undefined if it is ready. */
@@ -267,7 +272,8 @@ export abstract class Joining<Tx = unknown> {
   /**
    * Runs the work in a transaction, which the endpoints that it calls through `wrapFetch` join. Returns its value after
    * the commit. Rejects with the error of the work, `Aborted`, `OutcomeUnknown` or `NotBegun`. Inside a joined
-   * transaction the work is a part of that one.
+   * transaction the work is a part of that one, also on a second database. To enter a second database again, its
+   * service needs `instanceUrl`.
    */
   transaction<T>(work: (tx: Tx) => T | PromiseLike<T>, options?: TransactionOptions): Promise<T>;
   /**
@@ -282,6 +288,11 @@ export abstract class Joining<Tx = unknown> {
     handler: (request: In, response: Out, next: (error?: any) => void) => unknown,
     options?: EndpointOptions,
   ): (request: In, response: Out, next?: (error?: any) => void) => Promise<void>;
+  /**
+   * Middleware that passes a further request on to the replica that has its part. Mount it before authentication and
+   * body parsers. It also serves the other databases of this process that have the same `instanceUrl`.
+   */
+  readonly forward: (request: IncomingMessage, response: ServerResponse, next: () => void) => void;
   /** Middleware that answers a request of a transaction with 400. Mount it between joining routes and the others. */
   readonly rejectOthers: (request: IncomingMessage, response: ServerResponse, next: () => void) => void;
 }

@@ -1,6 +1,7 @@
 // The participants of a service: their functions, their routes, and their start and stop.
 const { JoinedWork } = require("./joining/joined_work.cjs");
 const { Joining, NO_COORDINATORS } = require("./joining/joining.cjs");
+const { Owner } = require("./joining/owner.cjs");
 const { Batches, isBatch } = require("./participant/batches.cjs");
 const { sharedQuestion } = require("./participant/blockers.cjs");
 const { Facts, asksForFacts } = require("./participant/facts.cjs");
@@ -10,7 +11,7 @@ const { Protocol } = require("./participant/protocol.cjs");
 const { Repetitions } = require("./participant/repetitions.cjs");
 const { Reservations } = require("./participant/reservations.cjs");
 const { isVote, isWork, readBody, readRoute, readStream, reply } = require("./participant/routes.cjs");
-const { NO_SECRET, isAuthorized, secretProblem } = require("./participant/secret.cjs");
+const { NO_SECRET, isAuthorized, readSecrets, secretProblem } = require("./participant/secret.cjs");
 const { Recovery } = require("./recovery/recovery.cjs");
 const { outsideBranch } = require("./shared/context.cjs");
 const { Exchange } = require("./shared/coordinators/exchange.cjs");
@@ -24,6 +25,7 @@ const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
 
+/** @import { WhileOpen } from "./joining/joined_work.cjs" */
 /** @import { Work } from "./participant/functions.cjs" */
 /** @import { ParticipantOptions, Participants as Declared, Reply, Reservation, Schema, Store } from "./index.cjs" */
 /** @import { Place } from "./participant/places.cjs" */
@@ -45,6 +47,8 @@ const SHARED_POOLER =
   "so requests that wait for a prepared row can block its commit: " +
   "give `decisions` a direct connection";
 const POOLER_WAIT = 5000;
+const ROLLBACK_WAIT = 3000; // for open parts that a stop ends
+const ALL_OPEN = "open parts have all its places: raise maxPrepares and the size of the pool";
 
 const notAuthorized = () => reply(401, "the secret is missing or wrong");
 
@@ -66,6 +70,7 @@ class Participants {
   #secretFile;
   #places;
   #protocol;
+  #owner;
   #reservations;
   #recovery;
   #batches;
@@ -105,6 +110,7 @@ class Participants {
       "Content-Type": "application/json",
       ...(this.#batches && { "Concordat-Batch": "requests", "Concordat-Batch-Prepares": "1" }),
     };
+    this.#owner = (options.instanceUrl ?? null) === null ? undefined : new Owner(this.#protocol, options, readSecrets);
   }
 
   /** @param {string} name @param {Schemas | Work} schemas @param {Work} [work] */
@@ -139,6 +145,7 @@ class Participants {
         : this.#groups?.joinedRequests({ token, tokenFile, tls, deadline });
     const local = new JoinedWork(
       this.#protocol,
+      this.#owner,
       (xid, task) => this.#inPlace(xid, task),
       (path, headers, body) => this.#serveCarried(path, headers, body),
     );
@@ -157,11 +164,11 @@ class Participants {
     return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body, true);
   }
 
-  /** Runs joined work in a place. @template T @param {string} xid @param {() => Promise<T>} task */
+  /** Runs joined work in a place. @template T @param {string} xid @param {(whileOpen: WhileOpen) => Promise<T>} task */
   async #inPlace(xid, task) {
     const place = this.#unlessStopping(await this.#places.takeForPart(xid));
-    if (!place) throw new Unavailable(this.#overload());
-    return this.#work(place, task);
+    if (!place) throw new Unavailable(this.#overload() + (this.#places.isFullOfOpenParts ? `, and ${ALL_OPEN}` : ""));
+    return this.#work(place, () => task((waiting) => this.#places.whileOpen(place, waiting)));
   }
 
   /** Gives a place back if the service has begun to stop. @param {Place | undefined} place */
@@ -208,6 +215,7 @@ class Participants {
       connections <= SPARE_CONNECTIONS &&
         `with a pool of ${connections}, only one branch works at a time: give the pool 10 connections`,
       store.check?.().warning,
+      this.#owner?.warning,
     ].filter(Boolean);
   }
 
@@ -229,11 +237,14 @@ class Participants {
     this.#recovery.isStopping = true;
     const drain = async () => {
       await this.#works.drained();
+      await this.#owner?.ended();
       await prepared.drained();
       await prepared.running.drained();
     };
     if (!(await settlesWithin(drain(), this.#options.stopTimeout ?? 10_000)) && prepared.size > 0)
       log.warn(`concordat: the service stops with prepared branches (${prepared.size}): recovery will end them`);
+    const rolledBack = this.#owner?.stop().then(() => prepared.running.drained());
+    if (rolledBack) await settlesWithin(rolledBack, ROLLBACK_WAIT);
     await Promise.all([this.#recovery.stop(), this.#started]);
     await database.close();
   }

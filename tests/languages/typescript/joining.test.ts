@@ -32,13 +32,13 @@ import { PgStore } from "concordat-sdk/pg";
 import { rehearseJoining } from "concordat-sdk/testing";
 import express, { type Request, type RequestHandler, type Response } from "express";
 import { catchError, of } from "rxjs";
-import { nobody, pool, recorder, rows, until, url, withOrders } from "./database.js";
+import { nobody, pool, recorder, rows, until, url as databaseUrl, withOrders } from "./database.js";
 import { APPLICATIONS } from "./scene_stores.js";
 
-const [coordinators, serviceUrl, secretFile] = [[await nobody()], undefined, undefined];
+const [coordinators, url, instanceUrl, secretFile] = [[await nobody()], undefined, undefined, undefined];
 const store = new PgStore(pool);
 const db = ambient(store, pool);
-const service = new Participants(store, { coordinators, url: serviceUrl, secretFile, batches: true, strict: true });
+const service = new Participants(store, { coordinators, url, instanceUrl, secretFile, batches: true, strict: true });
 const joining = service.joining("orders");
 const joinedFetch = wrapFetch(fetch, { strict: true });
 after(() => service.stop());
@@ -65,6 +65,7 @@ test("an endpoint of Express works with and without a transaction", () => {
 
   const app = express();
   app.use("/v1/branches", service.handler);
+  app.use(joining.forward);
   app.use(express.json());
   app.put("/orders/:id", authenticate, joining.endpoint(place));
   app.use(joining.rejectOthers); // routes that do not join follow here
@@ -165,7 +166,7 @@ test("listeners for the body stay in the transaction, and a caller that hangs up
 for (const [name, make] of Object.entries(APPLICATIONS))
   test(`a query through the pool of ${name} does not bypass the transaction`, () =>
     withOrders(async () => {
-      const app = make(url);
+      const app = make(databaseUrl);
       await app.connect?.();
       const service = new Participants(app.store, { log: recorder() });
       const joining = service.joining("orders");

@@ -41,7 +41,8 @@ function onExpress(joining: Joining, handle: Handle): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
   const bare = async (request: Request, response: Response) => response.json(await handle(request, response, true));
   return express()
-    .use(express.json())
+    .use(joining.forward)
+    .use(express.json({ limit: "1mb" }))
     .post("/handler", joining.endpoint(bare))
     .post("/serializable", joining.endpoint(bare, { isolation: "serializable" }))
     .all("/joined", joining.endpoint(handler))
@@ -88,7 +89,8 @@ async function onNest(settings: Settings, handle: Handle) {
   }
   @Module({ imports: [ConcordatModule.forRootAsync({ useFactory: () => settings })], controllers: [Endpoints] })
   class Scenes {}
-  const app = await (await NestFactory.create(Scenes, { logger: ["warn", "error"] })).init();
+  const app = await NestFactory.create(Scenes, { logger: ["warn", "error"] });
+  await app.use(express.json({ limit: "1mb" })).init();
   const endpoints: RequestListener = app.getHttpAdapter().getInstance();
   return { service: app.get(Participants), joining: app.get(Joining), endpoints };
 }

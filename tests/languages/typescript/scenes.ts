@@ -186,7 +186,7 @@ async function serve(
   store: string,
   { port, database, participant, coordinators, groups, strict = false, ...files }: any,
 ) {
-  const { secret_file: secretFile, token_file: tokenFile } = files;
+  const { secret_file: secretFile, token_file: tokenFile, instance_url: instanceUrl } = files;
   const [name = "", server] = store.split("-");
   const open = () => (server ? MYSQL_APPLICATIONS : APPLICATIONS)[name]!(database);
   const actor = new Actor(open, callerOf(name, strict), new Locks(coordinators, { owner: participant, ttl: 60_000 }));
@@ -202,6 +202,7 @@ async function serve(
     maxQueued: 64,
     batches: true,
     strict,
+    instanceUrl,
     secretFile,
     tokenFile,
   };

@@ -45,7 +45,7 @@ class DrizzleStore extends DriverStore {
     addTraits(this, {
       isAutocommit: (tx) => !tx.rollback && isPoolOrIdle(tx.session?.client),
       clientOf: ({ session: { client } }) => client.connection ?? client,
-      openerOf: (name, _, isInWork) => (isInWork && name === "transaction" ? db.transaction.bind(db) : undefined),
+      openerOf: (name, _, lender) => (lender && name === "transaction" ? db.transaction.bind(db) : undefined),
     });
     this.connections = mysqlPool ? pool.config?.connectionLimit || undefined : pool.options.max;
     if (!mysqlPool) outliveConnections(pool);

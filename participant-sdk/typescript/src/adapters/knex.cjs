@@ -2,7 +2,7 @@
 const { corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
-const { currentContext, outsideBranch } = require("../shared/context.cjs");
+const { outsideBranch } = require("../shared/context.cjs");
 const { copyWith } = require("../shared/copies.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock, markBlocks } = require("../shared/lending/blocks.cjs");
@@ -13,6 +13,7 @@ const { addTraits } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { Store, Value } from "../index.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
 
 const HOOKS = {
@@ -51,11 +52,11 @@ const hookPool = (knex) =>
   });
 
 /** Returns the method with which work begins a transaction. @param {any} knex @param {string | symbol} name */
-function openerOf(knex, name) {
+function openerOf(knex, name, /** @type {Lender} */ lender) {
   if (name === "transaction") return knex.transaction.bind(knex);
   if (name !== "transactionProvider") return undefined;
   return (/** @type {unknown} */ config) => {
-    const [lender, provide] = [currentContext()?.lender, knex.transactionProvider(config)];
+    const provide = knex.transactionProvider(config);
     return () => inBlock({ lender }, provide);
   };
 }
@@ -100,7 +101,7 @@ class KnexStore extends DriverStore {
     super(driverOf(knex), { hooks, lease: () => lease(knex), begin: (control) => begin(knex, control), queryIn });
     this.#knex = knex;
     if (hooks.inspect({ knex })) hookPool(knex).stores.set(this, true);
-    addTraits(this, { openerOf: (name, _, isInWork) => (isInWork ? openerOf(knex, name) : undefined) });
+    addTraits(this, { openerOf: (name, _, lender) => lender && openerOf(knex, name, lender) });
     this.connections = knex.client.pool?.max ?? knex.client.config?.connectionPool?.options?.max;
   }
 

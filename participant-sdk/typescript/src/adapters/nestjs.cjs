@@ -12,6 +12,7 @@ const { GlobalTransactional, Joins, interceptorOf } = require("./nestjs_joining.
 /** @typedef {InstanceType<typeof Participants<any>> | null} Service null without a store */
 
 const OPTIONS = Symbol("the options of Concordat");
+const FORWARDING = Symbol("the forwarding of Concordat");
 const LIFE_CYCLE = Symbol("the life cycle of Concordat");
 
 class ConcordatHealthIndicator {
@@ -73,6 +74,20 @@ function joiningOf({ name, strict, client: options }, service, client, groups) {
   return service?.joining(name, options) ?? caller?.joining(name) ?? new Joining(name, undefined, { strict });
 }
 
+/**
+ * Nest creates providers before it mounts its body parsers. A testing module gets its server only later.
+ * @param {ConcordatOptions} options
+ * @param {unknown} joining
+ * @param {InstanceType<typeof HttpAdapterHost>} host
+ */
+function mountForwarding({ instanceUrl }, joining, host) {
+  if (!instanceUrl || !(joining instanceof Joining)) return null;
+  const mount = () => host.httpAdapter?.getType() === "express" && host.httpAdapter.use(joining.forward);
+  if (host.httpAdapter) mount();
+  else host.init$?.subscribe(mount);
+  return null;
+}
+
 class ConcordatModule {
   /** @type {typeof import("./nestjs.cjs").ConcordatModule.forRootAsync} */
   static forRootAsync = ({ imports = [], inject = [], useFactory }) => ({
@@ -91,6 +106,7 @@ class ConcordatModule {
       { provide: Groups, inject: [OPTIONS], useFactory: groupsOf },
       { provide: Joining, inject: [OPTIONS, Participants, Client, Groups], useFactory: joiningOf },
       { provide: APP_INTERCEPTOR, inject: [Joining], useFactory: interceptorOf },
+      { provide: FORWARDING, inject: [OPTIONS, Joining, HttpAdapterHost], useFactory: mountForwarding },
       { provide: LIFE_CYCLE, inject: [Participants, HttpAdapterHost], useFactory: lifeCycleOf },
       {
         provide: ConcordatHealthIndicator,

@@ -28,7 +28,7 @@ class PgStore extends DriverStore {
       lease: () => leaseFrom(pool),
       async begin(control, { client }) {
         if (loanOf(client)) await control.query("BEGIN", []);
-        else /** @type {PgControl} */ (control).owesBegin = true;
+        else if (!control.lender.isFurther) /** @type {PgControl} */ (control).owesBegin = true;
         return control.guarded;
       },
       queryIn: queryValue,

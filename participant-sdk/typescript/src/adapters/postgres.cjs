@@ -5,6 +5,7 @@ const { currentContext } = require("../shared/context.cjs");
 const { serverError, showsLoss } = require("../shared/failures.cjs");
 const { Lender } = require("../shared/lending/lender.cjs");
 const { loanOf, register } = require("../shared/lending/loan.cjs");
+const { NOT_THE_WORK } = require("../shared/stores/driver_store.cjs");
 const { Guard } = require("../shared/stores/guard.cjs");
 const { PRIVATE_HOOKS, PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits } = require("../shared/stores/traits.cjs");
@@ -29,16 +30,34 @@ const LOST = ["CONNECTION_CLOSED", "CONNECTION_ENDED", "CONNECTION_DESTROYED", "
 const queryValue = async (sql, text, /** @type {Value[]} */ values) =>
   (await sql.unsafe(text, values).values())[0]?.[0];
 
-/** Controls one transaction. */
+/** Controls one transaction, or a further request in it. */
 class PostgresControl {
-  real = new PgReal((text) => this.script(text));
+  /** @type {PgReal} */
+  real;
   /** @type {Lender} */
-  lender = new Lender(this.real, new Guard(transactionEnding), (loan) => register({ sql: this.#sql }, loan));
+  lender;
+  /** @type {PostgresControl} */
+  #first;
   #isBroken = false;
   /** @type {unknown} */
   #thrown;
   /** The driver's own handle. @type {any} */
   #sql;
+
+  /** @param {PostgresControl} [first] of the part that this one continues */
+  constructor(first) {
+    this.#first = first ?? this;
+    this.real = first?.real ?? new PgReal((text) => this.script(text));
+    this.lender = new Lender(this.real, new Guard(transactionEnding), (loan) => register({ sql: this.#sql }, loan));
+    if (first) this.lender.follow(first.lender);
+  }
+
+  /** Runs a further request. @param {(tx: any) => Promise<void>} work */
+  async continue(work) {
+    if (this.isBroken()) throw new Error("the connection is lost");
+    await this.run(this.#first.#sql, work);
+    throw new Error(NOT_THE_WORK);
+  }
 
   /** Runs the work as the callback of begin(). @param {any} sql @param {(tx: any) => Promise<void>} work */
   async run(sql, work) {
@@ -60,18 +79,18 @@ class PostgresControl {
   /** Notes the error of begin(), which rejects as soon as the connection closes. @param {unknown} error */
   fail(error) {
     this.#isBroken = error !== this.#thrown && showsLoss(serverError(error));
-    this.close().catch(ignore);
+    this.lender.latest.close().catch(ignore);
   }
 
   /** @param {string} text @param {Value[]} values */
   async query(text, values) {
-    if (this.#isBroken) throw new Error("the connection is lost");
+    if (this.isBroken()) throw new Error("the connection is lost");
     return queryValue(this.#sql, text, values);
   }
 
   /** Returns the value of the last of several statements. @param {string} text */
   async script(text) {
-    if (this.#isBroken) throw new Error("the connection is lost");
+    if (this.isBroken()) throw new Error("the connection is lost");
     let value = await hidden(this.#sql.unsafe(text).values());
     while (Array.isArray(value)) value = value.at(-1);
     return value;
@@ -87,7 +106,7 @@ class PostgresControl {
   }
 
   isBroken() {
-    return this.#isBroken;
+    return this.#first.#isBroken;
   }
 }
 
@@ -115,10 +134,8 @@ class PostgresStore {
       savepoint: (tx, task) => tx.savepoint(task),
       lenderOf: (tx) => this.#controls.get(tx)?.lender,
       inner: (lent, work) => beginOnLoan(lent, work),
-      openerOf: (name, _, isInWork) => {
-        const lender = currentContext()?.lender;
-        return isInWork && name === "begin" ? (...args) => beginOnLoan(lender?.lend(), ...args) : undefined;
-      },
+      openerOf: (name, _, lender) =>
+        lender && name === "begin" ? (...args) => beginOnLoan(lender.lend(), ...args) : undefined,
     });
     const query = sql.unsafe(""); // is never awaited, so it does not run
     if (!this[PRIVATE_HOOKS].inspect({ sql, query })) return;
@@ -129,13 +146,14 @@ class PostgresStore {
   /** @param {(tx: any) => Promise<void>} work */
   async transaction(work) {
     await this[PRIVATE_HOOKS].demand();
-    const control = new PostgresControl();
+    const control = new PostgresControl(this.#controls.get(currentContext()?.continues));
     control.lender.store = this;
     control.lender.database = this.#sql.options.database;
     const controlled = (/** @type {any} */ tx) => {
       this.#controls.set(tx, control);
       return work(tx);
     };
+    if (control.lender.isFurther) return control.continue(controlled);
     try {
       await this.#sql.begin((/** @type {unknown} */ sql) => control.run(sql, controlled));
     } catch (error) {

@@ -86,11 +86,9 @@ class PrismaStore extends DriverStore {
     this.#timeout = timeout;
     addTraits(this, {
       isAutocommit: (tx) => !this.#handles.has(tx) && typeof tx.$connect === "function",
-      openerOf: (name, tx, isInWork) => {
+      openerOf: (name, tx, lender) => {
         const extended = this.#handles.get(tx)?.extended;
-        return name === "$extends" || (name === "$transaction" && isInWork)
-          ? extended?.[name].bind(extended)
-          : undefined;
+        return name === "$extends" || (name === "$transaction" && lender) ? extended?.[name].bind(extended) : undefined;
       },
     });
     const isPg = this.#isGuarded && driver === PG;

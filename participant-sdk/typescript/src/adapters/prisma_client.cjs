@@ -1,5 +1,5 @@
 // Tells the pool to which work a request of a Prisma client belongs.
-const { currentContext, currentPart, within } = require("../shared/context.cjs");
+const { currentContext, currentPart, findContext, within } = require("../shared/context.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
 
 /** @import { Lender } from "../shared/lending/lender.cjs" */
@@ -60,9 +60,8 @@ function hookClient(original) {
 function forbidInParts(store, original) {
   const request = original._request;
   original._request = function (/** @type {any} */ params) {
-    const [part, context] = [currentPart(), currentContext()];
-    if (!part || context?.store !== store || this._extensions === context.tx._extensions)
-      return request.call(this, params);
+    const [part, context] = [currentPart(), findContext((one) => one.store === store)];
+    if (!part || !context || this._extensions === context.tx._extensions) return request.call(this, params);
     part.fail(BYPASS);
     return Promise.reject(new Error(BYPASS));
   };

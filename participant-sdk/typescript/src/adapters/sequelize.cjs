@@ -1,7 +1,7 @@
 // A store on Sequelize 6. Inside a function, queries that name no transaction join that of the branch.
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
-const { currentContext } = require("../shared/context.cjs");
+const { findContext } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
@@ -48,8 +48,7 @@ async function inheritsConnection(sequelize) {
 
 /** Returns the context if the running code has a transaction on this instance. @param {any} sequelize */
 function ambient(sequelize) {
-  const context = currentContext();
-  return context?.store instanceof SequelizeStore && context.tx.sequelize === sequelize ? context : undefined;
+  return findContext(({ store, tx }) => store instanceof SequelizeStore && tx.sequelize === sequelize);
 }
 
 /** Makes queries, model hooks and new transactions join the branch. @param {any} sequelize */

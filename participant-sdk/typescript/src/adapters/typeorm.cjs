@@ -3,7 +3,7 @@ const { leaseOf } = require("../mysql/mysql_connection.cjs");
 const { MYSQL } = require("../mysql/mysql_driver.cjs");
 const { PG } = require("../postgres/pg_driver.cjs");
 const { withRecovery } = require("../recovery/with_recovery.cjs");
-const { currentContext, outsideBranch } = require("../shared/context.cjs");
+const { findContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
 const { loanOf } = require("../shared/lending/loan.cjs");
@@ -50,10 +50,7 @@ async function usesGivenConnection(runner) {
 
 /** Returns the context if the running code has a transaction on this data source. @param {any} dataSource */
 function ambient(dataSource) {
-  const context = currentContext();
-  return context?.store instanceof TypeOrmStore && context.tx.queryRunner?.driver === dataSource.driver
-    ? context
-    : undefined;
+  return findContext(({ store, tx }) => store instanceof TypeOrmStore && tx.queryRunner?.driver === dataSource.driver);
 }
 
 /** Repositories, query builders and transactions all get their runner from this one method. @param {any} dataSource */
@@ -243,7 +240,7 @@ class TypeOrmStore extends DriverStore {
         queryRunner
           ? !queryRunner.isTransactionActive &&
             (!queryRunner.databaseConnection || isPoolOrIdle(queryRunner.databaseConnection))
-          : currentContext()?.store !== this,
+          : !findContext(({ store }) => store === this),
       clientOf: ({ queryRunner }) => queryRunner.databaseConnection,
     });
     this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);

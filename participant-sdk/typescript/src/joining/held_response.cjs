@@ -2,6 +2,7 @@
 const { deferred, ignore } = require("../shared/waiting.cjs");
 const { Rejection } = require("./part.cjs");
 
+/** @import { Part } from "./part.cjs" */
 /** @import { ServerResponse } from "node:http" */
 
 const LONGEST_BODY = 1 << 20;
@@ -23,6 +24,14 @@ function headerEntries(headers) {
   if (!Array.isArray(headers)) return Object.entries(headers ?? {});
   if (Array.isArray(headers[0])) return headers;
   return headers.flatMap((name, at) => (at % 2 === 0 ? [/** @type {[string, any]} */ ([name, headers[at + 1]])] : []));
+}
+
+/** Replaces what the handler has set. @param {ServerResponse} response @param {Part} [part] none if it has failed */
+function setReceipts(response, part) {
+  for (const name of ["Concordat-Steps", "Concordat-Open"]) response.removeHeader(name);
+  if (!part) return;
+  response.setHeader("Concordat-Steps", [...part.receipts].join(",") || "-").setHeader("Cache-Control", "no-store");
+  if (part.tickets?.all.length) response.setHeader("Concordat-Open", part.tickets.header);
 }
 
 class HeldResponse {
@@ -123,14 +132,12 @@ class HeldResponse {
       }
   }
 
-  /** Sends the handler's response. @param {Set<string>} [receipts] none if the part has failed */
-  release(receipts) {
+  /** Sends the handler's response. @param {Part} [part] gives its receipts */
+  release(part) {
     const response = this.#response;
     this.#restore();
     response.statusCode = this.status;
-    response.removeHeader("Concordat-Steps");
-    if (receipts)
-      response.setHeader("Concordat-Steps", [...receipts].join(",") || "-").setHeader("Cache-Control", "no-store");
+    setReceipts(response, part);
     response.end(Buffer.concat(this.#chunks));
   }
 
@@ -138,7 +145,7 @@ class HeldResponse {
   discard() {
     const response = this.#response;
     this.#restore();
-    response.removeHeader("Concordat-Steps");
+    setReceipts(response);
     if (!this.#state.isBegun) return;
     for (const name of response.getHeaderNames()) response.removeHeader(name);
     for (const [name, value] of headerEntries(this.#headersBefore)) response.setHeader(name, value);
@@ -160,3 +167,4 @@ function sendProblem(response, { problem }) {
 exports.HeldResponse = HeldResponse;
 exports.override = override;
 exports.sendProblem = sendProblem;
+exports.setReceipts = setReceipts;

@@ -5,17 +5,28 @@ const { isRead } = require("./part.cjs");
 
 /** @import { Part } from "./part.cjs" */
 
+// Applications copy the headers of their own request.
+const OF_INCOMING = ["Concordat-Open", "Concordat-Forwarded"];
+
 /** A query may hold secrets, so errors name only the path. @param {string} url */
 const pathOf = (url) => (URL.canParse(url) ? new URL(url).pathname : url.split("?")[0]);
 
 /** @param {Part} part @param {RequestInit["headers"]} given */
 function headersFor(part, given) {
   const headers = new Headers(given);
-  headers.set("Concordat-Transaction", part.xid);
-  headers.set("Concordat-Callers", [...part.callers, part.participant].join(","));
+  for (const name of OF_INCOMING) headers.delete(name);
+  for (const [name, value] of Object.entries(part.callHeaders)) headers.set(name, value);
   if (!headers.has("traceparent"))
     for (const [name, value] of Object.entries(forwardedTrace())) headers.set(name, value);
   return headers;
+}
+
+/** For a call outside a transaction. @param {RequestInit | undefined} init @param {RequestInit["headers"]} given */
+function withoutCopies(init, given) {
+  const headers = given && new Headers(given);
+  if (!headers || !OF_INCOMING.some((name) => headers.has(name))) return init;
+  for (const name of OF_INCOMING) headers.delete(name);
+  return { ...init, headers };
 }
 
 /** Tests and instrumentations may replace the global function later. @type {typeof fetch} */
@@ -27,24 +38,24 @@ function wrapFetch(send = globalFetch, { strict } = {}) {
     const request = typeof input === "object" && "url" in input ? input : undefined;
     const method = (init?.method ?? request?.method ?? "GET").toUpperCase();
     const what = `${method} ${pathOf(request?.url ?? String(input))}`;
-    const scope = currentScope();
+    const [scope, given] = [currentScope(), init?.headers ?? request?.headers];
     const part = scope?.part;
     const mayGoAlone = isRead(method) && !strict;
     if (!part || (part.isClosed && isRead(method))) {
-      if (mayGoAlone || (!part && scope && !scope.opened)) return send(input, init);
+      if (mayGoAlone || (!part && scope && !scope.opened)) return send(input, withoutCopies(init, given));
       throw new Error(`${what} has no transaction, and would commit by itself: if it should, use outsideTransaction()`);
     }
     const call = async () => {
       if (!isRead(method)) part.check(); // a repetition cannot save the transaction
       // Following a redirect would lose its receipt, and could show the xid to another host.
       const redirect = (init?.redirect ?? request?.redirect) === "error" ? "error" : "manual";
-      const headers = headersFor(part, init?.headers ?? request?.headers);
+      const headers = headersFor(part, given);
       const response = await (async () => send(input, { ...init, headers, redirect }))().catch((error) => {
         if (isRead(method) && !part.isClosed) part.doubtReceipt(`${what} has failed`, strict);
         throw error;
       });
       const mayHaveReceipt = response.status < 400 || (response.status === 404 && isRead(method));
-      if (mayHaveReceipt && part.collect(response.headers.get("Concordat-Steps"))) return response;
+      if (mayHaveReceipt && part.collect(response.headers)) return response;
       const problem = `${what} answered ${response.status} without a receipt`;
       if (!isRead(method)) part.fail(problem);
       else if (!part.isClosed) part.doubtReceipt(problem, strict);

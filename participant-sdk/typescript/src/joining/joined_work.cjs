@@ -1,39 +1,43 @@
-// Runs a part in a transaction of the store: the work, its step, the prepare, and the wait for the vote.
-const { randomUUID } = require("../shared/builtins.cjs");
-const { runInScope } = require("../shared/context.cjs");
-const { reasonOf } = require("../shared/coordinators/exchange.cjs");
-const { shorten } = require("../shared/coordinators/interactive.cjs");
+// Runs a part in a transaction of the store: the work, its step, further requests, the prepare, and the vote.
 const { Unavailable } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
+const { deferred, ignore } = require("../shared/waiting.cjs");
+const { OpenPart } = require("./open_part.cjs");
 const { Rejection } = require("./part.cjs");
+const { Step } = require("./step.cjs");
+const { signTicket } = require("./tickets.cjs");
 
 /** @import { Attempt, Plan } from "../participant/attempt.cjs" */
-/** @import { Answer, Interactive } from "../shared/coordinators/interactive.cjs" */
+/** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
 /** @import { Reply } from "../index.cjs" */
+/** @import { Owner } from "./owner.cjs" */
 /** @import { Part } from "./part.cjs" */
 /** @import { Protocol } from "../participant/protocol.cjs" */
 
 /** @typedef {(tx: any) => Promise<void>} Work */
-/** @typedef {{ database: string, prefer: string, body: string }} Carried the call that asks for the vote */
-/** @typedef {{ body: string, branch: number, prepare?: Carried, isRehearsed?: boolean }} Step */
 /** @typedef {(path: string, headers: Record<string, string>, body: string) => Promise<Reply>} Serve */
+/** @typedef {(waiting: Promise<void>) => Promise<void>} WhileOpen counts the place as that of an open part */
+/** @typedef {(attempt: Attempt, whileOpen: WhileOpen) => Promise<void>} AddStep adds it, and may keep the part open */
 
 const UNSEEN = "an independent request has written rows that this one cannot see: read before that request";
 const LATE = "a query came after the end of the joined work: await it, or use outsideTransaction()";
-
-/** Returns the step that a node has answered with. @param {Answer} answer */
-function stepIn(answer) {
-  if (answer.ok) return answer.body;
-  const isClosed = [404, 409, 410].includes(answer.status) && answer.body.code !== "participant-paused";
-  const code = isClosed ? "transaction-closed" : "unavailable";
-  throw new Rejection(code, `the coordinators did not take the step: ${reasonOf(answer)}`);
-}
+const REPEATED = "the store cannot run joined work a second time";
 
 /** Work that goes on after its end is incomplete. @param {Part} part @param {Attempt} attempt */
 function checkComplete(part, attempt) {
   if (attempt.hasLateStatement) part.fail(LATE);
   part.check();
 }
+
+/** What the work knows of its branch. @param {Part} part */
+const callOf = ({ xid, participant, headers }) => ({
+  operation: "prepare",
+  xid,
+  branch: -1,
+  body: { participant },
+  payload: null,
+  headers,
+});
 
 class JoinedWork {
   #hasWarned = false;
@@ -42,48 +46,115 @@ class JoinedWork {
 
   /**
    * @param {Protocol} protocol
-   * @param {(xid: string, task: () => Promise<Attempt>) => Promise<Attempt>} inPlace
+   * @param {Owner | undefined} owner none without `instanceUrl`
+   * @param {(xid: string, task: (whileOpen: WhileOpen) => Promise<Attempt>) => Promise<Attempt>} inPlace
    * @param {Serve} serve
    */
-  constructor(protocol, inPlace, serve) {
+  constructor(protocol, owner, inPlace, serve) {
     this.#serve = serve;
     this.protocol = protocol;
+    this.owner = owner;
     this.#inPlace = inPlace;
   }
 
   /**
-   * Adds the part's own receipt if it needs a step. Rejects with Rejection.
+   * Adds the part's own receipt if it needs a step, and its ticket if it stays open. Rejects with Rejection.
    * @param {Interactive} group
    * @param {Part} part
    * @param {Work} work
    */
   async run(group, part, work) {
+    if (part.isFurther) return this.#continue(part, work);
     const problem = (await this.protocol.database.joiningProblem()) ?? (await this.#refusal());
     if (problem) throw new Rejection("unavailable", problem);
-    const { xid, participant, callers } = part;
-    const name = randomUUID().replaceAll("-", "");
-    /** @type {Step} */
-    const step = {
-      body: JSON.stringify({ name, participant, joined: { callers, endpoint: shorten(part.endpoint) } }),
-      branch: -1,
+    const step = new Step(group, part);
+    if (this.owner && part.mayStayOpen) return this.#runOpen(this.owner, step, work);
+    return this.#complete(step, work, async () => void (await step.add(false)));
+  }
+
+  /** Returns when the part has voted, or has begun to stay open. @param {Owner} owner @param {Step} step */
+  async #runOpen(owner, step, /** @type {Work} */ work) {
+    const { part, name: id } = step;
+    const [opened, ended] = [deferred(), deferred()];
+    /** @type {OpenPart | undefined} */
+    let open;
+    /** @type {AddStep} */
+    const addStep = async (attempt, whileOpen) => {
+      const { lender, participant } = part;
+      if (!lender || !attempt.calls?.keepsOthersOut) return void (await step.add(false));
+      const [secret] = await owner.secrets();
+      const openness = await step.add(true);
+      if (!openness) return;
+      open = new OpenPart(step, attempt, openness.remaining_ms, ended.promise);
+      await lender.endRequest(open.remaining);
+      checkComplete(part, attempt);
+      part.addTicket(signTicket(secret, part.xid, { participant, id, count: 1, owner: owner.url }));
+      owner.add(id, open);
+      opened.resolve();
+      await whileOpen(open.hold());
     };
-    const attempt = await this.#inPlace(xid, () => this.#attempt(group, part, step, work)).catch((error) => {
+    const completed = this.#complete(step, work, addStep, true);
+    completed
+      .catch((error) => open && this.#report(step, open, error))
+      .catch(ignore)
+      .finally(ended.resolve);
+    await Promise.race([completed, opened.promise]);
+  }
+
+  /** Aborts the transaction of an open part that is rolled back. @param {Step} step @param {OpenPart} open */
+  async #report(step, { ending, attempt, xid }, /** @type {Error} */ error) {
+    if (!ending || attempt.stage === "prepared") return;
+    if (ending.failure) return step.reportFailure(ending.failure);
+    if (ending.rejection) return;
+    this.protocol.log.warn(`concordat: the part of ${xid} cannot be prepared: ${error.message}`);
+    await step.reportFailure("its prepare has failed: see the log of the service");
+  }
+
+  /** Runs a further request on the connection of its part. @param {Part} part @param {Work} work */
+  async #continue(part, work) {
+    if (!this.owner) throw new Rejection("part-lost", "another replica has the part, and this one lacks instanceUrl");
+    const { open, ticket, secret } = await this.owner.find(part.xid, part.ownTickets);
+    const first = open.attempt;
+    await open.serve(ticket.count, async () => {
+      const attempt = await this.protocol.attempt(callOf(part), {
+        scope: { part },
+        continues: first.tx,
+        claim: async () => (part.isClosed ? Promise.reject(new Rejection("part-failed", REPEATED)) : true),
+        work: async (tx) => {
+          if (!part.lender?.isFurther) throw new Error("the store's transaction() has lost the asynchronous context");
+          await part.lender.beginRequest(part.isolation);
+          await work(tx);
+        },
+        needsPrepare: async () => (await part.lender?.endRequest(open.remaining), false),
+      });
+      first.hooks.afterCommit.push(...attempt.hooks.afterCommit);
+      first.hooks.afterAbort.push(...attempt.hooks.afterAbort);
+      if (attempt.failure) throw this.#rejection(attempt);
+      checkComplete(part, attempt);
+    });
+    part.addTicket(signTicket(secret, part.xid, { ...ticket, count: ticket.count + 1 }));
+  }
+
+  /** Runs a part from its first request to its vote. @param {Step} step @param {Work} work @param {AddStep} addStep */
+  async #complete(step, work, addStep, mayStayOpen = false) {
+    const { part } = step;
+    const run = (/** @type {WhileOpen} */ whileOpen) =>
+      this.#attempt(step, { ...this.#plan(step, (attempt) => addStep(attempt, whileOpen)), work, mayStayOpen });
+    const attempt = await this.#inPlace(part.xid, run).catch((error) => {
       throw error instanceof Unavailable ? new Rejection("unavailable", error.message) : error;
     });
     if (attempt.stage === "prepared") {
-      const voted = await this.#vote(xid, step);
-      const { phase } = stepIn(await runInScope({ part }, () => group.awaitStep(xid, step.body, undefined, voted)));
-      if (phase !== "prepared") throw new Rejection("transaction-closed", `the step of ${participant} is ${phase}`);
-      part.receipts.add(name);
+      await step.awaitVote(await this.#vote(step));
+      part.receipts.add(step.name);
     }
     checkComplete(part, attempt);
   }
 
-  /** Returns the preference that carries a yes. Without it the leader calls. @param {string} xid @param {Step} step */
-  async #vote(xid, { branch, prepare }) {
+  /** Returns the preference that carries a yes. Without it the leader calls. @param {Step} step */
+  async #vote({ part, branch, prepare }) {
     if (!prepare) return undefined;
     const headers = { "concordat-database": prepare.database };
-    const { status, body } = await this.#serve(`/${xid}/${branch}/prepare`, headers, prepare.body);
+    const { status, body } = await this.#serve(`/${part.xid}/${branch}/prepare`, headers, prepare.body);
     return status === 200 && JSON.parse(body).vote === "yes" ? prepare.prefer : undefined;
   }
 
@@ -96,45 +167,42 @@ class JoinedWork {
     return problem;
   }
 
-  /** @param {Interactive} group @param {Part} part @param {Step} step @param {Work} work */
-  async #attempt(group, part, step, work) {
-    const { prepared } = this.protocol;
-    const { xid, participant, headers } = part;
-    const call = { operation: "prepare", xid, branch: -1, body: { participant }, payload: null, headers };
-    const attempt = await this.protocol.attempt(call, { ...this.#plan(group, part, step), work, scope: { part } });
+  /** @param {Step} step @param {Omit<Plan, "branch" | "doubts">} plan */
+  async #attempt(step, plan) {
+    const [{ prepared }, { part }] = [this.protocol, step];
+    const call = callOf(part);
+    const attempt = await this.protocol.attempt(call, { ...plan, scope: { part } });
     // Without a receipt the branch cannot commit, even if the prepare has only lost its answer.
-    if (attempt.stage === "prepared") prepared.add({ xid, branch: step.branch }, attempt.hooks, !step.isRehearsed);
+    if (attempt.stage === "prepared") prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed);
     else if (attempt.stage !== "working") prepared.runHooks(call, attempt.hooks, "aborted");
     if (attempt.failure) throw this.#rejection(attempt);
     return attempt;
   }
 
   /**
-   * @param {Interactive} group
-   * @param {Part} part
    * @param {Step} step
+   * @param {(attempt: Attempt) => Promise<void>} addStep
    * @returns {Omit<Plan, "branch" | "work" | "doubts">}
    */
-  #plan(group, part, step) {
-    const { xid, participant } = part;
+  #plan(step, addStep) {
+    const { part } = step;
+    const remedy = this.owner
+      ? "call it one request at a time, through services that pass tickets on. All its replicas need instanceUrl"
+      : "set its instanceUrl, or read first and write in one request";
     return {
       async claim(calls) {
-        if (part.isClosed) throw new Rejection("part-failed", "the store cannot run joined work a second time");
+        if (part.isClosed) throw new Rejection("part-failed", REPEATED);
         const joined = await calls.join(part);
         if (joined?.missesWrite) part.doubts.raise("unseen-write", UNSEEN);
         if (joined) return true;
-        throw new Rejection(
-          "already-joined",
-          `${participant} already takes part: read first, and write in one request`,
-        );
+        throw new Rejection("already-joined", `${part.participant} already takes part: ${remedy}`);
       },
       async needsPrepare(calls, attempt) {
         if (!(await calls.needsStep(part, attempt.hasHooks && !part.isNotFound))) return false;
         if (part.isNotFound) part.fail("the handler has answered 404 after a write");
         checkComplete(part, attempt);
-        const added = stepIn(await runInScope({ part }, () => group.addStep(xid, step.body, undefined, "carry-vote")));
-        Object.assign(step, { branch: added.branch, prepare: added.prepare, isRehearsed: added.is_rehearsed });
-        if (await calls.claimJoined(xid, step.branch)) return true;
+        await addStep(attempt);
+        if (await calls.claimJoined(part.xid, step.branch)) return true;
         throw new Rejection("transaction-closed", "the transaction is aborted");
       },
     };

@@ -1,6 +1,13 @@
 // The two ways into a joined transaction: as its caller, and as an endpoint.
 const { AsyncResource, randomUUID } = require("../shared/builtins.cjs");
-const { currentContext, currentScope, outsideBranch, runInScope, within } = require("../shared/context.cjs");
+const {
+  currentContext,
+  currentScope,
+  outsideBranch,
+  runInScope,
+  surroundings,
+  within,
+} = require("../shared/context.cjs");
 const { checkCommitted } = require("../shared/coordinators/interactive.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { checkIsolation } = require("../shared/lending/statement.cjs");
@@ -9,8 +16,9 @@ const { Aborted, NotBegun, XID } = require("../shared/outcomes.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
-const { HeldResponse, override, sendProblem } = require("./held_response.cjs");
+const { HeldResponse, override, sendProblem, setReceipts } = require("./held_response.cjs");
 const { NAME, Part, Rejection } = require("./part.cjs");
+const { Tickets, readTickets } = require("./tickets.cjs");
 
 /** @import { EndpointOptions, Isolation, Joining as Declared, Log, TransactionOptions } from "../index.cjs" */
 /** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
@@ -28,6 +36,16 @@ class ErrorStatus extends Error {}
 
 /** @param {IncomingMessage} request */
 const xidOf = (request) => request.headers["concordat-transaction"]?.toString();
+
+/** Reads the headers of a request that has a transaction. Throws Rejection. @param {IncomingMessage} request */
+function transactionOf(request) {
+  const [xid, open] = [xidOf(request) ?? "", request.headers["concordat-open"]?.toString()];
+  if (!XID.test(xid) || xid === "." || xid === "..")
+    throw new Rejection("invalid-xid", "Concordat-Transaction is no xid");
+  const tickets = open === undefined ? undefined : readTickets(open);
+  if (open !== undefined && !tickets) throw new Rejection("invalid-ticket", "Concordat-Open is no list of tickets");
+  return { xid, tickets };
+}
 
 /** @param {Incoming} request */
 const routeOf = ({ baseUrl = "", route, url = "" }) => baseUrl + String(route?.path ?? url.split("?")[0]);
@@ -70,14 +88,13 @@ class Joining {
     this.#options = options;
   }
 
-  /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request */
-  #newPart(xid, request) {
-    return new Part(
-      xid,
-      this.name,
-      request,
-      new Doubts(this.local?.protocol.store ?? this, this.#options, request.endpoint),
-    );
+  /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request @param {Part} [outer] */
+  #newPart(xid, request, outer) {
+    const hasTicket = request.tickets?.all.some(({ participant }) => participant === this.name) === true;
+    const isFurther = hasTicket && this.local !== undefined && !request.independent;
+    const strict = this.#options.strict || isFurther || outer?.doubts.isStrict;
+    const doubts = new Doubts(this.local?.protocol.store ?? this, { strict, log: this.#options.log }, request.endpoint);
+    return new Part(xid, this.name, request, doubts, isFurther);
   }
 
   /**
@@ -110,11 +127,25 @@ class Joining {
     const store = this.local?.protocol.store;
     if (!store) return part.nest(() => work(undefined));
     const context = contextOf(store);
-    if (context)
-      return part.isOne ? inOpenTransaction(context, work, isolation) : withTransaction(store, work, { isolation });
-    return part.nest(() =>
-      Promise.reject(new Error(`the enclosing transaction does not use the store of ${this.name}`)),
-    );
+    if (!context) return part.nest(() => this.#runSecond(part, work, isolation));
+    const { isOne } = context.work ?? part;
+    return isOne ? inOpenTransaction(context, work, isolation) : withTransaction(store, work, { isolation });
+  }
+
+  /**
+   * Runs a block on a second database, as if the enclosing work had called this service.
+   * @param {Part} outer
+   * @param {(tx: any) => Promise<unknown>} work
+   * @param {Isolation | undefined} isolation
+   */
+  async #runSecond(outer, work, isolation) {
+    const { xid, endpoint, tickets } = outer;
+    const [method, headers] = [outer.isRead ? "GET" : "POST", { ...outer.headers, ...outer.callHeaders }];
+    const request = { endpoint, method, isolation, headers, tickets, surroundings: surroundings() };
+    const part = this.#newPart(xid, request, outer);
+    const value = await this.#run(part, work);
+    outer.addReceipts(part.receipts);
+    return value;
   }
 
   /** @param {string} xid @param {(tx: any) => unknown} work @param {TransactionOptions} options */
@@ -122,7 +153,7 @@ class Joining {
     const { group } = this;
     if (!group) throw new NotBegun(xid, NO_COORDINATORS);
     await group.open(xid, { timeout, metadata, joined: true });
-    const part = this.#newPart(xid, { endpoint: name, isolation, headers: {} });
+    const part = this.#newPart(xid, { endpoint: name, isolation, headers: {}, tickets: new Tickets() });
     const value = await this.#run(part, work).catch(async (error) => {
       // No commit was sent, so the outcome is certain without an answer.
       await group.abort(xid, error instanceof Rejection ? error.message : "the caller has failed", ABORT_WAIT);
@@ -130,7 +161,7 @@ class Joining {
         ? Object.assign(new Aborted(xid, error.message, false), { cause: error.cause })
         : error;
     });
-    checkCommitted(xid, await group.commit(xid, [...part.receipts]));
+    checkCommitted(xid, await group.commit(xid, [...part.receipts], part.tickets?.counts));
     return value;
   }
 
@@ -168,10 +199,17 @@ class Joining {
    * @param {EndpointOptions} options
    */
   async serve(request, response, handler, { independent, isolation, route = routeOf(request) }) {
-    const [xid, { method = "", headers }] = [xidOf(request) ?? "", request];
-    if (!XID.test(xid) || xid === "." || xid === "..")
-      throw new Rejection("invalid-xid", "Concordat-Transaction is no xid");
-    const part = this.#newPart(xid, { endpoint: `${method} ${route}`, method, independent, isolation, headers });
+    const [joined, { method = "", headers }, owner] = [transactionOf(request), request, this.local?.owner];
+    if (owner && !independent && (await owner.forwards(this.name, joined, request, response))) return;
+    const [{ xid }, tickets] = [joined, joined.tickets && new Tickets().add(...joined.tickets)];
+    const part = this.#newPart(xid, {
+      endpoint: `${method} ${route}`,
+      method,
+      independent,
+      isolation,
+      headers,
+      tickets,
+    });
     const held = new HeldResponse(response);
     /** The error with which the framework will answer 404. @type {{ error: unknown } | undefined} */
     let notFound;
@@ -201,12 +239,12 @@ class Joining {
     }
     if (notFound) {
       held.discard();
-      response.setHeader("Concordat-Steps", "-").setHeader("Cache-Control", "no-store");
+      setReceipts(response, part);
       throw notFound.error;
     }
     // A redirect without a step may lead to a login page.
     const isBareRedirect = held.status >= 300 && held.status < 400 && part.receipts.size === 0;
-    this.afterWork(response, () => held.release(isBareRedirect ? undefined : part.receipts));
+    this.afterWork(response, () => held.release(isBareRedirect ? undefined : part));
   }
 
   /** @param {(request: any, response: any, next: any) => unknown} handler @param {EndpointOptions} [options] */
@@ -228,6 +266,17 @@ class Joining {
       }
     };
   }
+
+  /** @type {Declared["forward"]} */
+  forward = (request, response, next) => {
+    const owner = this.local?.owner;
+    if (!owner || xidOf(request) === undefined) return next();
+    const forwards = async () => owner.forwards(this.name, transactionOf(request), request, response);
+    forwards().then(
+      (isForwarded) => isForwarded || next(),
+      (rejection) => sendProblem(response, rejection),
+    );
+  };
 
   /** @type {Declared["rejectOthers"]} */
   rejectOthers = (request, response, next) =>

@@ -1,9 +1,12 @@
 // One service's share of a joined transaction: its calls, their receipts, and why it must not commit.
 // docs/internals/joining.md has the protocol.
+const { readTickets } = require("./tickets.cjs");
 
 /** @import { Isolation } from "../index.cjs" */
+/** @import { Context } from "../shared/context.cjs" */
 /** @import { Doubts } from "../shared/doubts.cjs" */
 /** @import { Lender } from "../shared/lending/lender.cjs" */
+/** @import { Ticket, Tickets } from "./tickets.cjs" */
 /** @import { IncomingHttpHeaders } from "node:http" */
 
 const NAME = /^[a-z0-9-]{1,63}$/;
@@ -12,8 +15,11 @@ const MOST_CALLERS = 16;
 const NO_RECEIPT = "if the read is optional or its endpoint does not join, call it in outsideTransaction()";
 const STATUSES = {
   "invalid-xid": 400,
+  "invalid-ticket": 400,
   "endpoint-does-not-join": 400,
   "already-joined": 409,
+  "out-of-turn": 409,
+  "part-lost": 409,
   "transaction-closed": 409,
   "part-failed": 409,
   "response-too-large": 500,
@@ -49,6 +55,8 @@ class Part {
   #underWay = new Set();
   /** @type {string | undefined} */
   #failure;
+  /** An open part sends the same receipt each time, so their set may not grow. */
+  #receiptsGot = 0;
 
   /**
    * @param {string} xid
@@ -59,9 +67,18 @@ class Part {
    * @param {boolean | undefined} [request.independent]
    * @param {Isolation | undefined} [request.isolation]
    * @param {IncomingHttpHeaders} request.headers
+   * @param {Tickets | undefined} request.tickets none if the caller's library knows no open parts
+   * @param {Pick<Context, "block" | "others">} [request.surroundings] set for a block on a second database
    * @param {Doubts} doubts
+   * @param {boolean} isFurther the request continues an open part
    */
-  constructor(xid, participant, { endpoint, method, independent, isolation, headers }, doubts) {
+  constructor(
+    xid,
+    participant,
+    { endpoint, method, independent, isolation, headers, tickets, surroundings },
+    doubts,
+    isFurther,
+  ) {
     this.xid = xid;
     this.participant = participant;
     this.endpoint = endpoint;
@@ -69,7 +86,12 @@ class Part {
     this.access = independent ? "independent" : this.isRead ? "read" : "write";
     this.isolation = isolation;
     /** Its work is one transaction, and no series of them. */
-    this.isOne = method === undefined || isolation !== undefined;
+    this.isOne = method === undefined || isolation !== undefined || surroundings !== undefined;
+    this.isCaller = method === undefined;
+    this.isFurther = isFurther;
+    this.mayStayOpen = tickets !== undefined && !this.isCaller && !independent;
+    this.tickets = tickets;
+    this.surroundings = surroundings;
     this.doubts = doubts;
     this.headers = headers;
     this.callers = split(this.header("concordat-callers") ?? "")
@@ -80,6 +102,25 @@ class Part {
   /** @param {string} name in lower case @returns {string | undefined} */
   header(name) {
     return this.headers[name]?.toString();
+  }
+
+  get ownTickets() {
+    return this.tickets?.all.filter(({ participant }) => participant === this.participant) ?? [];
+  }
+
+  /** The headers that each call of the part has. */
+  get callHeaders() {
+    return {
+      "concordat-transaction": this.xid,
+      "concordat-callers": [...this.callers, this.participant].join(","),
+      ...(this.tickets && { "concordat-open": this.tickets.header }),
+    };
+  }
+
+  /** The part stays open after this request. @param {Ticket} ticket */
+  addTicket(ticket) {
+    this.receipts.add(ticket.id);
+    this.tickets?.add(ticket);
   }
 
   /** Keeps the part from succeeding. The first reason stays. @param {string} reason */
@@ -111,7 +152,8 @@ class Part {
     for (const { what, isRead } of this.#underWay)
       if (isRead) this.doubtReceipt(`${what} was still under way when the work ended`);
       else this.fail(`${what} was still under way when the work ended: await it`);
-    if (this.isNotFound && this.receipts.size > 0) this.fail("the handler has answered 404 after a call that wrote");
+    if (this.isNotFound && this.receipts.size > 0 && !this.isFurther)
+      this.fail("the handler has answered 404 after a call that wrote");
     this.check();
   }
 
@@ -137,8 +179,8 @@ class Part {
 
   /** Returns a function that tells whether the running part has committed a write or got a receipt since this call. */
   watchEffects() {
-    const [receipts, hasWritten] = [this.receipts.size, this.lender?.watchWrites()];
-    return async () => !this.isClosed && (this.receipts.size > receipts || (await hasWritten?.()) === true);
+    const [receipts, hasWritten] = [this.#receiptsGot, this.lender?.watchWrites()];
+    return async () => !this.isClosed && (this.#receiptsGot > receipts || (await hasWritten?.()) === true);
   }
 
   /** Runs a GET or HEAD. @template T @param {() => Promise<T>} call @param {string} what */
@@ -149,14 +191,25 @@ class Part {
   }
 
   /**
-   * Keeps the receipts of a response. Returns false if the header is absent or invalid.
-   * @param {string | null} header
+   * Keeps the receipts and the tickets of a response. Returns false if it has no receipt, or a header is invalid.
+   * @param {Headers} headers
    */
-  collect(header) {
-    const names = split(header ?? "");
-    if (!names.every((name) => RECEIPT.test(name))) return false;
-    for (const name of names) if (name !== "-" && !this.isClosed) this.receipts.add(name);
+  collect(headers) {
+    const names = split(headers.get("Concordat-Steps") ?? "");
+    const tickets = readTickets(headers.get("Concordat-Open") ?? "-");
+    if (!tickets || !names.every((name) => RECEIPT.test(name))) return false;
+    if (this.isClosed) return true;
+    this.addReceipts(names.filter((name) => name !== "-"));
+    this.tickets?.add(...tickets);
     return true;
+  }
+
+  /** @param {Iterable<string>} names */
+  addReceipts(names) {
+    for (const name of names) {
+      this.receipts.add(name);
+      this.#receiptsGot += 1;
+    }
   }
 }
 

@@ -19,10 +19,12 @@ function prepare() {
 class MysqlControl extends Control {
   #client;
 
-  /** @param {any} client */
-  constructor(client) {
-    const mysql = new MysqlTransaction(client);
-    const real = new MysqlReal(mysql);
+  /** @param {any} client @param {MysqlControl} [first] of the part that this one continues */
+  constructor(client, first) {
+    /** @type {MysqlTransaction} */
+    const mysql = first?.mysql ?? new MysqlTransaction(client);
+    /** @type {MysqlReal} */
+    const real = first?.real ?? new MysqlReal(mysql);
     super(
       (sql) => (this.isBegun ? mysqlEnding(sql) : undefined), // the ORM's own BEGIN passes
       (guard) => new Lender(real, guard, (loan) => this.#standIn(loan)),
@@ -30,9 +32,13 @@ class MysqlControl extends Control {
     this.#client = client;
     this.mysql = mysql;
     this.real = real;
-    if (client.promise) client.on("error", this.#break);
+    if (client.promise && !first) client.on("error", this.#break);
     const { giveUp } = this;
     this.guarded = this.#standIn(this.lender.root, { release: giveUp, end: giveUp, close: giveUp, destroy: giveUp });
+  }
+
+  get client() {
+    return this.#client;
   }
 
   #break = () => (this.mysql.isBroken = true);

@@ -52,6 +52,18 @@ class MysqlReal {
 
   keep() {}
 
+  /** No setting of MySQL ends with a transaction. */
+  async remember() {}
+
+  /** @param {number} milliseconds */
+  endRequest(milliseconds) {
+    return this.#transaction.limitIdleTime(milliseconds);
+  }
+
+  async defaultLevel() {
+    return /** @type {Opened} */ (this.opened).level;
+  }
+
   /** The next savepoint replaces this one, because it has the same name. @param {Inner} inner */
   async commit(inner) {
     this.#counts.delete(inner);

@@ -24,6 +24,7 @@ class MysqlTransaction {
   #isReadOnly = false;
   #hasWritten = false;
   #isEnded = false;
+  #limitsIdleTime = false;
   /** The id of the XA transaction that this connection is in. @type {string | undefined} */
   #id;
   /** The error with which the server has rolled the transaction back. @type {unknown} */
@@ -131,6 +132,13 @@ class MysqlTransaction {
     }
   }
 
+  /** Makes the server end the session if it stays idle for so long. @param {number} milliseconds */
+  async limitIdleTime(milliseconds) {
+    const keep = this.#limitsIdleTime ? "" : "@concordat_idle = @@SESSION.wait_timeout, ";
+    await this.query(`SET ${keep}SESSION wait_timeout = ${Math.ceil(milliseconds / 1000)}`);
+    this.#limitsIdleTime = true;
+  }
+
   prepare() {
     return this.#end(`XA PREPARE ${this.#id}`);
   }
@@ -148,15 +156,16 @@ class MysqlTransaction {
     });
   }
 
-  /** Never rejects, and does nothing after prepare() or commit(). */
+  /** Never rejects. After prepare() or commit() it only restores the session. */
   async rollBack() {
     const wasEnded = this.#isEnded;
     this.#isEnded = true;
     await this.#queue;
-    if (wasEnded) return;
     const id = this.#id;
-    if (id) await queryRows(this.#client, `XA END ${id}`).catch(ignore);
-    await this.#sendOrBreak(id ? `XA ROLLBACK ${id}` : "ROLLBACK").catch(ignore);
+    if (id && !wasEnded) await queryRows(this.#client, `XA END ${id}`).catch(ignore);
+    if (!wasEnded) await this.#sendOrBreak(id ? `XA ROLLBACK ${id}` : "ROLLBACK").catch(ignore);
+    if (this.#limitsIdleTime && !this.isBroken)
+      await this.#sendOrBreak("SET SESSION wait_timeout = @concordat_idle").catch(ignore);
   }
 
   /** @param {string} sql */

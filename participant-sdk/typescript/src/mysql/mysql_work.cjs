@@ -29,6 +29,7 @@ function xaId(xid, tag, branch) {
 class MysqlWork {
   /** The result of claim(). @type {Claim | null} */
   claimed = null;
+  keepsOthersOut = false;
   #real;
   #transaction;
   #readiness;
@@ -101,10 +102,11 @@ class MysqlWork {
   async needsStep({ access, lender }, hasHooks) {
     const { writes = 0, locks = 0 } = lender?.seen ?? {};
     const lock = this.#real.opened?.lock;
+    this.keepsOthersOut = access === "write";
     if (access !== "read" && (hasHooks || locks > 0)) return true;
     if (writes === 0 && !(await this.#real.hasWritten())) return hasHooks;
     if (lock) await this.#transaction.query(lock);
-    return true;
+    return (this.keepsOthersOut = true);
   }
 
   /** @param {string} xid @param {number} branch */

@@ -21,6 +21,8 @@ const { deferred, ignore } = require("../shared/waiting.cjs");
  * @property {(calls: WorkCalls, attempt: Attempt) => Promise<boolean>} [needsPrepare] Default: true without `leave`
  * @property {Doubts} doubts
  * @property {Scope} [scope] of the outgoing calls of the work
+ * @property {boolean} [mayStayOpen] `needsPrepare` may keep the transaction open for further requests
+ * @property {unknown} [continues] the `tx` of such an attempt, on whose connection this one runs
  */
 /** @typedef {"connecting" | "claiming" | "unclaimed" | "working" | "ending" | "prepared" | "committed"} Stage */
 
@@ -54,6 +56,8 @@ class Attempt {
   hooks = { afterCommit: [], afterAbort: [] };
   /** @type {WorkCalls | undefined} */
   calls;
+  /** The handle of the work. @type {unknown} */
+  tx;
   /** @type {TransactionControl | undefined} */
   #control;
   #hooksOfStore = 0;
@@ -77,6 +81,10 @@ class Attempt {
     return this.#control?.hasLateStatement?.() ?? false;
   }
 
+  get hasLostConnection() {
+    return this.#control?.isBroken?.() ?? false;
+  }
+
   /** Never rejects: `stage` and `failure` tell the result. */
   async run() {
     try {
@@ -88,7 +96,7 @@ class Attempt {
     } catch (error) {
       if (this.stage !== "prepared" && this.stage !== "unclaimed") this.failure ??= { error };
     }
-    this.isBroken ||= this.#control?.isBroken?.() ?? false;
+    this.isBroken ||= this.hasLostConnection;
     const ofOrm = this.#control?.hooks?.();
     this.hooks.afterCommit.unshift(...(ofOrm?.afterCommit ?? []));
     this.hooks.afterAbort.unshift(...(ofOrm?.afterAbort ?? []));
@@ -96,7 +104,10 @@ class Attempt {
   }
 
   async #transact() {
-    this.#database.waits.check();
+    const [database, { continues }] = [this.#database, this.#plan];
+    if (!continues) database.waits.check();
+    const catalog = "catalog" in database ? database.catalog : undefined;
+    const context = { putsOffBegin: true, continues, mayStayOpen: this.#plan.mayStayOpen ? { catalog } : undefined };
     const begun = deferred();
     let isAbandoned = false;
     let body = Promise.resolve();
@@ -106,7 +117,7 @@ class Attempt {
         if (isAbandoned) return Promise.reject(nothingToCommit());
         return (body = storeCode.run(undefined, () => this.#body(tx)));
       });
-    const transaction = storeCode.run(this, () => within({ putsOffBegin: true }, transact));
+    const transaction = storeCode.run(this, () => within(context, transact));
     isAbandoned = !(await this.#database.waits.wait(Promise.race([begun.promise, transaction])));
     if (isAbandoned) throw new Unavailable("the pool has no free connection");
     await transaction.finally(() => body.catch(ignore));
@@ -117,7 +128,7 @@ class Attempt {
     const { store } = this.#database;
     const own = store.control?.(tx);
     const control = (this.#control = own ?? plainControl(store, tx));
-    this.isControlled = own !== undefined;
+    [this.tx, this.isControlled] = [tx, own !== undefined];
     [this.failure, this.isBroken, this.hooks] = [undefined, false, { afterCommit: [], afterAbort: [] }];
     try {
       await this.#advance(tx, control);
@@ -156,7 +167,8 @@ class Attempt {
     if (part) part.lender = lender;
     this.isWorking = true;
     try {
-      await runInContext({ store, tx, branch: this.#plan.branch(this, tx), lender, work: lender }, async () => {
+      const branch = this.#plan.branch(this, tx);
+      await runInContext({ ...part?.surroundings, store, tx, branch, lender, work: lender }, async () => {
         await this.#plan.work(tx);
         await control.beforeCommit?.();
         part?.close();

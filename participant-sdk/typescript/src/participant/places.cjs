@@ -14,12 +14,16 @@ const QUEUE_PAUSE = 2000;
 const IN_QUEUE = { standstill: 500, total: 5000 };
 const BRIEF = { standstill: 30, total: 30 };
 const OF_PART = { standstill: 5000, total: 5000 }; // nothing repeats a joined request that is refused
+const OPEN_STANDSTILL = 500;
 
 class Places {
   /** @type {Set<Waiter>} */
   #waiting = new Set();
   #queued = 0; // the waiters that count against maxQueued
   #isSpareTaken = false;
+  #openedAt = 0;
+  /** The ordinary places that no open part has. */
+  #notOpen;
   #latest = UNKNOWN;
   #freedAt = 0;
   #pausedUntil = 0;
@@ -41,7 +45,7 @@ class Places {
    * @param {() => Promise<Blockers>} blockers must not reject
    */
   constructor(count, maxQueued, isPreparedHere, blockers) {
-    this.#free = count;
+    this.#free = this.#notOpen = count;
     this.#letsPass = count > 1; // a service with one place may rely on one function at a time
     this.#maxQueued = maxQueued;
     this.#isPreparedHere = isPreparedHere;
@@ -63,6 +67,19 @@ class Places {
     return this.#take(xid, OF_PART);
   }
 
+  /** Open parts have had all places for a while. They may wait for their callers for long, so no request waits. */
+  get isFullOfOpenParts() {
+    return this.#notOpen === 0 && performance.now() - this.#openedAt >= OPEN_STANDSTILL;
+  }
+
+  /** Counts a place as that of an open part. @param {Place} place @param {Promise<void>} waiting of the part */
+  whileOpen(place, waiting) {
+    if (place !== "ordinary") return waiting;
+    this.#notOpen -= 1;
+    this.#openedAt = performance.now();
+    return waiting.finally(() => (this.#notOpen += 1));
+  }
+
   /** @param {Place} place */
   release(place) {
     if (place === "spare") this.#isSpareTaken = false;
@@ -76,7 +93,7 @@ class Places {
   /** @param {string} xid @param {Limits} limits @returns {Promise<Place | undefined>} */
   #take(xid, limits) {
     const place = this.#grant(xid);
-    if (place) return Promise.resolve(place);
+    if (place || (limits === OF_PART && this.isFullOfOpenParts)) return Promise.resolve(place);
     if (limits === IN_QUEUE) this.#queued += 1;
     this.#timer ??= this.#nextTimer();
     return new Promise((resolve) => this.#waiting.add({ xid, since: performance.now(), limits, resolve }));
@@ -128,7 +145,8 @@ class Places {
       const { since, limits } = waiter;
       const isInVain = now - Math.max(since, this.#freedAt) >= limits.standstill;
       if (isInVain && limits === IN_QUEUE) this.#pausedUntil = now + QUEUE_PAUSE;
-      if (isInVain || now - since >= limits.total) this.#endWait(waiter);
+      if (isInVain || now - since >= limits.total || (limits === OF_PART && this.isFullOfOpenParts))
+        this.#endWait(waiter);
     }
     if (this.#waiting.size === 0) return;
     if (!this.#isAsking && now >= this.#questionAt) void this.#ask();

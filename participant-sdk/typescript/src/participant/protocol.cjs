@@ -187,7 +187,8 @@ class Protocol {
     const branch = (attempt, tx) => branchOf(call, { participant, attempt, tx, database, json, log: this.log });
     const doubts = plan.scope?.part?.doubts ?? new Doubts(this.store, this, participant);
     const attempt = await new Attempt(database, { ...plan, branch, doubts }).run();
-    if (attempt.failure && attempt.stage === "working") this.prepared.runHooks(call, attempt.hooks, "aborted");
+    const isRolledBack = attempt.failure && attempt.stage === "working" && !plan.continues;
+    if (isRolledBack) this.prepared.runHooks(call, attempt.hooks, "aborted");
     return attempt;
   }
 

@@ -33,4 +33,5 @@ async function isAuthorized(path, authorization) {
 
 exports.NO_SECRET = NO_SECRET;
 exports.isAuthorized = isAuthorized;
+exports.readSecrets = readSecrets;
 exports.secretProblem = secretProblem;

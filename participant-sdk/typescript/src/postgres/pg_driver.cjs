@@ -120,18 +120,26 @@ class PgControl extends Control {
   #hasStalePlan = false;
   #isEnded = false;
   #client;
+  /** Knows the state of the connection. @type {PgControl} */
+  #first;
 
-  /** @param {any} client */
-  constructor(client) {
-    const real = new PgReal((sql) => this.script(sql));
+  /** @param {any} client @param {PgControl} [first] of the part that this one continues */
+  constructor(client, first) {
+    /** @type {PgReal} */
+    const real = first?.real ?? new PgReal((sql) => this.script(sql));
     super(transactionEnding, (guard) => new Lender(real, guard, (loan) => this.#standIn(loan)));
     this.#client = client;
+    this.#first = first ?? this;
     this.real = real;
-    client.on("error", this.#break);
+    if (!first) client.on("error", this.#break);
     this.guarded = this.#standIn(this.lender.root, { release: this.giveUp, end: this.giveUp });
   }
 
-  #break = () => (this.#isBroken = true);
+  get client() {
+    return this.#client;
+  }
+
+  #break = () => (this.#first.#isBroken = true);
 
   /** @param {Loan} loan @param {object} [own] */
   #standIn(loan, own) {
@@ -145,8 +153,8 @@ class PgControl extends Control {
   /** @param {any[]} args */
   #transmit = (args) => {
     this.nesting.noteStatement();
-    if (typeof args[0]?.submit === "function") return this.#begun().query(...args);
-    if (!this.putsOff(args[0]?.text ?? args[0])) return this.#send(args);
+    if (typeof args[0]?.submit === "function") return this.#first.#begun().query(...args);
+    if (!this.putsOff(args[0]?.text ?? args[0])) return this.#first.#send(args);
     this.owesBegin = true;
     return Promise.resolve({ command: BEGIN, rowCount: null, rows: [], fields: [] });
   };
@@ -178,7 +186,7 @@ class PgControl extends Control {
 
   /** @param {string} sql @param {Value[]} values */
   async query(sql, values) {
-    return queryValue(this.#begun(), sql, values);
+    return queryValue(this.#first.#begun(), sql, values);
   }
 
   /** Sends statements and any BEGIN that is owed in one message. @param {string} sql @returns {Promise<any>} */
@@ -200,7 +208,7 @@ class PgControl extends Control {
   }
 
   isBroken() {
-    return this.#isBroken;
+    return this.#first.#isBroken;
   }
 
   discard() {

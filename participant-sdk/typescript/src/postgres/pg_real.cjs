@@ -1,4 +1,5 @@
 // The SQL with which a Lender runs the application's transactions inside the real one, on PostgreSQL.
+const { currentContext } = require("../shared/context.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { ISOLATION_LEVEL, literal } = require("./statements.cjs");
 
@@ -50,7 +51,7 @@ class PgReal {
   /** What concordat_open_part() has returned. @type {Opened | undefined} */
   opened;
   /** @type {CatalogSource | undefined} */
-  catalog;
+  catalog = currentContext()?.mayStayOpen?.catalog;
   /** Statements that wait for the next one of the application. @type {string[]} */
   #pending = [];
   #owesConstraints = false;
@@ -60,6 +61,10 @@ class PgReal {
   #scopes = new WeakMap();
   /** The local settings of readers that have stepped aside. @type {WeakMap<Inner, Settings>} */
   #suspended = new WeakMap();
+  /** The session's values of what a request may leave changed. None unless the part may stay open. */
+  #ofSession = currentContext()?.mayStayOpen && /** @type {Settings} */ (new Map());
+  /** @type {Level | undefined} */
+  #defaultLevel;
   #script;
 
   /** @param {(sql: string) => Promise<any>} script sends statements in one message, and returns the last one's value */
@@ -113,6 +118,39 @@ class PgReal {
     for (const name of statement?.local ?? []) scope.unclear.delete(name);
     for (const name of statement?.session ?? []) scope.before.delete(name);
     scope.hasConstraints ||= statement?.constraints !== undefined;
+    if (statement && !inner.endsSettings) await this.remember(statement);
+  }
+
+  /**
+   * For a statement whose local settings only the end of the request restores.
+   * @param {Statement} statement
+   */
+  async remember({ local, session }) {
+    const known = this.#ofSession;
+    if (!known) return;
+    const { settings = [], unclear = [] } = (await this.catalog?.read(true)) ?? {};
+    const names = new Set([...local, ...settings, ...unclear].filter((name) => !known.has(name)));
+    for (const [name, value] of await this.#read([...names])) known.set(name, value);
+    for (const name of session) known.delete(name);
+  }
+
+  /**
+   * Ends a request of an open part as a COMMIT would, and limits the time for which the session may then be idle.
+   * @param {number} milliseconds
+   */
+  async endRequest(milliseconds) {
+    const defer = (await this.catalog?.read(true))?.defer;
+    this.#owesConstraints = false; // the first request has run them, and further ones are strict
+    this.#keptConstraints.clear();
+    const { closing } = /** @type {Opened} */ (this.opened);
+    const limit = `SELECT pg_catalog.set_config('idle_in_transaction_session_timeout', '${milliseconds}', true)`;
+    this.#pending.push(closing, ...setLocally(this.#ofSession ?? new Map()), ...(defer ? [defer] : []));
+    await this.#send(limit);
+  }
+
+  /** @returns {Promise<Level>} */
+  async defaultLevel() {
+    return (this.#defaultLevel ??= await this.#script("SHOW default_transaction_isolation"));
   }
 
   /** @param {Inner} inner */

@@ -17,6 +17,8 @@ const { literalCall } = require("./statements.cjs");
 class PgWork {
   /** The result of claim(). @type {Claim | null} */
   claimed = null;
+  /** After needsStep(): the part has the lock against other first requests, so it may stay open. */
+  keepsOthersOut = false;
   #ending = "";
   /** @type {Opened | undefined} */
   #opened;
@@ -105,6 +107,7 @@ class PgWork {
     const control = this.#control;
     const question = `${this.#ending}; ${await this.#literalCall("has_written", [xid])}`;
     const hasWritten = await (control.script?.(question) ?? this.#end().then(() => this.#call("has_written", [xid])));
+    this.keepsOthersOut = Boolean(hasWritten) || access === "write";
     // The server refuses to prepare a notification, which a rollback would lose unnoticed.
     if (hasWritten || lender?.seen.notifies) return true;
     if (hasHooks && access === "read") await control.query(`ROLLBACK; BEGIN; ${this.#opened?.rejoin_unlocked}`, []);

@@ -2,24 +2,35 @@
 // getBuiltinModule(). Bundlers need the names as literals.
 const { AsyncLocalStorage, AsyncResource } =
   process.getBuiltinModule?.("node:async_hooks") ?? require("node:async_hooks");
-const { createHash, randomUUID, timingSafeEqual } = process.getBuiltinModule?.("node:crypto") ?? require("node:crypto");
+const { createHash, createHmac, randomUUID, timingSafeEqual } =
+  process.getBuiltinModule?.("node:crypto") ?? require("node:crypto");
 const { EventEmitter } = process.getBuiltinModule?.("node:events") ?? require("node:events");
 const { readFileSync } = process.getBuiltinModule?.("node:fs") ?? require("node:fs");
 const { readFile } = process.getBuiltinModule?.("node:fs/promises") ?? require("node:fs/promises");
 const http = process.getBuiltinModule?.("node:http") ?? require("node:http");
 const https = process.getBuiltinModule?.("node:https") ?? require("node:https");
+const { isIP } = process.getBuiltinModule?.("node:net") ?? require("node:net");
 const { join } = process.getBuiltinModule?.("node:path") ?? require("node:path");
+const tls = process.getBuiltinModule?.("node:tls") ?? require("node:tls");
 const { promisify } = process.getBuiltinModule?.("node:util") ?? require("node:util");
+
+/** Loads its module late, because some runtimes lack it. @returns {boolean} */
+const isClusterWorker = () =>
+  /** @type {any} */ (process.getBuiltinModule?.("node:cluster") ?? require("node:cluster")).isWorker;
 
 exports.AsyncLocalStorage = AsyncLocalStorage;
 exports.AsyncResource = AsyncResource;
 exports.EventEmitter = EventEmitter;
 exports.createHash = createHash;
+exports.createHmac = createHmac;
 exports.http = http;
 exports.https = https;
+exports.isClusterWorker = isClusterWorker;
+exports.isIP = isIP;
 exports.join = join;
 exports.promisify = promisify;
 exports.randomUUID = randomUUID;
 exports.readFile = readFile;
 exports.readFileSync = readFileSync;
 exports.timingSafeEqual = timingSafeEqual;
+exports.tls = tls;

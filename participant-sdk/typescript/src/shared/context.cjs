@@ -3,6 +3,7 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
 
 /** @import { CurrentBranch, Store } from "../index.cjs" */
 /** @import { Part } from "../joining/part.cjs" */
+/** @import { CatalogSource } from "../postgres/pg_real.cjs" */
 /** @import { Block } from "./lending/blocks.cjs" */
 /** @import { Lender } from "./lending/lender.cjs" */
 /** @import { Watch } from "./lending/watch.cjs" */
@@ -20,6 +21,9 @@ const { AsyncLocalStorage } = require("./builtins.cjs");
  * @property {"plain" | "locking"} [library] the statements are the library's own
  * @property {Watch | undefined} [watch] for connections from any pool
  * @property {boolean} [putsOffBegin] the store's transaction begins with the library's first statement
+ * @property {{ catalog?: CatalogSource | undefined } | undefined} [mayStayOpen] that transaction may outlast its request
+ * @property {any} [continues] the store's transaction is a further request of the part that has this handle
+ * @property {Context[] | undefined} [others] of the parts in other databases around the running code
  */
 
 /** @type {import("node:async_hooks").AsyncLocalStorage<Context | undefined>} */
@@ -42,6 +46,18 @@ const currentPart = () => currentScope()?.part;
 const runInScope = (scope, task) => scopes.run(scope, task);
 
 const currentContext = () => storage.getStore();
+
+/** Searches the current context, and then those of other databases. @param {(context: Context) => unknown} fits */
+function findContext(fits) {
+  const context = currentContext();
+  return context && (fits(context) ? context : context.others?.find(fits));
+}
+
+/** Returns what the work in another database inherits, so that the enclosing ones stay in reach. */
+function surroundings() {
+  const context = currentContext();
+  return { block: context?.block, others: context ? [context, ...(context.others ?? [])] : [] };
+}
 
 /** @template T @param {Context} context @param {() => T} task */
 const within = (context, task) => storage.run(context, task);
@@ -67,10 +83,9 @@ function currentBranch() {
 
 /** @type {typeof import("../index.cjs").currentTransaction} */
 function currentTransaction(store) {
-  const context = currentContext();
-  if (!context || context.store !== store) return undefined;
-  context.lender?.keepHandle();
-  return context.tx;
+  const context = findContext((one) => one.store === store);
+  context?.lender?.keepHandle();
+  return context?.tx;
 }
 
 exports.currentBranch = currentBranch;
@@ -79,8 +94,10 @@ exports.currentPart = currentPart;
 exports.currentScope = currentScope;
 exports.currentTransaction = currentTransaction;
 exports.currentXid = currentXid;
+exports.findContext = findContext;
 exports.outsideBranch = outsideBranch;
 exports.outsideTransaction = outsideTransaction;
 exports.runInContext = runInContext;
 exports.runInScope = runInScope;
+exports.surroundings = surroundings;
 exports.within = within;

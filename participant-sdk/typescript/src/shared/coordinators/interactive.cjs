@@ -7,6 +7,8 @@ const { duration, reasonOf } = require("./exchange.cjs");
 /** @import { TransactionOptions } from "../../index.cjs" */
 
 const COMPLETION_WAIT = 3; // seconds
+const POLL_ATTEMPT = 3500; // the leader gives an open part up after 5 s without a request
+const FAILURE_WAIT = 2500;
 
 /** Cuts a text to 200 bytes, between two characters. @param {string} text */
 const shorten = (text) => new TextDecoder().decode(Buffer.from(text).subarray(0, 200), { stream: true });
@@ -21,6 +23,9 @@ function checkCommitted(xid, answer) {
   if (outcome === "aborted" || answer.body.code === "already-decided") throw abortedBy(xid, answer.body);
   if (outcome !== "committed") throw new OutcomeUnknown(xid, `the outcome of ${xid} is unknown: ${reasonOf(answer)}`);
 }
+
+/** @param {string} xid @param {string} body */
+const stepRequest = (xid, body) => ({ method: "POST", path: `/v1/transactions/${xid}/steps`, body, expects: "phase" });
 
 /** @typedef {Awaited<ReturnType<Exchange["request"]>>} Answer */
 
@@ -64,8 +69,23 @@ class Interactive {
    * @param {string} [prefer]
    */
   addStep(xid, body, signal, prefer, wait = 0) {
-    const path = `/v1/transactions/${xid}/steps`;
-    return this.#exchange.request({ method: "POST", path, body, expects: "phase", wait, prefer, signal });
+    return this.#exchange.request({ ...stepRequest(xid, body), wait, prefer, signal });
+  }
+
+  /**
+   * Asks whether the caller has closed an open part.
+   * @param {string} xid
+   * @param {string} body
+   * @param {AbortSignal} signal
+   * @param {string} prefer
+   */
+  pollStep(xid, body, signal, prefer) {
+    return this.#exchange.request({ ...stepRequest(xid, body), wait: 2, prefer, signal, timeout: POLL_ATTEMPT });
+  }
+
+  /** Reports that an open part is rolled back. @param {string} xid @param {string} body */
+  failStep(xid, body) {
+    return this.#exchange.request({ ...stepRequest(xid, body), wait: 0 }, FAILURE_WAIT);
   }
 
   /**
@@ -82,9 +102,9 @@ class Interactive {
     }
   }
 
-  /** @param {string} xid @param {string[]} steps */
-  commit(xid, steps) {
-    return this.#decide(`${xid}/commit`, { steps });
+  /** @param {string} xid @param {string[]} steps @param {Record<string, number>} [counts] of open parts */
+  commit(xid, steps, counts) {
+    return this.#decide(`${xid}/commit`, { steps, counts });
   }
 
   /** @param {string} xid @param {string} reason @param {number} [limit] milliseconds */

@@ -40,6 +40,10 @@ class Lender {
   isPart = false;
   /** Rule 7. */
   isOne = true;
+  /** It serves a further request of an open part. */
+  isFurther = false;
+  /** In the first lender of an open part: that of its latest request. @type {Lender} */
+  latest = this;
   /** What the transactions that have ended show in their text. */
   seen = { writes: 0, locks: 0, unknown: 0, notifies: false };
   /** The transactions that have their turn. Only an overlap makes them more than one. @type {Inner[]} */
@@ -53,6 +57,7 @@ class Lender {
   #owesEnd = false;
   /** The store has sent statements of its own, whose effect a restart would lose. */
   #hasSetup = false;
+  #mayStayOpen = currentContext()?.mayStayOpen !== undefined;
   #keepsHandle = false;
   #hasLent = false;
   #isIncomplete = false;
@@ -80,9 +85,30 @@ class Lender {
     this.doubts = doubts;
     this.isPart = part !== undefined;
     this.isOne = part?.isOne ?? true;
+    if (this.isFurther) return;
     this.#isHeld = this.isOne || this.#hasSetup;
     this.#level = this.real.openedLevel;
     this.#defaultLevel = this.isOne ? undefined : this.#level;
+  }
+
+  /** Takes the real transaction over from the earlier requests of an open part. @param {Lender} first */
+  follow(first) {
+    const earlier = first.latest;
+    [first.latest, this.isFurther, this.#mayStayOpen, this.seen] = [this, true, true, { ...earlier.seen }];
+    [this.#level, this.#defaultLevel, this.#isUnsure] = [earlier.#level, first.#defaultLevel, earlier.#isUnsure];
+    this.#reader = earlier.#reader ?? (this.real.dialect === "postgresql" ? earlier.root : undefined);
+  }
+
+  /** For a further request. @param {Level | undefined} declared by its endpoint */
+  async beginRequest(declared) {
+    const level = (this.#defaultLevel = declared ?? this.#defaultLevel ?? (await this.real.defaultLevel()));
+    if (this.isOne) await this.#checkLevel(level);
+  }
+
+  /** Comes after close() if the part stays open. @param {number} milliseconds for which the session may be idle */
+  async endRequest(milliseconds) {
+    for (const reader of this.#entered.toReversed()) await this.real.suspend(reader);
+    await this.real.endRequest(milliseconds);
   }
 
   /** The application has asked for the handle, so statements there are one transaction, and not bare. */
@@ -107,10 +133,8 @@ class Lender {
     this.#orders += 1;
     if (loan === this.root) {
       if (!guard.admit(order.sql)) return order.skip("ROLLBACK");
-      if (guard.isClosed || (!this.doubts && !this.#hasLent)) {
-        this.#hasSetup ||= !ONLY_BEGINS.test(order.sql);
-        return guard.track(order.send());
-      }
+      if (guard.isClosed) return guard.track(order.send());
+      if (!this.doubts && !this.#hasLent) return guard.track(this.#setUp(order));
     }
     const statement = readStatement(order.sql, real.dialect, order.values);
     if (currentContext()?.library === "locking") statement.effect = "locks";
@@ -122,6 +146,17 @@ class Lender {
     const result = loan.queue.then(() => this.#runOnLoan(loan, statement, enclosing, order));
     loan.queue = result.catch(ignore);
     return guard.track(result);
+  }
+
+  /** Runs a statement of the store that comes before the work. @param {Order} order */
+  #setUp(order) {
+    const begins = ONLY_BEGINS.test(order.sql);
+    this.#hasSetup ||= !begins;
+    if (begins ? !this.isFurther : !this.#mayStayOpen) return order.send();
+    const statement = readStatement(order.sql, this.real.dialect, order.values);
+    if (!begins) return this.#exclusive(() => this.real.remember(statement).then(() => order.send()));
+    this.#defaultLevel = statement.level ?? this.#defaultLevel;
+    return Promise.resolve(order.skip("BEGIN"));
   }
 
   /** @param {Statement} statement @param {Inner[]} enclosing @param {Order} order */
@@ -320,11 +355,12 @@ class Lender {
   /** @param {Inner} inner @param {Statement} statement */
   #checkSnapshot(inner, { effect, locksTable }) {
     const isPostgres = this.real.dialect === "postgresql";
-    if (this.isOne || !this.#level || (isPostgres ? effect === "none" : effect !== "unknown")) return;
+    if ((this.isOne && !this.isPart) || !this.#level || (isPostgres ? effect === "none" : effect !== "unknown")) return;
     const [held, own] = [rankOf(this.#level), rankOf(inner.level ?? this.#defaultLevel ?? this.#level)];
-    const reader = inner.kind === "handle" ? this.root : inner;
+    const reader = inner.kind === "handle" || this.isOne ? this.root : inner;
     const isSafe = held === SERIALIZABLE && (!isPostgres || own === SERIALIZABLE);
-    const isOld = locksTable || (!isSafe && this.#reader !== undefined && this.#reader !== reader);
+    const hasOtherReader = this.#reader !== undefined && this.#reader !== reader;
+    const isOld = (locksTable && (hasOtherReader || !this.isOne)) || (hasOtherReader && !isSafe);
     if (held >= REPEATABLE_READ && isOld && !inner.hasRead) this.doubts?.raise("old-snapshot", OLD_SNAPSHOT);
     this.#reader ??= reader;
   }

@@ -1,5 +1,5 @@
 // Decides what a pool hands out: a loan of the work's connection, a connection under a watch, or its own.
-const { currentContext, outsideBranch } = require("../context.cjs");
+const { currentContext, findContext, outsideBranch } = require("../context.cjs");
 const { lineOf } = require("./loan.cjs");
 const { WatchedLine, currentWatch, databaseOf } = require("./watch.cjs");
 
@@ -26,10 +26,11 @@ class PoolHook {
   borrow(take) {
     const context = currentContext();
     if (!context) return undefined;
-    const { block, work, lendsAll } = context;
+    const { block, lendsAll } = context;
     const chosen = (block?.loan ? undefined : block?.lender) ?? lendsAll;
     if (chosen?.store && this.stores.has(chosen.store)) return Promise.resolve(chosen.lend());
-    if (work?.isPart && work.store && this.stores.get(work.store)) return Promise.resolve(work.lend());
+    const part = findContext(({ work }) => work?.isPart && work.store && this.stores.get(work.store))?.work;
+    if (part) return Promise.resolve(part.lend());
     const [watch, { dialect, queryValue, standIn }] = [currentWatch(), this.#driver];
     if (!watch) return undefined;
     // A new socket, and the next user of the connection, must not inherit the context.

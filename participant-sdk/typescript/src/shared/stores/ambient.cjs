@@ -1,5 +1,5 @@
 // Leads the application's queries and transactions into the running transaction.
-const { currentContext, currentPart, runInContext } = require("../context.cjs");
+const { currentContext, currentPart, findContext, runInContext, surroundings, within } = require("../context.cjs");
 const { inBlock } = require("../lending/blocks.cjs");
 const { checkIsolation, rankOf } = require("../lending/statement.cjs");
 const { traitsOf } = require("./traits.cjs");
@@ -9,8 +9,8 @@ const { traitsOf } = require("./traits.cjs");
 
 /** @param {Store<any>} store */
 function contextOf(store) {
-  const context = currentContext();
-  return context?.store === store && context.tx ? /** @type {Context & { store: Store<any> }} */ (context) : undefined;
+  const context = findContext((one) => one.store === store && one.tx);
+  return /** @type {(Context & { store: Store<any> }) | undefined} */ (context);
 }
 
 /**
@@ -25,7 +25,8 @@ function ambient(store, database) {
     apply: (_, __, args) => (contextOf(store)?.tx ?? database)(...args),
     get(_, name) {
       const context = contextOf(store);
-      const opener = context && traitsOf(store).openerOf?.(name, context.tx, isInWork(context));
+      const opener =
+        context && traitsOf(store).openerOf?.(name, context.tx, isInWork(context) ? context.lender : undefined);
       if (opener)
         return (/** @type {unknown[]} */ ...args) =>
           name === "$extends" ? opener(...args) : inBlock({ lender: context.lender }, () => opener(...args));
@@ -75,13 +76,13 @@ async function inOpenTransaction(context, work, isolation) {
  */
 async function inNewTransaction(store, transaction, work, isolation) {
   const { lenderOf, setLevel } = traitsOf(store);
-  const { store: outer, branch, work: lender, block, watch } = currentContext() ?? {};
+  const { store: outer, branch, work: lender, block, watch, others } = currentContext() ?? {};
   /** @type {any} */
   let result;
   await transaction(async (tx) => {
     if (isolation)
       await (setLevel?.(tx, isolation) ?? store.query(`SET TRANSACTION ISOLATION LEVEL ${isolation}`, [], tx));
-    const kept = { branch: outer === store ? branch : undefined, work: lender, block, watch };
+    const kept = { branch: outer === store ? branch : undefined, work: lender, block, watch, others };
     result = await runInContext({ ...kept, store, tx, lender: lenderOf?.(tx) }, () => work(tx));
   });
   return /** @type {T} */ (result);
@@ -100,6 +101,8 @@ async function withTransaction(store, work, options) {
     const task = () => inNewTransaction(store, (body) => store.transaction(body), work, isolation);
     return currentContext()?.work ? inBlock({}, task) : task();
   }
+  if (context !== currentContext())
+    return within({ ...context, ...surroundings() }, () => withTransaction(store, work, options));
   const { inner } = traitsOf(store);
   if (!inner || !isInWork(context)) return inOpenTransaction(context, work, isolation);
   const task = () =>

@@ -21,7 +21,7 @@ const { addTraits } = require("./traits.cjs");
 /**
  * @typedef {object} Driver
  * @property {Dialect} dialect
- * @property {new (client: any) => DriverControl} Control
+ * @property {new (client: any, first?: any) => DriverControl} Control
  * @property {(client: any) => Connection | Promise<Connection>} asConnection
  * @property {(pool: any) => Promise<Lease>} leaseFrom
  * @property {(pool: any) => Promise<Connection>} openBeside
@@ -30,8 +30,12 @@ const { addTraits } = require("./traits.cjs");
  */
 
 const PLAIN_BEGIN = /^(begin|start transaction);?$/i;
+const NOT_THE_WORK = "with instanceUrl, the store's transaction() must not open a second transaction";
 
-/** Controls one transaction. The ORM and the work get a subclass's `guarded`, the library uses the client itself. */
+/**
+ * Controls one transaction. The ORM and the work get a subclass's `guarded`, the library uses the client itself.
+ * Each further request of a part has a control and a handle of its own, but only the first control ends the transaction.
+ */
 class Control {
   /** The ORM has begun its transaction. */
   isBegun = false;
@@ -112,12 +116,14 @@ class DriverStore {
   /** @param {(tx: Tx) => Promise<void>} work */
   async transaction(work) {
     await this.#orm.hooks.demand();
-    return this.#run(await this.#orm.lease(), work);
+    const first = this.#controls.get(currentContext()?.continues);
+    return this.#run(first ? /** @type {Leased} */ ({ client: first.client }) : await this.#orm.lease(), work, first);
   }
 
-  /** @param {Leased} lease @param {(tx: Tx) => Promise<void>} work */
-  async #run(lease, work) {
-    const [control, loan] = [new this.#driver.Control(lease.client), loanOf(lease.client)];
+  /** @param {Leased} lease @param {(tx: Tx) => Promise<void>} work @param {DriverControl} [first] of an open part */
+  async #run(lease, work, first) {
+    const [control, loan] = [new this.#driver.Control(lease.client, first), loanOf(lease.client)];
+    if (first) control.lender.follow(first.lender);
     control.lender.store = this;
     control.lender.database = databaseOf(lease.client);
     /** @type {{ error: unknown } | undefined} */
@@ -127,6 +133,7 @@ class DriverStore {
       this.#controls.set(tx, control);
       control.isBegun = true;
       await work(tx);
+      if (first) throw new Error(NOT_THE_WORK);
       if (!control.isBranch) await control.beforeCommit();
       await control.close();
       loan?.hooks.afterCommit.push(...control.ormHooks.afterCommit);
@@ -136,9 +143,10 @@ class DriverStore {
     } catch (error) {
       failure = { error };
       await control.close().catch(ignore);
-      await control.rollBack();
+      if (!first) await control.rollBack();
     }
-    await control.release(lease).finally(control.afterRelease);
+    if (first) control.afterRelease();
+    else await control.release(lease).finally(control.afterRelease);
     if (!control.isBranch && (failure ? !control.isBroken() : !loan))
       for (const hook of control.ormHooks[failure ? "afterAbort" : "afterCommit"]) await hook();
     if (failure) throw failure.error;
@@ -184,4 +192,5 @@ function beginOnly(transaction) {
 
 exports.Control = Control;
 exports.DriverStore = DriverStore;
+exports.NOT_THE_WORK = NOT_THE_WORK;
 exports.beginOnly = beginOnly;

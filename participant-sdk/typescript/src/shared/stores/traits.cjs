@@ -16,8 +16,9 @@
  * @property {(tx: any) => Lender | undefined} [lenderOf]
  * @property {(client: any, work: (tx: any) => Promise<void>) => Promise<unknown>} [inner] runs a transaction on a loan
  * @property {(tx: any, level: Isolation) => Promise<void> | undefined} [setLevel] of a transaction that is still empty
- * @property {(name: string | symbol, tx: any, isInWork: boolean) => Opener | undefined} [openerOf]
- *   returns what ambient() calls in place of a method of the handle, such as the one for transactions
+ * @property {(name: string | symbol, tx: any, lender: Lender | undefined) => Opener | undefined} [openerOf]
+ *   returns what ambient() calls in place of a method of the handle, such as the one for transactions. `lender`
+ *   is set if the running code is directly in a function or a part
  * @property {string} [nul] what the ORM sends to PostgreSQL for U+0000
  */
 

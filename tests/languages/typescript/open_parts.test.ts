@@ -1,0 +1,312 @@
+// Parts that stay open, beyond the scenes: options, contexts, handles, second databases, and forwarding.
+import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { execFileSync } from "node:child_process";
+import cluster from "node:cluster";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import { createServer as createTlsServer, request as tlsRequest } from "node:https";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { text } from "node:stream/consumers";
+import { after, test, type TestContext } from "node:test";
+import { PrismaPg } from "@prisma/adapter-pg";
+import {
+  Participants,
+  ambient,
+  currentBranch,
+  currentTransaction,
+  installSchema,
+  outsideTransaction,
+  withTransaction,
+  wrapFetch,
+  type Joining,
+  type ParticipantOptions,
+  type Store,
+} from "concordat-sdk";
+import { PgStore } from "concordat-sdk/pg";
+import { PrismaStore } from "concordat-sdk/prisma";
+import { rehearseJoining } from "concordat-sdk/testing";
+import express from "express";
+import { Pool, type PoolClient } from "pg";
+import { nobody, pool, recorder, rows, until, url, withEmptyDatabase, withOrders } from "./database.js";
+import { PrismaClient } from "./generated/client.js";
+import { databaseOf } from "./scene_handlers.js";
+import { APPLICATIONS, transactionOptions } from "./scene_stores.js";
+
+const folder = mkdtempSync(`${tmpdir()}/concordat-`);
+const secretFile = `${folder}/secret`;
+writeFileSync(secretFile, "0123456789abcdef\n");
+after(() => rmSync(folder, { recursive: true }));
+
+type Task = () => unknown;
+
+const store = new PgStore(pool);
+const joinedFetch = wrapFetch(fetch, { strict: true });
+const tenants = new AsyncLocalStorage<string | undefined>();
+const insert = (id: string) => `INSERT INTO orders VALUES ('${id}', 1)`;
+const idsIn = async (db = pool) =>
+  (await outsideTransaction(() => db.query("SELECT id FROM orders ORDER BY id"))).rows.map(({ id }) => id).join("");
+
+function serviceOn(t: TestContext, store: Store<any>, options: ParticipantOptions) {
+  const service = new Participants(store, { secretFile, strict: true, log: recorder(), ...options });
+  t.after(() => service.stop());
+  return service;
+}
+
+/** The handlers of requests, which name them by their position. */
+const tasks: Task[] = [];
+
+/** Starts a replica whose endpoint runs a task. */
+async function replica(
+  t: TestContext,
+  store: Store<any>,
+  { certificate, isParserFirst, ...options }: ParticipantOptions & { certificate?: object; isParserFirst?: true } = {},
+) {
+  const app = express();
+  const server = (certificate ? createTlsServer(certificate, app) : createServer(app)).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const base = `${certificate ? "https" : "http"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const service = serviceOn(t, store, { instanceUrl: `${base}/`, ...options });
+  const joining = service.joining("orders");
+  if (!isParserFirst) app.use(joining.forward);
+  app.use(express.json(), (request, _, next) => tenants.run(request.body.tenant, next));
+  app.use(joining.endpoint(async (request: any, response: any) => response.json([await tasks[request.body.task]!()])));
+  app.use((error: Error, _request: unknown, response: any, _next: unknown) => response.status(500).end(error.message));
+  const call = async (task: Task, tenant?: string, send = joinedFetch) => {
+    const body = JSON.stringify({ task: tasks.push(task) - 1, tenant });
+    const response = await send(base, { method: "POST", body, headers: { "Content-Type": "application/json" } });
+    const answer = await response.text();
+    if (!response.ok) throw new Error(`${response.status} ${answer}`);
+    return JSON.parse(answer)[0];
+  };
+  return { base, service, joining, call };
+}
+
+/** Commits one transaction. */
+const transaction = (services: Joining[], work: Task) =>
+  rehearseJoining(services, (caller) => caller.transaction(work));
+
+test("instanceUrl is checked at the start", async (t) => {
+  const problems = {
+    "http://10.0.0.7:8080/orders": /has a path/,
+    "http://0.0.0.0:8080": /wildcard/,
+    "http://[::]:8080": /wildcard/,
+    "http://ada:secret@orders": /^TypeError: instanceUrl has a login/,
+    "10.0.0.7:8080": /is no URL/,
+    "http://orders:NaN": /is no URL/,
+    "": /is no URL/,
+  };
+  for (const [instanceUrl, problem] of Object.entries(problems))
+    assert.throws(() => new Participants(store, { instanceUrl, secretFile }), problem);
+  const instanceUrl = await nobody();
+  assert.throws(() => new Participants(store, { instanceUrl }), /needs secretFile/);
+  const own = { transaction: store.transaction, query: store.query };
+  assert.throws(() => new Participants(own, { instanceUrl, secretFile }), /package's stores/);
+  const log = recorder();
+  Object.assign(cluster, { isWorker: true });
+  const service = serviceOn(t, store, { instanceUrl, log });
+  Object.assign(cluster, { isWorker: false });
+  service.start();
+  assert.match(log.lines.join(), /workers of node:cluster and PM2 share a port/);
+});
+
+test("a call loses the headers that the application has copied, also outside a transaction", async () => {
+  const sent: unknown[] = [];
+  const send = wrapFetch(async (_, init) => {
+    const headers = new Headers(init?.headers);
+    sent.push(["Concordat-Open", "Concordat-Forwarded", "X-Own"].map((name) => headers.get(name)).join());
+    return new Response("", { headers: { "Concordat-Steps": "-" } });
+  });
+  const headers = { "concordat-open": "a", "concordat-forwarded": "1", "x-own": "b" };
+  const call = async () => send(new Request(await nobody(), { method: "POST", headers }));
+  await transaction([], () => call().then(() => outsideTransaction(call)));
+  assert.deepEqual(sent, ["-,,b", ",,b"]);
+});
+
+for (const [name, make] of Object.entries(APPLICATIONS))
+  test(`with ${name} each request has its own handle and context, and a lost connection aborts`, (t) =>
+    withOrders(async () => {
+      const app = make(url);
+      await app.connect?.();
+      const { service, joining, call } = await replica(t, app.store);
+      const write = (id: string) => async () => void (await app.sql(databaseOf(app), insert(id)));
+      let kept: unknown;
+      const useKept = () => assert.rejects(async () => app.sql(kept, insert("x")));
+      await transaction([joining], async () => {
+        await call(() => app.sql((kept = currentTransaction(app.store)), insert("a")).then(() => {}), "first");
+        await outsideTransaction(useKept);
+        const second = async () => (await useKept(), await write("b")(), tenants.getStore());
+        assert.equal(await call(second, "second"), "second");
+      });
+      const hooks: string[] = [];
+      const lost = transaction([joining], async () => {
+        await call(() => write("c")().then(() => currentBranch().afterAbort(() => hooks.push("abort"))));
+        const open = "FROM pg_stat_activity WHERE datname = current_database() AND state = 'idle in transaction'";
+        await outsideTransaction(() => rows(`SELECT pg_terminate_backend(pid) ${open}`));
+        await outsideTransaction(() => until(async () => (await rows(`SELECT 1 ${open}`)).length === 0));
+        await call(write("d"));
+      });
+      await assert.rejects(lost, /^Error: (409|500|503)/);
+      await transaction([joining], () => call(write("e")));
+      assert.deepEqual([await idsIn(), hooks], ["abe", ["abort"]]);
+      await service.stop().then(app.close);
+    }));
+
+test("local settings of a store, a handle and an open reader end with their request", (t) =>
+  withOrders(async () => {
+    class TenantStore extends PgStore {
+      override transaction(work: (tx: PoolClient) => Promise<void>) {
+        return super.transaction(async (tx) => {
+          if (tenants.getStore()) await tx.query("SELECT set_config('app.tenant', $1, true)", [tenants.getStore()]);
+          await work(tx);
+        });
+      }
+    }
+    const own = new TenantStore(pool);
+    const { joining, call } = await replica(t, own);
+    const names = ["tenant", "handle", "reader"].map((name) => `current_setting('app.${name}', true)`);
+    const settings = async () => String(await rows(`SELECT concat(${names.join()})`));
+    await transaction([joining], async () => {
+      await call(async () => {
+        await currentTransaction(own)!.query(`SET LOCAL app.handle = 'h'; ${insert("a")}`);
+        const reader = await pool.connect();
+        for (const sql of ["BEGIN", "SET LOCAL app.reader = 'r'"]) await reader.query(sql);
+      }, "first");
+      assert.deepEqual([await call(settings), await call(settings, "third"), await call(settings)], ["", "third", ""]);
+    });
+  }));
+
+test("the time limit of PrismaStore ends a request, but no part that waits", (t) =>
+  withOrders(async () => {
+    const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });
+    t.after(() => prisma.$disconnect());
+    const { joining, call } = await replica(t, new PrismaStore(prisma, { timeout: 54_321 }));
+    const timers = t.mock.method(globalThis, "setTimeout");
+    const expire = () => {
+      for (const { arguments: given } of timers.mock.calls) if (given[1] === 54_321) (given[0] as any)(false);
+    };
+    const create = (id: string) => prisma.order.create({ data: { id, quantity: 1 } });
+    await transaction([joining], async () => {
+      await call(() => create("a"));
+      expire();
+      await call(() => create("b"));
+    });
+    const slow = () =>
+      call(() => create("c")).then(() =>
+        call(() =>
+          create("d")
+            .then(expire)
+            .then(() => create("e")),
+        ),
+      );
+    await assert.rejects(transaction([joining], slow), /took more than/);
+    assert.equal(await idsIn(), "ab");
+  }));
+
+test("a stop rolls back the parts that outlast it", (t) =>
+  withOrders(async () => {
+    const { service, joining, call } = await replica(t, store, { stopTimeout: 0 });
+    const work = async () => {
+      await call(() => rows(insert("a")));
+      await outsideTransaction(() => service.stop().then(() => rows(insert("a"))));
+    };
+    await assert.rejects(transaction([joining], work), /^Aborted: the service has stopped/);
+  }));
+
+test("a second database is a second part", (t) =>
+  withOrders(() =>
+    withEmptyDatabase(async (connectionString) => {
+      const other = new Pool({ connectionString });
+      t.after(() => other.end());
+      const second = new PgStore(other);
+      await installSchema(second);
+      await other.query("CREATE TABLE orders (id text PRIMARY KEY, quantity integer NOT NULL)");
+      const books = async () => `${await idsIn()} ${await idsIn(other)}`;
+      const [one, two] = [await replica(t, store), await replica(t, store)];
+      const [ledger, ledgerOfTwo, plain] = [one.base, two.base, undefined].map((instanceUrl) =>
+        serviceOn(t, second, { instanceUrl }).joining("ledger"),
+      ) as [Joining, Joining, Joining];
+      const services = [one.joining, two.joining, ledger, ledgerOfTwo, plain];
+      const book = (id: string, joining = ledger) =>
+        joining.transaction(async () => void (await other.query(insert(id))));
+      const asCaller = (work: Task) => rehearseJoining(services, () => one.joining.transaction(work));
+
+      await asCaller(async () => {
+        await book("a");
+        await ledger.transaction(async () => {
+          assert.equal((await ambient(second, other).query("SELECT id FROM orders")).rowCount, 1);
+          await pool.query(insert("a"));
+          await withTransaction(store, (tx) => tx.query(insert("b")).then(() => other.query(insert("b"))));
+        });
+        assert.equal(await books(), " ");
+      });
+      await asCaller(() => book("c", plain));
+      assert.equal(await books(), "ab abc");
+
+      for (const joining of [ledger, plain])
+        await assert.rejects(
+          asCaller(() => rows(insert("x")).then(() => book("x", joining).then(() => assert.fail("regret")))),
+          /regret/,
+        );
+      await assert.rejects(
+        asCaller(() => book("x", plain).then(() => book("y", plain))),
+        /set its instanceUrl/,
+      );
+      await assert.rejects(
+        asCaller(() => book("x").then(() => book("a").catch(() => {}))),
+        /^Aborted/,
+      );
+
+      // Only the second database has a ticket, and the second request comes to the other replica.
+      await transaction(services, async () => {
+        await one.call(() => book("d"));
+        await two.call(() => rows(insert("c")).then(() => book("e")));
+        assert.equal(await one.call(() => rows("SELECT id FROM orders").then((all) => all.length)), 3);
+      });
+      assert.equal(await books(), "abc abcde");
+    }),
+  ));
+
+test("a replica whose body parser comes first names the remedy", (t) =>
+  withOrders(async () => {
+    const log = recorder();
+    const [one, two] = [
+      await replica(t, store, { isParserFirst: true, log }),
+      await replica(t, store, { isParserFirst: true }),
+    ];
+    const work = () => one.call(() => rows(insert("a"))).then(() => two.call(() => rows(insert("b"))));
+    await assert.rejects(transaction([one.joining, two.joining], work), /503 .*mount joining.forward before/);
+    assert.match(log.lines.join(), /mount joining.forward before/);
+    assert.equal(await idsIn(), "");
+  }));
+
+test("forwarding demands a certificate for the host of url", (t) =>
+  withOrders(async () => {
+    const [key, cert] = [`${folder}/key`, `${folder}/cert`];
+    const subject = ["-subj", "/CN=orders.localhost", "-addext", "subjectAltName=DNS:orders.localhost"];
+    const kind = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
+    execFileSync("openssl", ["req", "-x509", ...kind, ...subject, "-keyout", key, "-out", cert], { stdio: "pipe" });
+    const ca = readFileSync(cert);
+    const owner = await replica(t, store, { certificate: { key: readFileSync(key), cert: ca } });
+    const overTls = wrapFetch(async (target, init) => {
+      const headers = Object.fromEntries(new Headers(init?.headers));
+      const sent = tlsRequest(String(target), { method: "POST", headers, ca, servername: "orders.localhost" });
+      const [answer] = (await once(sent.end(init?.body), "response")) as [IncomingMessage];
+      return new Response(await text(answer), { status: answer.statusCode!, headers: answer.headers as any });
+    });
+    const through = async (id: string, options: ParticipantOptions) => {
+      const other = await replica(t, store, options);
+      await transaction([owner.joining, other.joining], async () => {
+        await owner.call(() => rows(insert(id)), undefined, overTls);
+        await other.call(() => rows(insert(id + id)));
+      });
+    };
+    await through("a", { url: "https://orders.localhost", tls: { ca } });
+    await assert.rejects(through("b", { url: "https://stock.localhost", tls: { ca } }), /503 .*stock.localhost/);
+    await assert.rejects(through("c", { tls: { ca } }), /503 .*IP: 127.0.0.1/);
+    await assert.rejects(through("d", { url: "https://orders.localhost" }), /503 .*self.signed/);
+    assert.equal(await idsIn(), "aaa");
+  }));
