@@ -22,7 +22,7 @@ from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
 from django.db import connections
-from django.test import RequestFactory, override_settings
+from django.test import AsyncRequestFactory, RequestFactory, override_settings
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 from stack import call, free_ports, wait_until
@@ -152,7 +152,8 @@ def test_django_forwards_cookies_and_refuses_a_consumed_body(url, secret):
         middleware = JoiningMiddleware(pytest.fail, service)
         whole, consumed = (RequestFactory().post("/", {"a": 1}, headers=ticket_for(service, owner.url)) for _ in "ab")
         assert (whole.body and whole.POST["a"], consumed.POST["a"]) == ("1", "1")
-        assert middleware(whole).cookies["a"].value == "1"
+        of_asgi = AsyncRequestFactory().post("/", {"a": 1}, headers=ticket_for(service, owner.url))
+        assert [middleware(one).cookies["a"].value for one in (whole, of_asgi)] == ["1", "1"]
         assert b"wrap all other middleware" in middleware(consumed).content
 
 
@@ -284,7 +285,7 @@ def request():
 rehearsal = JoinedRehearsal(orders).__enter__()
 request()
 if os.fork() == 0:
-    sys.exit(b"part-lost" not in request())
+    sys.exit(b"must lead to one process" not in request())
 assert (os.wait()[1], request()) == (0, b"")
 rehearsal.commit()
 """

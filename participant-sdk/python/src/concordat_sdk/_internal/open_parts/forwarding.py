@@ -132,7 +132,8 @@ def asgi_target(scope: Mapping[str, Any]) -> str:
     path = scope["raw_path"].decode("latin-1").partition("?")[0] if scope.get("raw_path") else _quoted(scope["path"])
     root = scope.get("app_root_path", scope.get("root_path", ""))
     path = path.removeprefix(root) if path.startswith(f"{root}/") else path
-    return _with_query(path, scope.get("query_string", b"").decode("latin-1"))
+    query = scope.get("query_string", b"")  # Django's test client passes text
+    return _with_query(path, query if isinstance(query, str) else query.decode("latin-1"))
 
 
 async def of_asgi(scope: Mapping[str, Any], receive: web.Receive) -> Forwarded:
