@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
 import {
   Participants,
@@ -14,6 +16,7 @@ import {
   mysqlSchemaStatements,
   mysqlTableNames,
   once as consume,
+  outsideTransaction,
   publish,
   withRecovery,
   withTransaction,
@@ -31,7 +34,7 @@ import knexOf, { type Knex } from "knex";
 import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/promise";
 import { Sequelize, Transaction } from "sequelize";
 import { DataSource, type MigrationInterface, type QueryRunner } from "typeorm";
-import { recorder, until } from "./database.js";
+import { nobody, recorder, until } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { assertRefuses, without } from "./lost_hooks.js";
 import { APPLICATIONS, MYSQL_APPLICATIONS, prismaOnMysql } from "./scene_stores.js";
@@ -326,6 +329,37 @@ await test("a redirect fails a joined POST", async (t) => {
     /302/,
   );
 });
+
+for (const [name, open] of Object.entries(MYSQL_APPLICATIONS))
+  await test(`${name}: each block on a second database has its own handle, and a lost connection aborts`, async (t) => {
+    const [app, id, folder] = [open(url), randomUUID(), mkdtempSync(`${tmpdir()}/concordat-`)];
+    writeFileSync(`${folder}/secret`, "0123456789abcdef");
+    const service = serviceOn(app.store, { instanceUrl: await nobody(), secretFile: `${folder}/secret` });
+    t.after(() =>
+      service
+        .stop()
+        .then(app.close)
+        .finally(() => rmSync(folder, { recursive: true })),
+    );
+    await app.connect?.();
+    const second = service.joining("ledger");
+    const asCaller = (work: () => unknown) => rehearseJoining([second], (caller) => caller.transaction(work));
+    let kept: unknown;
+    const write = (key: string) => second.transaction((tx) => app.sql((kept = tx), insert(id + key)));
+    await asCaller(async () => {
+      await write("a");
+      await second.transaction(() => assert.rejects(async () => app.sql(kept, insert(`${id}x`))));
+      await write("b");
+    });
+    const lost = asCaller(async () => {
+      await write("c");
+      const session = await second.transaction((tx) => app.store.query("SELECT CONNECTION_ID()", [], tx));
+      await outsideTransaction(() => pool.query(`KILL ${session}`));
+    });
+    await assert.rejects(lost, /^Aborted: its (prepare has failed|connection to the database is lost)/);
+    await asCaller(() => write("d"));
+    assert.deepEqual(await items(id), ["a", "b", "d"]);
+  });
 
 await test("a connection without a transaction is refused", async (t) => {
   const connection = await pool.getConnection();
