@@ -167,7 +167,8 @@ func checkHandles[Tx any](
 	}))
 	r.handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		useEarlier()
-		joined.ServeHTTP(response, request.WithContext(context.WithValue(request.Context(), pathKey{}, request.URL.Path)))
+		ctx := context.WithValue(request.Context(), pathKey{}, request.URL.Path)
+		joined.ServeHTTP(response, request.WithContext(ctx))
 	})
 	must(t, r.transact(t, "POST "+r.URL+"/a", "POST "+r.URL+"/b"))
 	equal(t, []any{<-hooks, <-hooks}, []any{"/a", "/b"})
@@ -296,7 +297,8 @@ func TestASecondDatabaseIsASecondPart(t *testing.T) {
 	}
 	var orders, archive *concordat.Participants[*sql.Tx]
 	build := func(r *replica) {
-		own, far := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t))), serviceAt(r, "archive", concordat.SQL(second))
+		own := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t)))
+		far := serviceAt(r, "archive", concordat.SQL(second))
 		r.handler = own.Join(everything)(handling(func(request *http.Request) error {
 			return far.WithTx(request.Context(), placing(request))
 		}))

@@ -141,7 +141,8 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 	}
 	open := Transaction[Tx]{Handle: newHandle(ctx), TxAccess: access, CloseHandle: guard.closeHandle}
 	if access.Watch.SeesPool {
-		open.NewHandle, open.Revoke = newHandle, func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }
+		open.NewHandle = newHandle
+		open.Revoke = func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }
 	}
 	if err := work(open); err != nil {
 		if guard.closeHandle(); shared.IsReadOnlyServer(err) && !guard.hasEnded {

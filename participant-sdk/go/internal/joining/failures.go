@@ -12,7 +12,7 @@ var (
 		"this service already takes part in the transaction: set Options.InstanceURL, do its work in one " +
 			"request, or list the endpoint as independent")}
 	ErrPartLost = partError{http.StatusConflict, "part-lost", errors.New(
-		"the transaction's earlier work is no longer open here: it has ended, or InstanceURL names several processes")}
+		"the transaction's earlier work is not open here: it has ended, or InstanceURL names several processes")}
 	errOutOfTurn = partError{http.StatusConflict, "out-of-turn", errors.New(
 		"another request of the transaction is running here, or has used this ticket: call a service in sequence, " +
 			"and repeat no call")}

@@ -86,9 +86,10 @@ func (p *Part) Run(ctx context.Context, work func(context.Context) error) error 
 		defer p.mutex.Unlock()
 		return cmp.Or(p.WorkErr, failure, p.undone)
 	}
-	if p.FindsNothing = failure == nil && (p.Ticket != nil || !p.hasNewSteps()); p.FindsNothing && p.Ticket != nil {
+	if p.Ticket != nil && failure == nil { // the open part goes on
 		return nil
 	}
+	p.FindsNothing = failure == nil && !p.hasNewSteps()
 	return cmp.Or(p.WorkErr, failure)
 }
 
@@ -118,7 +119,8 @@ func (p *Part) Enter(inner *Part, replica *Replica) (err error) {
 	if inner.Access == independentAccess {
 		return nil
 	}
-	if inner.Ticket, err = replica.ticketIn(p.XID, inner.known); inner.Ticket != nil && inner.Ticket.Owner != replica.URL {
+	inner.Ticket, err = replica.ticketIn(p.XID, inner.known)
+	if inner.Ticket != nil && inner.Ticket.Owner != replica.URL {
 		return errOtherReplica
 	}
 	return err

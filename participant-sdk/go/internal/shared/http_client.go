@@ -19,7 +19,9 @@ type HTTPClient struct{ client *http.Client }
 
 func NewHTTPClient(settings *tls.Config) HTTPClient {
 	return HTTPClient{&http.Client{
-		Transport:     &http.Transport{TLSClientConfig: settings, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 64},
+		Transport: &http.Transport{ // each open part has a request waiting
+			TLSClientConfig: settings, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 64,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }
