@@ -197,7 +197,8 @@ func TestAFurtherRedirectToALoginIsNoSuccess(t *testing.T) {
 }
 
 func TestALostConnectionOrAStopEndsAnOpenPart(t *testing.T) {
-	const sessions = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL"
+	const sessions = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL" +
+		" AND backend_type = 'client backend'"
 	db, r := database(t), plainReplica(t)
 	r.options.MaxPrepares, r.options.StopTimeout = 1, -1
 	service := r.servePlacing(watchedDatabase(t))
