@@ -275,6 +275,42 @@ def test_a_get_that_finds_nothing_continues_the_part(play, node):
 
 
 @pytest.mark.sample("web")
+def test_a_gateway_that_finds_nothing_returns_the_new_ticket(play, node, peer):
+    @play
+    def _(store):
+        chain, later = Chain(node), FOREIGN.replace("~7~", "~8~")
+        reads = peer.call(lambda _: (200, {"value": 1}, {"Concordat-Steps": "a" * 32, "Concordat-Open": later}), "GET")
+        answer = chain.attempt(store, reads, ["answer", 404, 3], method="GET", headers={"Concordat-Open": FOREIGN})
+        assert (answer.status, listed(answer.headers.get("concordat-open"))) == (404, [later])
+        assert listed(answer.headers["concordat-steps"]) == ["a" * 32]
+        node.abort(chain.xid)
+
+
+@pytest.mark.sample("web")
+def test_a_further_redirect_needs_a_write(play, node):
+    """Without one it may lead to a login page."""
+
+    @play
+    def _(store):
+        chain, key = Chain(node), account(store)
+        chain.send(store, debit(key))
+        chain.send(store, debit(key), ["answer", 303, 3])
+        rejection(chain.attempt(store, ["sql", "SELECT 1"], ["answer", 303, 3]))
+        assert_rolled_back(store, node, chain, key)
+
+
+@pytest.mark.sample("databases")
+def test_a_post_with_only_hooks_stays_open(play, node):
+    @play
+    def _(store):
+        chain, key = Chain(node), account(store)
+        chain.send(store, ["hooks", key])
+        chain.send(store, debit(key))
+        assert (len(chain.steps), chain.commit(), books(store, key)) == (1, "committed", (90, []))
+        assert wait_until(lambda: store.notes(key), "the hook runs") == [":commit"]
+
+
+@pytest.mark.sample("web")
 def test_a_callee_passes_tickets_both_ways(play, node, peer):
     @play
     def _(store):
