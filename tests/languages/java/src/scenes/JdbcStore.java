@@ -86,6 +86,7 @@ final class JdbcStore {
                         .maxPrepares(4)
                         .batches(true)
                         .strict(settings.strict())
+                        .instanceUrl(settings.instanceUrl())
                         .secretFile(settings.secretFile())
                         .tokenFile(settings.tokenFile())
                         .stopTimeout(Duration.ofMinutes(1))

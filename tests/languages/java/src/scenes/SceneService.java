@@ -26,6 +26,7 @@ public final class SceneService {
             String[] coordinators,
             List<Group> groups,
             boolean strict,
+            @JsonProperty("instance_url") String instanceUrl,
             @JsonProperty("secret_file") Path secretFile,
             @JsonProperty("token_file") Path tokenFile) {
         boolean isPostgres() {

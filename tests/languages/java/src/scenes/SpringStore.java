@@ -43,6 +43,8 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HashMap;
+import java.util.Map;
 
 import javax.sql.DataSource;
 
@@ -142,7 +144,16 @@ class SpringStore extends Store {
     }
 
     static void start(SceneService.Settings settings, Class<?> application) {
+        Map<String, Object> optional = new HashMap<>();
+        if (settings.instanceUrl() != null) {
+            optional.put("concordat.url", "");
+            optional.put("concordat.instance-url", settings.instanceUrl());
+        }
+        if (settings.secretFile() != null) {
+            optional.put("concordat.secret-file", settings.secretFile().toString());
+        }
         new SpringApplicationBuilder(application)
+                .properties(optional)
                 .run(
                         "--spring.config.location=classpath:scenes/spring.properties",
                         "--server.port=" + settings.port(),

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.stream.Stream;
 
 /**
  * The branch whose work this thread is doing.
@@ -55,6 +56,16 @@ public final class Branch {
         return Optional.ofNullable(Attempt.current())
                 .map(Attempt::branch)
                 .filter(branch -> !branch.state.hasEnded());
+    }
+
+    /** Prefers the service's own branch, because work may use a second database. */
+    static Optional<Branch> find(Events ofService) {
+        return Stream.iterate(Attempt.current(), Objects::nonNull, Attempt::enclosing)
+                .map(Attempt::branch)
+                .filter(one -> one != null && !one.state.hasEnded())
+                .filter(one -> one.worker.events() == ofService)
+                .findFirst()
+                .or(Branch::find);
     }
 
     /** Returns the id of the transaction. */

@@ -3,18 +3,23 @@ package concordat;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.joining.Declined;
 import concordat.internal.joining.EndpointPattern;
+import concordat.internal.joining.HttpAnswer;
 import concordat.internal.shared.Failure;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 import concordat.internal.shared.PartFailure.Code;
 import concordat.internal.shared.Scopes;
+import concordat.internal.shared.Ticket;
 
 import java.io.IOException;
+import java.io.InputStream;
 import java.lang.System.Logger.Level;
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -33,6 +38,10 @@ public final class Endpoints {
      * itself.
      */
     public static final Endpoints NONE = new Endpoints(null, List.of());
+
+    private static final String NOT_FORWARDED =
+            "another replica has this transaction's part, and a filter has seen the request before the library: "
+                    + "put outermost(endpoints) of JoiningFilter or JoiningHandler before all other filters";
 
     private final Joining joining;
     private final List<EndpointPattern> patterns;
@@ -78,6 +87,97 @@ public final class Endpoints {
     public void setServerThreads(int number) {
         if (joining != null) {
             joining.setServerThreads(number);
+        }
+    }
+
+    /**
+     * Lets the replica that has the request's open part answer it. Returns false and does nothing
+     * if there is no such other replica. Call it before authentication, and before the body is
+     * read.
+     */
+    public boolean forward(ForwardableExchange exchange) throws IOException {
+        String owner = otherOwner(exchange);
+        if (owner == null) {
+            return false;
+        }
+        InputStream body = exchange.body();
+        HttpAnswer answer;
+        try {
+            answer =
+                    body == null
+                            ? unavailable(NOT_FORWARDED)
+                            : joining.forwarder().send(owner, exchange, body);
+        } catch (IOException e) {
+            answer =
+                    unavailable(
+                            "the replica "
+                                    + owner
+                                    + ", which has this transaction's part, has not answered: "
+                                    + Failure.of(e).reason());
+        }
+        exchange.respond(answer.status(), answer.headers(), answer.body());
+        return true;
+    }
+
+    /** Returns null if {@link #serve} runs or rejects the request. */
+    private String otherOwner(ForwardableExchange exchange) {
+        String xid = exchange.header(Part.TRANSACTION);
+        String header = exchange.header(Ticket.HEADER);
+        if (joining == null
+                || xid == null
+                || header == null
+                || exchange.header(Ticket.FORWARDED) != null) {
+            return null;
+        }
+        try {
+            return joining.ownTicket(xid, Ticket.parse(header).orElse(List.of()))
+                    .filter(ticket -> !joining.owns(ticket))
+                    .filter(
+                            ticket ->
+                                    find(exchange.method(), exchange.path()).stream()
+                                            .limit(1)
+                                            .noneMatch(EndpointPattern::isIndependent))
+                    .map(Ticket::owner)
+                    .orElse(null);
+        } catch (PartFailure invalid) {
+            return null;
+        }
+    }
+
+    private static HttpAnswer unavailable(String detail) {
+        Log.LOG.log(Level.WARNING, detail);
+        Reply problem = Code.UNAVAILABLE.reply(detail);
+        return new HttpAnswer(
+                problem.status(),
+                Map.of("Content-Type", List.of("application/problem+json")),
+                problem.body().getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Gives the part the tickets of its request, or throws {@link PartFailure}. */
+    private void readTickets(ServerExchange<?> exchange, Part part) {
+        String header = exchange.header(Ticket.HEADER);
+        List<Ticket> tickets =
+                Ticket.parse(header == null ? "-" : header)
+                        .orElseThrow(
+                                () ->
+                                        new PartFailure(
+                                                Code.INVALID_TICKET,
+                                                Ticket.HEADER + " is malformed"));
+        if (header != null) {
+            part.acceptTickets(tickets);
+        }
+        Optional<Ticket> own =
+                part.access() == Part.Access.INDEPENDENT
+                        ? Optional.empty()
+                        : joining.ownTicket(part.xid(), tickets);
+        if (own.filter(joining::owns).isPresent()) {
+            part.noteFurther();
+        } else if (exchange.header(Ticket.FORWARDED) != null) {
+            throw new PartFailure(
+                    Code.PART_LOST,
+                    "the request was forwarded to a process that does not have its part: instance-url must name one process");
+        } else if (own.isPresent()) {
+            throw new PartFailure(Code.UNAVAILABLE, NOT_FORWARDED);
         }
     }
 
@@ -139,12 +239,18 @@ public final class Endpoints {
         ServerExchange.Body body = new ServerExchange.Body();
         AtomicBoolean findsNothing = new AtomicBoolean();
         try {
+            readTickets(exchange, part);
             joining.runCallee(
                     part,
                     connection -> {
-                        if (!exchange.hold(body) || body.isTooLarge()) {
-                            findsNothing.set(
-                                    isMissingResource(exchange) && !mayHaveWritten(connection));
+                        if (exchange.hold(body) && !body.isTooLarge()) {
+                            return;
+                        } else if (part.hasContinued()
+                                && isMissingResource(exchange)
+                                && !body.isTooLarge()) {
+                            part.noteNothingFound();
+                        } else {
+                            findsNothing.set(isMissingResource(exchange) && !mayHaveWritten(part));
                             throw new Declined();
                         }
                     });
@@ -176,6 +282,10 @@ public final class Endpoints {
         return Part.isRead(exchange.method()) && exchange.status() == 404;
     }
 
+    private static boolean mayHaveWritten(Part part) {
+        return part.connections().values().stream().anyMatch(Endpoints::mayHaveWritten);
+    }
+
     private static boolean mayHaveWritten(Connection connection) {
         Optional<InnerTransactions> inners = InnerTransactions.of(connection);
         try {
@@ -191,10 +301,12 @@ public final class Endpoints {
         if (receipts.isEmpty() && status / 100 == 3) {
             return Map.of();
         }
-        return Map.of(
-                ServerExchange.RECEIPTS,
-                receipts.isEmpty() ? "-" : receipts,
-                "Cache-Control",
-                "no-store");
+        Map<String, String> headers = new HashMap<>();
+        headers.put(ServerExchange.RECEIPTS, receipts.isEmpty() ? "-" : receipts);
+        headers.put("Cache-Control", "no-store");
+        if (!part.tickets().isEmpty()) {
+            headers.put(Ticket.HEADER, Ticket.header(part.tickets()));
+        }
+        return headers;
     }
 }

@@ -141,7 +141,7 @@ public final class Events {
         if (store.join(body)) {
             return true;
         }
-        Optional<Branch> branch = Branch.find();
+        Optional<Branch> branch = Branch.find(this);
         if (branch.isPresent()) {
             body.run(branch.get().connection(), () -> {});
         }

@@ -1,8 +1,12 @@
 package concordat;
 
+import concordat.internal.adapters.Pools;
+import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
 import concordat.internal.inner.Levels;
+import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.JoinedStore;
+import concordat.internal.joining.Member;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.GuardedConnection;
 import concordat.internal.shared.Doubts;
@@ -10,15 +14,21 @@ import concordat.internal.shared.Failure;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 import concordat.internal.shared.Scopes;
+import concordat.internal.shared.Ticket;
 
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+
+import javax.sql.DataSource;
 
 /**
  * Opens joined transactions, and lets endpoints join those of their callers. {@link
@@ -27,6 +37,8 @@ import java.util.concurrent.atomic.AtomicReference;
  */
 public final class Joining {
     private static final String NESTED = "a nested transaction";
+    private static final String NO_DATABASE =
+            "this service has no database: use Participants.joining()";
 
     /** Work in a transaction that it neither commits nor rolls back. */
     @FunctionalInterface
@@ -40,6 +52,7 @@ public final class Joining {
     private final JoinedStore store; // null without a database
     private final Doubts doubts;
     private final AtomicReference<Coordination> coordinators;
+    private final List<Joining> seconds = new CopyOnWriteArrayList<>();
     private volatile String unavailability; // or null
 
     Joining(
@@ -70,6 +83,36 @@ public final class Joining {
     }
 
     /**
+     * Lets joined work write to a further database, which takes part under this name and with the
+     * service's options. The first connection that the work's thread takes from it, also through a
+     * router, begins its part. All pools or their router must be DataSource beans or {@link
+     * JoiningDataSource}s. Call it before start(). The service starts and stops the new
+     * participant.
+     *
+     * @return the new participant, whose {@link #withConnection} uses that database
+     * @throws IllegalArgumentException the name is invalid, or it or the pool is taken
+     * @throws IllegalStateException the service has no database, or the library cannot tell which
+     */
+    public Joining addDatabase(String name, DataSource pool) {
+        if (store == null) {
+            throw new IllegalStateException(NO_DATABASE);
+        }
+        DataSource physical = Routers.usualTarget(pool);
+        for (Joining one : Stream.concat(Stream.of(this), seconds.stream()).toList()) {
+            if (one.service.equals(name) || Pools.areSame(one.store.physicalPool(), physical)) {
+                throw new IllegalArgumentException(
+                        name
+                                + " has the name or the pool of "
+                                + one.service
+                                + ": each database needs its own");
+            }
+        }
+        Joining second = participants.addDatabase(name, pool);
+        seconds.add(second);
+        return second;
+    }
+
+    /**
      * Sets how many threads the HTTP server has. Joined work may take half of them, because votes
      * arrive at the same server. The default is 200.
      */
@@ -95,7 +138,8 @@ public final class Joining {
     /**
      * Runs the work and the endpoints that it calls as one transaction, and returns the work's
      * value after the commit. Each exception of the work aborts, and passes unchanged. Inside a
-     * joined transaction the work becomes part of that one.
+     * joined transaction the work becomes part of that one, also if this service has another
+     * database.
      *
      * @param name tells operators what the work does
      * @throws Aborted the transaction has no effect
@@ -116,6 +160,7 @@ public final class Joining {
         if (scope instanceof Part part) {
             return nest(
                     part,
+                    false,
                     level == Isolation.DEFAULT || store == null
                             ? work
                             : connection -> inPart(connection, level, false, work));
@@ -137,6 +182,7 @@ public final class Joining {
                 newPart(
                         coordinators.get().newXid(),
                         new Part.Origin(name, Part.Access.WRITE, level, header -> null));
+        part.acceptTickets(List.of());
         open.incrementAndGet();
         try {
             runCaller(part, options, connection -> value.set(work.run(connection)));
@@ -168,11 +214,11 @@ public final class Joining {
     public <T, E extends Exception> T withConnection(Isolation level, Work<T, E> work)
             throws E, SQLException {
         if (store == null) {
-            throw new IllegalStateException(
-                    "this service has no database: use Participants.joining()");
+            throw new IllegalStateException(NO_DATABASE);
         } else if (Scopes.current() instanceof Part part) {
             return nest(
                     part,
+                    true,
                     connection ->
                             inPart(
                                     connection,
@@ -243,19 +289,76 @@ public final class Joining {
                         });
     }
 
-    private static <T, E extends Exception> T nest(Part part, Work<T, E> work) throws E {
+    /** With `isRouted` the work gets the database that a router has chosen. */
+    private <T, E extends Exception> T nest(Part part, boolean isRouted, Work<T, E> work) throws E {
         if (!part.begin(NESTED)) {
             throw new IllegalStateException(
                     "the work of " + part.xid() + " has ended: it must wait for its tasks");
         }
         try {
-            T value = work.run(part.connection());
+            T value = inOwnDatabase(part, isRouted, work);
             part.finish(NESTED, null);
             return value;
         } catch (Throwable thrown) {
             part.finish(NESTED, "has failed: " + Failure.of(thrown).reason());
             throw thrown;
         }
+    }
+
+    private <T, E extends Exception> T inOwnDatabase(Part part, boolean isRouted, Work<T, E> work)
+            throws E {
+        if (store == null) {
+            return work.run(part.connection());
+        }
+        Connection own = isRouted ? null : connectionIn(part);
+        if (own == null && part.pooled() != null) {
+            own = part.pooled().connectionOf(store);
+        }
+        own = own == null ? connectionIn(part) : own;
+        if (own != null) {
+            return work.run(own);
+        } else if (unavailability != null) {
+            throw part.doubts().fail(new PartFailure(PartFailure.Code.UNAVAILABLE, unavailability));
+        }
+        AtomicReference<T> value = new AtomicReference<>();
+        try {
+            store.runBlock(memberOf(part), part, connection -> value.set(work.run(connection)));
+        } catch (Exception thrown) {
+            throw Failure.<E>rethrow(thrown);
+        }
+        return value.get();
+    }
+
+    /** Returns null unless the work is using this service's database. */
+    private Connection connectionIn(Part part) {
+        Map<Object, Connection> open = part.connections();
+        return open.containsKey(store)
+                ? open.get(store)
+                : open.keySet().stream()
+                        .filter(other -> store.hasDatabaseOf((JoinedStore) other))
+                        .map(open::get)
+                        .findFirst()
+                        .orElse(null);
+    }
+
+    private Member memberOf(Part part) {
+        Coordination group =
+                part.rehearsal() instanceof Coordination played ? played : coordinators.get();
+        group.expect(service, participants);
+        return new Member(service, store, group);
+    }
+
+    /** Returns the checked ticket whose owner must run a request, or throws {@link PartFailure}. */
+    Optional<Ticket> ownTicket(String xid, List<Ticket> tickets) {
+        return store == null ? Optional.empty() : store.openParts().check(xid, tickets);
+    }
+
+    boolean owns(Ticket ticket) {
+        return store.openParts().owns(ticket);
+    }
+
+    Forwarder forwarder() {
+        return participants.forwarder();
     }
 
     private void runCaller(Part part, TransactionOptions options, Events.Effect work)
@@ -275,7 +378,7 @@ public final class Joining {
                             throw new Aborted(part.xid(), "the thread was interrupted", false);
                         }
                         isCommitSent.set(true);
-                        group.commit(part.xid(), part.receipts());
+                        group.commit(part.xid(), part.receipts(), part.tickets());
                     });
         } finally {
             if (!isCommitSent.get()) {
@@ -294,7 +397,12 @@ public final class Joining {
 
     private void run(Part part, Events.Effect work, Runnable commit) throws Exception {
         if (store != null) {
-            store.run(coordinators.get(), part, work, commit);
+            store.run(
+                    memberOf(part),
+                    seconds.stream().map(one -> one.memberOf(part)).toList(),
+                    part,
+                    work,
+                    commit);
             return;
         }
         try {
@@ -309,7 +417,10 @@ public final class Joining {
     }
 
     Part newPart(String xid, Part.Origin origin) {
-        return new Part(xid, service, origin, doubts.ofNewWork());
+        Part part = new Part(xid, service, origin, doubts.ofNewWork());
+        Coordination group = coordinators.get();
+        part.setRehearsal(group.hasNodes() ? null : group);
+        return part;
     }
 
     Participants participants() {

@@ -30,12 +30,12 @@ public final class JoiningDataSource implements DataSource {
 
     @Override
     public Connection getConnection() throws SQLException {
-        return OtherConnection.take(target::getConnection);
+        return OtherConnection.take(this, target::getConnection);
     }
 
     @Override
     public Connection getConnection(String user, String password) throws SQLException {
-        return OtherConnection.take(() -> target.getConnection(user, password));
+        return OtherConnection.take(this, () -> target.getConnection(user, password));
     }
 
     @Override

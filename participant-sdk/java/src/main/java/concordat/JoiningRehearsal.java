@@ -8,6 +8,7 @@ import concordat.internal.shared.Ids;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
+import concordat.internal.shared.Ticket;
 
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -15,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Plays the coordinators of joined transactions in a test. Until it is closed, the service's
@@ -22,8 +24,10 @@ import java.util.Optional;
  * decision returns after the hooks have run. Thread-safe.
  */
 public final class JoiningRehearsal implements AutoCloseable {
+    /** How long an open part may stay idle, for example in a debugger. */
+    private static final int LONGEST_PAUSE_MS = 600_000;
+
     private final Joining joining;
-    private final Rehearsal branches;
     private final Coordination original;
 
     /** The names of each open transaction's steps, in the order of their branches. */
@@ -31,10 +35,17 @@ public final class JoiningRehearsal implements AutoCloseable {
 
     private final Map<String, Rehearsal.Branch> voted = new HashMap<>();
 
+    /** The services that have taken part, by their names. */
+    private final Map<String, Participants> services = new ConcurrentHashMap<>();
+
+    private final Map<Participants, Rehearsal> branches = new ConcurrentHashMap<>();
+
+    /** Why an open part has failed, by its xid. */
+    private final Map<String, String> failures = new ConcurrentHashMap<>();
+
     /** Takes the place of the service's coordinators. */
     public JoiningRehearsal(Joining joining) {
         this.joining = joining;
-        this.branches = new Rehearsal(joining.participants());
         this.original = joining.coordinateBy(new InProcess());
     }
 
@@ -51,17 +62,30 @@ public final class JoiningRehearsal implements AutoCloseable {
     }
 
     /**
-     * Commits what the endpoints have prepared.
+     * Commits what the endpoints have done.
      *
+     * @throws Aborted a part that stayed open has failed
      * @throws IllegalStateException the transaction is not open, or the database has failed
      */
     public void commit(String xid) {
+        commit(xid, List.of());
+    }
+
+    private void commit(String xid, List<Ticket> tickets) {
+        services.values().forEach(one -> one.openParts().prepare(xid, tickets));
+        String failure = failures.get(xid);
+        if (failure != null) {
+            abort(xid);
+            throw new Aborted(xid, failure, false);
+        }
         end(xid).orElseThrow(() -> new IllegalStateException(xid + " is not open"))
                 .forEach(Rehearsal.Branch::commit);
     }
 
     /** Aborts the transaction if it is open. */
     public void abort(String xid) {
+        services.values().forEach(one -> one.openParts().abort(xid));
+        failures.remove(xid);
         end(xid).orElse(List.of()).forEach(Rehearsal.Branch::abort);
     }
 
@@ -69,9 +93,12 @@ public final class JoiningRehearsal implements AutoCloseable {
     @Override
     public void close() {
         joining.coordinateBy(original);
-        if (joining.participants() != null) {
-            branches.close();
-        }
+        openXids().forEach(xid -> services.values().forEach(one -> one.openParts().abort(xid)));
+        branches.values().forEach(Rehearsal::close);
+    }
+
+    private synchronized List<String> openXids() {
+        return List.copyOf(steps.keySet());
     }
 
     private synchronized Optional<List<Rehearsal.Branch>> end(String xid) {
@@ -98,23 +125,40 @@ public final class JoiningRehearsal implements AutoCloseable {
         }
 
         @Override
-        public JsonNode addStep(Part part, ObjectNode step) {
-            return Json.object().put("branch", numberOf(part, step));
+        public JsonNode addStep(Part part, ObjectNode step, boolean staysOpen) {
+            ObjectNode added = Json.object().put("branch", numberOf(part, step));
+            if (staysOpen) {
+                added.putObject("part").put("remaining_ms", LONGEST_PAUSE_MS);
+            }
+            return added;
+        }
+
+        @Override
+        public void reportFailure(Part part, ObjectNode step, String why) {
+            failures.put(
+                    part.xid(),
+                    "the work at " + step.path("participant").asText() + " cannot commit: " + why);
+        }
+
+        @Override
+        public void expect(String name, Participants service) {
+            services.put(name, service);
         }
 
         @Override
         public void awaitVote(Part part, ObjectNode step, String vote) {
+            String name = step.path("participant").asText();
             Rehearsal.Branch branch =
-                    branches.vote(
-                            part.xid(), numberOf(part, step), step.path("participant").asText());
+                    branches.computeIfAbsent(services.get(name), Rehearsal::new)
+                            .vote(part.xid(), numberOf(part, step), name);
             synchronized (JoiningRehearsal.this) {
                 voted.put(step.path("name").asText(), branch);
             }
         }
 
         @Override
-        public void commit(String xid, List<String> receipts) {
-            JoiningRehearsal.this.commit(xid);
+        public void commit(String xid, List<String> receipts, List<Ticket> tickets) {
+            JoiningRehearsal.this.commit(xid, tickets);
         }
 
         @Override

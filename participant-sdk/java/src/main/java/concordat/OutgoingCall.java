@@ -4,6 +4,7 @@ import concordat.internal.shared.Guards;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
+import concordat.internal.shared.Ticket;
 import concordat.internal.shared.Tracing;
 
 import java.lang.System.Logger.Level;
@@ -22,6 +23,12 @@ import java.util.regex.Pattern;
  * headers, and then calls either {@link #answered} or {@link #failed}, from any thread.
  */
 public final class OutgoingCall {
+    /**
+     * The headers that a hook first removes from each request, also outside a transaction.
+     * Applications copy them from incoming requests.
+     */
+    public static final List<String> REMOVED_HEADERS = List.of(Ticket.HEADER, Ticket.FORWARDED);
+
     private static final Pattern RECEIPT = Pattern.compile("[a-z0-9-]{1,32}");
 
     private final Part part;
@@ -82,16 +89,20 @@ public final class OutgoingCall {
         }
     }
 
-    /** Collects the receipts from the headers of the response, whose names may have any case. */
+    /**
+     * Collects receipts and tickets from the headers of the response, whose names may have any
+     * case.
+     */
     public void answered(int status, Map<String, ? extends Collection<String>> headers) {
-        List<String> names =
-                headers.entrySet().stream()
-                        .filter(header -> ServerExchange.RECEIPTS.equalsIgnoreCase(header.getKey()))
-                        .flatMap(header -> header.getValue().stream())
-                        .flatMap(value -> Arrays.stream(value.split(",", -1)))
-                        .map(String::strip)
-                        .toList();
-        if (status >= 400 && !(isRead && status == 404 && names.equals(List.of("-")))) {
+        List<String> names = entriesOf(headers, ServerExchange.RECEIPTS);
+        List<String> texts = part.acceptsTickets() ? entriesOf(headers, Ticket.HEADER) : List.of();
+        Optional<List<Ticket>> tickets =
+                Ticket.parse(texts.isEmpty() ? "-" : String.join(",", texts));
+        boolean hasContinued =
+                tickets.orElse(List.of()).stream().anyMatch(one -> names.contains(one.id()));
+        boolean findsNothing =
+                isRead && status == 404 && (hasContinued || names.equals(List.of("-")));
+        if (status >= 400 && !findsNothing) {
             finish("has answered " + status);
         } else if (names.isEmpty() && status / 100 == 3) {
             finish(
@@ -103,10 +114,23 @@ public final class OutgoingCall {
             finish(
                     "has answered without a receipt: its handler has failed, "
                             + "or it does not join and may have committed by itself");
+        } else if (tickets.isEmpty()) {
+            finish("has answered with a malformed " + Ticket.HEADER);
         } else {
+            part.addTickets(tickets.get());
             part.addReceipts(names.stream().filter(name -> !name.equals("-")).toList());
             finish(null);
         }
+    }
+
+    private static List<String> entriesOf(
+            Map<String, ? extends Collection<String>> headers, String name) {
+        return headers.entrySet().stream()
+                .filter(header -> name.equalsIgnoreCase(header.getKey()))
+                .flatMap(header -> header.getValue().stream())
+                .flatMap(value -> Arrays.stream(value.split(",", -1)))
+                .map(String::strip)
+                .toList();
     }
 
     /** Records that the call got no response. */

@@ -2,13 +2,16 @@ package concordat;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 
+import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.GroupList;
 import concordat.internal.client.RemoteCoordination;
 import concordat.internal.events.OutboxRules;
+import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.JoinedStore;
+import concordat.internal.joining.OpenParts;
 import concordat.internal.joining.Voter;
 import concordat.internal.mysql.Mysql;
 import concordat.internal.participant.Batches;
@@ -48,7 +51,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -56,6 +58,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 import javax.net.ssl.SSLContext;
 import javax.sql.DataSource;
@@ -118,21 +121,31 @@ public final class Participants implements AutoCloseable {
     private final GroupList groups; // null unless they take the place of `group`
     private final JoinedStore joinedStore;
     private final Doubts doubts;
+    private final Builder options;
+
+    /** The participants of further databases, by the paths that their URLs add. */
+    private final Map<String, Participants> seconds = new ConcurrentHashMap<>();
+
     private volatile boolean isStopped;
 
-    private Participants(Builder options) {
-        pool = options.database;
+    /** `path` is empty, unless this is the participant of a further database. */
+    private Participants(Builder options, DataSource pool, String path) {
+        this.options = options;
+        this.pool = pool;
+        DataSource ofDecisions = path.isEmpty() ? options.decisions : null;
         codec = options.codec;
-        maxPrepares = options.maxPrepares;
+        maxPrepares = options.placesIn(pool);
         stopTimeout = options.stopTimeout;
         Database plain = new Database(pool);
-        Transactions store = Objects.requireNonNullElse(options.transactions, plain);
+        Transactions store =
+                path.isEmpty() && options.transactions != null ? options.transactions : plain;
         Secrets secrets = new Secrets(options.secretFile);
-        decisions = new DecisionConnections(pool, options.decisions);
+        decisions = new DecisionConnections(pool, ofDecisions);
         database =
                 new Dialects(
                         decisions,
-                        new Postgres(plain, decisions, options.mayPrepare ? maxPrepares : 0),
+                        new Postgres(
+                                plain, decisions, options.mayPrepare ? options.maxPrepares : 0),
                         new Mysql(
                                 plain,
                                 decisions,
@@ -151,7 +164,7 @@ public final class Participants implements AutoCloseable {
                         events,
                         codec,
                         doubts,
-                        Routers.below(pool, options.decisions == null, options.isStrict),
+                        Routers.below(pool, ofDecisions == null, options.isStrict),
                         ownParts,
                         Branch::new);
         protocol = new Protocol(worker, functions, metrics);
@@ -161,10 +174,12 @@ public final class Participants implements AutoCloseable {
         joinedStore =
                 new JoinedStore(
                         worker,
+                        pool,
                         places,
                         () -> isStopped,
                         metrics,
-                        new Voter(identity, dispatcher::answer));
+                        new Voter(identity, dispatcher::answer),
+                        new OpenParts(options.instanceUrl, secrets));
         group =
                 new Exchange.Group(
                         options.coordinators,
@@ -178,8 +193,8 @@ public final class Participants implements AutoCloseable {
                         group.requests(),
                         options.coordinators,
                         groups == null ? List.of() : groups.all(),
-                        options.url,
-                        options.instanceUrl,
+                        options.url == null ? null : options.url + path,
+                        options.instanceUrl == null ? null : options.instanceUrl + path,
                         options.grace);
         recovery =
                 new Recovery(
@@ -293,7 +308,25 @@ public final class Participants implements AutoCloseable {
     public Joining joining(String name) {
         Joining joining = new Joining(name, coordination(), this, joinedStore, doubts);
         functions.addJoined(name);
+        openParts().setName(name);
         return joining;
+    }
+
+    /** Its routes lie below those of this service, so servers and proxies need no further rule. */
+    Joining addDatabase(String name, DataSource second) {
+        String path = "/v1/branches/of/" + name;
+        Participants service = new Participants(options, second, path);
+        Joining joining = service.joining(name);
+        seconds.put(path, service);
+        return joining;
+    }
+
+    OpenParts openParts() {
+        return joinedStore.openParts();
+    }
+
+    Forwarder forwarder() {
+        return new Forwarder(options.tls, options.url);
     }
 
     private Coordination coordination() {
@@ -354,7 +387,26 @@ public final class Participants implements AutoCloseable {
      * database.
      */
     public Optional<String> problem() {
-        return readiness.problem().or(recovery::problem);
+        return readiness
+                .problem()
+                .or(recovery::problem)
+                .or(
+                        () ->
+                                seconds.values().stream()
+                                        .flatMap(
+                                                one ->
+                                                        one
+                                                                .problem()
+                                                                .map(
+                                                                        text ->
+                                                                                String.join(
+                                                                                                "",
+                                                                                                one
+                                                                                                        .names())
+                                                                                        + ": "
+                                                                                        + text)
+                                                                .stream())
+                                        .findFirst());
     }
 
     /**
@@ -362,6 +414,7 @@ public final class Participants implements AutoCloseable {
      * which would wait for the locks of such branches.
      */
     public void startRecovery() {
+        seconds.values().forEach(Participants::startRecovery);
         recovery.start();
     }
 
@@ -372,33 +425,49 @@ public final class Participants implements AutoCloseable {
     public void start() {
         problem().ifPresent(problem -> Log.LOG.log(Level.ERROR, problem));
         readiness.warn(pool, decisions, maxPrepares);
+        seconds.values().forEach(Participants::start);
         recovery.register();
         recovery.start();
     }
 
     /**
-     * Puts off new work, and waits up to `stopTimeout` for the branches that this process has
-     * prepared. Then it ends recovery and closes the library's own connections. Call it before the
-     * server stops: commits and aborts are served until then.
+     * Puts off new work, and waits up to `stopTimeout` for open parts, and for the branches that
+     * this process has prepared. Then it ends recovery and closes the library's own connections.
+     * Call it before the server stops: commits and aborts are served until then.
      */
     public synchronized void stop() {
         if (isStopped) {
             return;
         }
-        isStopped = true;
+        List<Participants> all = Stream.concat(Stream.of(this), seconds.values().stream()).toList();
+        all.forEach(one -> one.isStopped = true);
+        long deadline = System.nanoTime() + stopTimeout.toNanos();
         try {
-            awaitBranches(System.nanoTime() + stopTimeout.toNanos());
+            for (Participants one : all) {
+                one.awaitWork(deadline);
+            }
+            for (Participants one : all) {
+                one.awaitBranches(deadline);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            recovery.stop();
-            decisions.close();
+            for (Participants one : all) {
+                one.openParts().close();
+                one.recovery.stop();
+                one.decisions.close();
+            }
         }
     }
 
-    private void awaitBranches(long deadline) throws InterruptedException {
+    private void awaitWork(long deadline) throws InterruptedException {
         rehearsed.forEach(branch -> dispatcher.answer(branch.call().as("abort")));
+        openParts().abortRehearsed();
         places.awaitIdle(deadline);
+    }
+
+    private void awaitBranches(long deadline) throws InterruptedException {
+        places.awaitIdle(deadline); // work in another database may have come here meanwhile
         int left = hooks.awaitBranches(deadline);
         if (left > 0) {
             Log.LOG.log(
@@ -415,6 +484,18 @@ public final class Participants implements AutoCloseable {
     }
 
     /**
+     * Returns the service on which to call {@link #serve} for this path. It is this one, unless
+     * {@link Joining#addDatabase} has added another.
+     */
+    public Participants serviceFor(String path) {
+        return seconds.keySet().stream()
+                .filter(own -> path.contains(own + "/v1/branches/"))
+                .map(seconds::get)
+                .findFirst()
+                .orElse(this);
+    }
+
+    /**
      * Answers a request below /v1/branches/. Call it from any HTTP server, and send the answer as
      * application/json.
      *
@@ -422,7 +503,7 @@ public final class Participants implements AutoCloseable {
      * @param header gives the value of a header, whose name has any case, or null
      */
     public Reply serve(String method, String path, UnaryOperator<String> header, InputStream body) {
-        return routes.serve(method, path, header, body);
+        return serviceFor(path).routes.serve(method, path, header, body);
     }
 
     /**
@@ -470,6 +551,7 @@ public final class Participants implements AutoCloseable {
         private Path tokenFile;
         private SSLContext tls;
         private int maxPrepares = 8;
+        private boolean growsWithPool;
         private int maxQueued = 64;
         private boolean takesBatches;
         private boolean isStrict;
@@ -565,6 +647,19 @@ public final class Participants implements AutoCloseable {
         public Builder maxPrepares(int number) {
             maxPrepares = number;
             return this;
+        }
+
+        /**
+         * Raises `maxPrepares` to two less than the size of the pool, if the library can see that.
+         * The default is off. Spring Boot turns it on unless `max-prepares` is set.
+         */
+        public Builder maxPreparesByPool(boolean isOn) {
+            growsWithPool = isOn;
+            return this;
+        }
+
+        private int placesIn(DataSource pool) {
+            return Math.max(maxPrepares, growsWithPool ? Pools.size(pool).orElse(0) - 2 : 0);
         }
 
         /**
@@ -690,7 +785,7 @@ public final class Participants implements AutoCloseable {
                 throw new IllegalArgumentException(
                         "instance-url needs a secret, which signs the tickets: set secret-file");
             }
-            return new Participants(this);
+            return new Participants(this, database, "");
         }
     }
 }

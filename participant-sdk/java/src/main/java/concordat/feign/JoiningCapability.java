@@ -50,7 +50,7 @@ public final class JoiningCapability implements Capability {
             OutgoingCall call = begin(request);
             if (call == null) {
                 Invocations.ending().set(true);
-                return client.execute(request, options);
+                return client.execute(withHeaders(request, null), options);
             }
             Response response = null;
             try {
@@ -69,7 +69,7 @@ public final class JoiningCapability implements Capability {
             AtomicBoolean ending = Invocations.ending();
             if (call == null) {
                 ending.set(true);
-                return client.execute(request, options, context);
+                return client.execute(withHeaders(request, null), options, context);
             }
             return client.execute(withHeaders(request, call), withoutRedirects(options), context)
                     .whenComplete((response, thrown) -> end(call, response, ending));
@@ -89,10 +89,18 @@ public final class JoiningCapability implements Capability {
                 : null;
     }
 
+    /** `call` is null outside a transaction. */
     private static Request withHeaders(Request request, OutgoingCall call) {
         Map<String, Collection<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
         headers.putAll(request.headers());
-        call.addHeaders(headers::containsKey, (name, value) -> headers.put(name, List.of(value)));
+        int given = headers.size();
+        OutgoingCall.REMOVED_HEADERS.forEach(headers::remove);
+        if (call != null) {
+            call.addHeaders(
+                    headers::containsKey, (name, value) -> headers.put(name, List.of(value)));
+        } else if (headers.size() == given) {
+            return request;
+        }
         return Request.create(
                 request.httpMethod(),
                 request.url(),

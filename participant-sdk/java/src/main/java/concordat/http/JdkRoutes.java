@@ -24,15 +24,16 @@ public final class JdkRoutes implements HttpHandler {
     @Override
     public void handle(HttpExchange exchange) throws IOException {
         try (exchange) {
+            Participants service = participants.serviceFor(exchange.getRequestURI().getPath());
             Reply reply =
-                    participants.serve(
+                    service.serve(
                             exchange.getRequestMethod(),
                             exchange.getRequestURI().getPath(),
                             exchange.getRequestHeaders()::getFirst,
                             exchange.getRequestBody());
             byte[] body = reply.body().getBytes(StandardCharsets.UTF_8);
             exchange.getResponseHeaders().set("Content-Type", "application/json");
-            participants.replyHeaders().forEach(exchange.getResponseHeaders()::set);
+            service.replyHeaders().forEach(exchange.getResponseHeaders()::set);
             exchange.sendResponseHeaders(reply.status(), body.length);
             exchange.getResponseBody().write(body);
         }

@@ -34,9 +34,23 @@ public final class JoiningFilter implements Filter {
      * cause.
      */
     public static Filter outermost() {
+        return outermost(Endpoints.NONE);
+    }
+
+    /**
+     * Does the same as {@link #outermost()}, and forwards requests whose part is open at another
+     * replica. That replica authenticates them.
+     */
+    public static Filter outermost(Endpoints endpoints) {
         return (request, response, others) -> {
             if (((HttpServletRequest) request).getHeader(Part.TRANSACTION) == null) {
                 others.doFilter(request, response);
+                return;
+            } else if (request.getDispatcherType() == DispatcherType.REQUEST
+                    && endpoints.forward(
+                            new ServletForwarding(
+                                    (HttpServletRequest) request,
+                                    (HttpServletResponse) response))) {
                 return;
             }
             Scopes.Scope outer = Scopes.enter(new Scopes.Request(new AtomicBoolean()));

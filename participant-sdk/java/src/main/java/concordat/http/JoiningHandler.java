@@ -1,5 +1,6 @@
 package concordat.http;
 
+import com.sun.net.httpserver.Filter;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
@@ -27,8 +28,32 @@ public final class JoiningHandler implements HttpHandler {
         this.handler = handler;
     }
 
+    /**
+     * Returns a filter that forwards requests whose part is open at another replica. A context with
+     * filters needs it as its first one. Without filters the handler forwards.
+     */
+    public static Filter outermost(Endpoints endpoints) {
+        return new Filter() {
+            @Override
+            public void doFilter(HttpExchange exchange, Chain others) throws IOException {
+                if (!endpoints.forward(new JdkForwarding(exchange))) {
+                    others.doFilter(exchange);
+                }
+            }
+
+            @Override
+            public String description() {
+                return "forwards joined requests to the replica that has their part";
+            }
+        };
+    }
+
     @Override
     public void handle(HttpExchange exchange) throws IOException {
+        if (exchange.getHttpContext().getFilters().isEmpty()
+                && endpoints.forward(new JdkForwarding(exchange))) {
+            return;
+        }
         Executor executor = exchange.getHttpContext().getServer().getExecutor();
         if (executor instanceof ThreadPoolExecutor pool) { // it grows only when its queue is full
             endpoints.setServerThreads(

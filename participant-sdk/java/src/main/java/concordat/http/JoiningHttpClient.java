@@ -48,7 +48,7 @@ public final class JoiningHttpClient extends HttpClient {
             throws IOException, InterruptedException {
         OutgoingCall call = begin(request);
         if (call == null) {
-            return target.send(request, body);
+            return target.send(withoutCopies(request), body);
         }
         HttpResponse<T> response = null;
         try {
@@ -70,7 +70,7 @@ public final class JoiningHttpClient extends HttpClient {
             HttpRequest request, BodyHandler<T> body, PushPromiseHandler<T> pushes) {
         OutgoingCall call = begin(request);
         if (call == null) {
-            return target.sendAsync(request, body, pushes);
+            return target.sendAsync(withoutCopies(request), body, pushes);
         }
         return target.sendAsync(withHeaders(request, call), body, pushes)
                 .whenComplete((response, thrown) -> end(call, response));
@@ -83,8 +83,18 @@ public final class JoiningHttpClient extends HttpClient {
                 : null;
     }
 
+    private static boolean isKept(String header) {
+        return OutgoingCall.REMOVED_HEADERS.stream().noneMatch(header::equalsIgnoreCase);
+    }
+
+    private static HttpRequest withoutCopies(HttpRequest request) {
+        return request.headers().map().keySet().stream().allMatch(JoiningHttpClient::isKept)
+                ? request
+                : HttpRequest.newBuilder(request, (name, value) -> isKept(name)).build();
+    }
+
     private static HttpRequest withHeaders(HttpRequest request, OutgoingCall call) {
-        HttpRequest.Builder copy = HttpRequest.newBuilder(request, (name, value) -> true);
+        HttpRequest.Builder copy = HttpRequest.newBuilder(request, (name, value) -> isKept(name));
         call.addHeaders(request.headers().map()::containsKey, copy::setHeader);
         return copy.build();
     }

@@ -46,13 +46,14 @@ public final class ServletRoutes implements Filter {
         }
         HttpServletRequest call = (HttpServletRequest) request;
         beforeCall.accept(call);
+        Participants service = participants.serviceFor(call.getRequestURI());
         Reply reply =
-                participants.serve(
+                service.serve(
                         call.getMethod(),
                         call.getRequestURI(),
                         call::getHeader,
                         call.getInputStream());
-        participants.replyHeaders().forEach(((HttpServletResponse) response)::setHeader);
+        service.replyHeaders().forEach(((HttpServletResponse) response)::setHeader);
         send((HttpServletResponse) response, "application/json", reply);
     }
 

@@ -116,7 +116,7 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
                         call ->
                                 switch (call.getMethod().getName()) {
                                     case "getWrappedObject" -> pool;
-                                    case "getConnection" -> connect(call);
+                                    case "getConnection" -> connect(pool, call);
                                     default -> call.proceed();
                                 });
         try {
@@ -136,10 +136,11 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
         return pool;
     }
 
-    private static Object connect(MethodInvocation call) throws SQLException {
+    private static Object connect(DataSource pool, MethodInvocation call) throws SQLException {
         AtomicReference<Connection> taken = new AtomicReference<>();
         Connection watched =
                 OtherConnection.take(
+                        pool,
                         () -> {
                             try {
                                 taken.set((Connection) call.proceed());
@@ -148,14 +149,16 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
                                 throw Failure.<SQLException>rethrow(thrown);
                             }
                         });
-        boolean fits =
-                watched == taken.get() || call.getMethod().getReturnType().isInstance(watched);
-        return fits ? watched : withClassOf(taken.get(), watched);
+        Class<?> declared = call.getMethod().getReturnType();
+        return declared.isInstance(watched)
+                ? watched
+                : withClass(taken.get() == null ? declared : taken.get().getClass(), watched);
     }
 
     /** Druid declares its own class as the result of getConnection(). */
-    private static Object withClassOf(Connection taken, Connection watched) {
-        ProxyFactory proxies = new ProxyFactory(taken);
+    private static Object withClass(Class<?> type, Connection watched) {
+        ProxyFactory proxies = new ProxyFactory();
+        proxies.setTargetClass(type);
         proxies.setProxyTargetClass(true);
         proxies.addAdvice(
                 (MethodInterceptor)
@@ -167,10 +170,11 @@ final class BeanWatching implements BeanPostProcessor, PriorityOrdered {
                                             own.getName(),
                                             own.getParameterTypes());
                             return usual == null
-                                    ? call.proceed()
+                                    ? Proxies.forward(
+                                            watched.unwrap(type), own, call.getArguments())
                                     : Proxies.forward(watched, usual, call.getArguments());
                         });
-        return proxies.getProxy(taken.getClass().getClassLoader());
+        return proxies.getProxy(type.getClassLoader());
     }
 
     /** The task learns which work has started it. That does not make it part of the work. */

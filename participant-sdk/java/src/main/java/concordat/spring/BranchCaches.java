@@ -7,6 +7,7 @@ import concordat.internal.participant.Attempt;
 import concordat.internal.participant.OtherConnection;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.Part;
 import concordat.internal.shared.Proxies;
 import concordat.internal.shared.Reflection;
 
@@ -67,7 +68,7 @@ final class BranchCaches implements SmartInitializingSingleton {
     /** An eviction is no reason for a step, and does no harm after an unknown outcome. */
     private static void after(Outcome wanted, Runnable eviction) {
         Attempt.current()
-                .defer(
+                .deferEviction(
                         new Transactions.Completion() {
                             @Override
                             public void complete(Outcome outcome) {
@@ -83,6 +84,11 @@ final class BranchCaches implements SmartInitializingSingleton {
                         });
     }
 
+    private static boolean hasWritten() {
+        Part part = OtherConnection.currentPart();
+        return Attempt.current().hasWritten() || (part != null && Attempt.hasWritten(part));
+    }
+
     private static void before(Cache cache, String method, Object[] arguments) {
         switch (method) {
             case "evict", "evictIfPresent" ->
@@ -90,7 +96,7 @@ final class BranchCaches implements SmartInitializingSingleton {
             case "clear", "invalidate" -> after(Outcome.COMMITTED, cache::clear);
             case "put", "putIfAbsent" -> {
                 Doubts doubts = OtherConnection.currentDoubts();
-                if (doubts != null && Attempt.current().hasWritten()) {
+                if (doubts != null && hasWritten()) {
                     doubts.raise(
                             Kind.BYPASS,
                             "the cache "

@@ -30,7 +30,7 @@ record ConcordatProperties(
         String token,
         String tokenFile,
         String caFile,
-        @DefaultValue("8") int maxPrepares,
+        Integer maxPrepares,
         @DefaultValue("64") int maxQueued,
         boolean batches,
         boolean strict,
@@ -58,7 +58,8 @@ record ConcordatProperties(
                 .token(token)
                 .tokenFile(tokenPath())
                 .tls(tls())
-                .maxPrepares(maxPrepares)
+                .maxPrepares(maxPrepares == null ? 8 : maxPrepares)
+                .maxPreparesByPool(maxPrepares == null)
                 .maxQueued(maxQueued)
                 .batches(batches)
                 .strict(strict)

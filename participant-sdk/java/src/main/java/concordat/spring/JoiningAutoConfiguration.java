@@ -144,23 +144,29 @@ public class JoiningAutoConfiguration {
         @Bean
         FilterRegistrationBean<JoiningFilter> concordatJoiningFilter(
                 Environment environment, ObjectProvider<Joining> joining) {
-            JoiningProperties settings = JoiningProperties.of(environment);
-            Endpoints endpoints =
-                    settings.hasEndpoints()
-                            ? settings.endpointsOf(joining.getObject())
-                            : Endpoints.NONE;
             FilterRegistrationBean<JoiningFilter> filter =
-                    new FilterRegistrationBean<>(new JoiningFilter(endpoints));
+                    new FilterRegistrationBean<>(
+                            new JoiningFilter(endpoints(environment, joining)));
             filter.setMatchAfter(true);
             return filter;
         }
 
         @Bean
-        FilterRegistrationBean<Filter> concordatOutermostFilter() {
+        FilterRegistrationBean<Filter> concordatOutermostFilter(
+                Environment environment, ObjectProvider<Joining> joining) {
             FilterRegistrationBean<Filter> filter =
-                    new FilterRegistrationBean<>(JoiningFilter.outermost());
+                    new FilterRegistrationBean<>(
+                            JoiningFilter.outermost(endpoints(environment, joining)));
             filter.setOrder(Ordered.HIGHEST_PRECEDENCE);
             return filter;
+        }
+
+        private static Endpoints endpoints(
+                Environment environment, ObjectProvider<Joining> joining) {
+            JoiningProperties settings = JoiningProperties.of(environment);
+            return settings.hasEndpoints()
+                    ? settings.endpointsOf(joining.getObject())
+                    : Endpoints.NONE;
         }
     }
 

@@ -9,11 +9,14 @@ import org.springframework.http.HttpRequest;
 import org.springframework.http.client.ClientHttpRequestExecution;
 import org.springframework.http.client.ClientHttpRequestInterceptor;
 import org.springframework.http.client.ClientHttpResponse;
+import org.springframework.util.ReflectionUtils;
 
 import java.io.IOException;
+import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 
 /**
  * Makes the calls of a RestClient or RestTemplate to the listed services carry the thread's joined
@@ -25,6 +28,12 @@ import java.util.Map;
  * builders need the dependency spring-boot-restclient.
  */
 public final class JoiningInterceptor implements ClientHttpRequestInterceptor, Ordered {
+    /** Its parameter is an Object in Spring 6, and a String in Spring 7. */
+    private static final Method REMOVE =
+            Objects.requireNonNullElseGet(
+                    ReflectionUtils.findMethod(HttpHeaders.class, "remove", String.class),
+                    () -> ReflectionUtils.findMethod(HttpHeaders.class, "remove", Object.class));
+
     private final Callees callees;
 
     /** Creates the interceptor for calls to these services. */
@@ -42,6 +51,12 @@ public final class JoiningInterceptor implements ClientHttpRequestInterceptor, O
     public ClientHttpResponse intercept(
             HttpRequest request, byte[] body, ClientHttpRequestExecution execution)
             throws IOException {
+        HttpHeaders sent = request.getHeaders();
+        for (String copied : OutgoingCall.REMOVED_HEADERS) {
+            if (sent.getFirst(copied) != null) {
+                ReflectionUtils.invokeMethod(REMOVE, sent, copied);
+            }
+        }
         OutgoingCall call =
                 callees.contains(request.getURI())
                         ? OutgoingCall.begin(
@@ -54,7 +69,6 @@ public final class JoiningInterceptor implements ClientHttpRequestInterceptor, O
             return execution.execute(request, body);
         }
         try {
-            HttpHeaders sent = request.getHeaders();
             call.addHeaders(name -> sent.getFirst(name) != null, sent::set);
             ClientHttpResponse response = execution.execute(request, body);
             Map<String, List<String>> received =

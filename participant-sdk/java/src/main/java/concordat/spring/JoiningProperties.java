@@ -24,7 +24,8 @@ record JoiningProperties(
         @DefaultValue List<String> independentEndpoints,
         @DefaultValue Map<Isolation, List<String>> isolation,
         @DefaultValue List<String> clients,
-        Boolean database) {
+        Boolean database,
+        @DefaultValue Map<String, String> databases) {
     /** A misspelt `clients` would let calls commit by themselves, so unknown names are errors. */
     static JoiningProperties of(Environment environment) {
         return Binder.get(environment)
@@ -37,7 +38,10 @@ record JoiningProperties(
 
     /** Returns true if the settings or an annotation ask for joined transactions. */
     boolean isUsed(ConfigurableListableBeanFactory beans) {
-        return GlobalTransactionAdvisor.isUsed(beans) || name != null || hasEndpoints();
+        return GlobalTransactionAdvisor.isUsed(beans)
+                || name != null
+                || hasEndpoints()
+                || !databases.isEmpty();
     }
 
     boolean hasEndpoints() {

@@ -30,7 +30,7 @@ final class JoiningStart implements SmartInitializingSingleton {
         if (!settings.isUsed(application.getBeanFactory())) {
             return;
         }
-        application.getBean(Joining.class);
+        JoinedDatabases.add(settings.databases(), application.getBean(Joining.class), application);
         if (settings.hasEndpoints() && !application.containsBean("concordatJoiningFilter")) {
             warn(
                     "concordat.joining.endpoints has no effect, because this is no servlet application");

@@ -34,14 +34,23 @@ final class BoundSessions {
      */
     static HibernateSession begun(Map<Object, Object> outer, Connection connection) {
         for (Object resource : TransactionSynchronizationManager.getResourceMap().values()) {
-            if (resource instanceof EntityManagerHolder holder
-                    && !outer.containsValue(holder)
-                    && holder.isSynchronizedWithTransaction()
-                    && holder.getEntityManager().getDelegate() instanceof Session session) {
-                HibernateHooks.require();
-                if (session instanceof SessionImplementor implementor) {
-                    return HibernateSession.watch(implementor, connection);
-                }
+            HibernateSession session =
+                    outer.containsValue(resource) ? null : of(resource, connection);
+            if (session != null) {
+                return session;
+            }
+        }
+        return null;
+    }
+
+    /** Returns null unless the resource is a session in a transaction. */
+    static HibernateSession of(Object resource, Connection connection) {
+        if (resource instanceof EntityManagerHolder holder
+                && holder.isSynchronizedWithTransaction()
+                && holder.getEntityManager().getDelegate() instanceof Session session) {
+            HibernateHooks.require();
+            if (session instanceof SessionImplementor implementor) {
+                return HibernateSession.watch(implementor, connection);
             }
         }
         return null;

@@ -3,6 +3,7 @@ package concordat.internal.adapters;
 import concordat.TransactionContext;
 import concordat.TryLater;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Threads;
 
 import java.sql.Connection;
@@ -47,9 +48,14 @@ public final class PoolWait {
 
     /** Takes a connection. A failure has had no effect, so it becomes {@link TryLater}. */
     public static Connection connect(DataSource source) {
+        return connect(() -> Lending.bypass(source::getConnection));
+    }
+
+    /** Does the same, but a part may lend the connection. */
+    public static Connection connect(Lending.Source source) {
         PoolWait wait = begin();
         try {
-            return TransactionContext.callOutside(source::getConnection); // it is no bypass
+            return TransactionContext.callOutside(source::get); // it is no bypass
         } catch (SQLException | RuntimeException e) {
             throw Failure.of(e).noConnection();
         } finally {

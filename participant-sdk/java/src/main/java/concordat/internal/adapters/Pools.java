@@ -1,5 +1,6 @@
 package concordat.internal.adapters;
 
+import concordat.JoiningDataSource;
 import concordat.internal.shared.Reflection;
 
 import java.util.Optional;
@@ -25,6 +26,7 @@ public final class Pools {
     private static final Set<String> TRANSPARENT_WRAPPERS =
             Set.of(
                     "concordat.JoiningDataSource",
+                    "com.baomidou.dynamic.datasource.ds.ItemDataSource",
                     "org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy",
                     "org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy");
 
@@ -43,6 +45,7 @@ public final class Pools {
             return Optional.of((DataSource) watched.getWrappedObject());
         }
         return Reflection.get(wrapper, "getTargetDataSource")
+                .or(() -> Reflection.get(wrapper, "getRealDataSource"))
                 .filter(DataSource.class::isInstance)
                 .map(DataSource.class::cast);
     }
@@ -56,14 +59,43 @@ public final class Pools {
         return target(source).map(Pools::innermost).orElse(source);
     }
 
-    /** Returns a small pool with the same settings, for HikariCP and Druid. */
+    public static boolean isWatched(DataSource source) {
+        return source instanceof WatchedPool
+                || source instanceof JoiningDataSource
+                || wrapsWatched(source);
+    }
+
+    /** Returns true if the library sees getConnection() again, below this wrapper. */
+    public static boolean wrapsWatched(DataSource source) {
+        return target(source).filter(Pools::isWatched).isPresent();
+    }
+
+    /** Returns the mode of the pool's connections, without taking one. */
+    public static boolean hasAutoCommit(DataSource source) {
+        return Stream.of("isAutoCommit", "isDefaultAutoCommit", "getDefaultAutoCommit")
+                .flatMap(getter -> Reflection.get(innermost(source), getter).stream())
+                .noneMatch(Boolean.FALSE::equals);
+    }
+
+    /**
+     * Returns a small pool with the same settings, for HikariCP and Druid, also as a router's
+     * default.
+     */
     public static Optional<DataSource> copy(DataSource source) {
         DataSource pool = unwrap(source);
+        if (Routers.isRouter(pool)) {
+            return Routers.findUsualTarget(pool).flatMap(Pools::copy);
+        }
         return isHikari(pool) ? HikariCopy.of(pool) : DruidCopy.of(pool);
     }
 
     public static boolean isWithoutPool(DataSource source) {
         return Reflection.isInstance(source, WITHOUT_POOL);
+    }
+
+    /** Returns true for a known pool, even if its size is not set yet. */
+    public static boolean isPool(DataSource source) {
+        return isHikari(innermost(source)) || size(source).isPresent();
     }
 
     public static boolean isHikari(DataSource source) {

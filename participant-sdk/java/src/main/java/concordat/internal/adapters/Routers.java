@@ -12,7 +12,9 @@ import java.sql.Connection;
 import java.sql.DatabaseMetaData;
 import java.sql.SQLException;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 
@@ -38,6 +40,9 @@ public final class Routers {
 
     private static final Set<String> LAZY =
             Set.of("org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy");
+
+    private static final Class<?> OWN_TRANSACTIONS = // or null
+            Reflection.find("com.baomidou.dynamic.datasource.tx.TransactionContext").orElse(null);
 
     private record Found(
             DataSource source,
@@ -105,6 +110,57 @@ public final class Routers {
             }
         }
         return null;
+    }
+
+    /** Returns true for a known router that adds nothing to the connections of its targets. */
+    static boolean isRouter(DataSource source) {
+        return Reflection.isInstance(source, KNOWN.keySet()) && !isUnknown(source);
+    }
+
+    /** Returns the pool that a thread without a routing key gets. */
+    public static DataSource usualTarget(DataSource source) {
+        if (below(source, false, true) instanceof Probed unknown) {
+            throw new IllegalStateException(
+                    "the library cannot tell to which database "
+                            + unknown.source.getClass().getName()
+                            + " leads: use a pool, or a router of Spring or dynamic-datasource");
+        }
+        return findUsualTarget(source)
+                .orElseThrow(
+                        () ->
+                                new IllegalStateException(
+                                        "the router needs a default DataSource, which is the service's own database"));
+    }
+
+    static Optional<DataSource> findUsualTarget(DataSource source) {
+        Routing.Router router = below(source, false, false);
+        return Optional.ofNullable(
+                router == null ? source : (DataSource) Routing.usualChoice(router));
+    }
+
+    /** Returns the pools of the router below the wrappers, by their keys. */
+    public static Map<String, DataSource> targets(DataSource source) {
+        Map<String, DataSource> targets = new HashMap<>();
+        if (below(source, false, false) instanceof Found router
+                && Reflection.get(router.source, "getResolvedDataSources")
+                                .or(() -> Reflection.get(router.source, "getDataSources"))
+                                .orElse(null)
+                        instanceof Map<?, ?> all) {
+            all.forEach((key, pool) -> targets.put(String.valueOf(key), (DataSource) pool));
+        }
+        return targets;
+    }
+
+    /** Returns true inside `@DSTransactional`, whose connections the router itself commits. */
+    public static boolean hasOwnTransaction() {
+        try {
+            return OWN_TRANSACTIONS != null
+                    && OWN_TRANSACTIONS.getMethod("getXID").invoke(null) instanceof String xid
+                    && !xid.isEmpty();
+        } catch (ReflectiveOperationException e) {
+            throw new MissingHook(
+                    OWN_TRANSACTIONS.getName() + " lacks getXID, which Concordat needs");
+        }
     }
 
     private static boolean isUnknown(DataSource source) {

@@ -5,6 +5,7 @@ import concordat.Transactions.Outcome;
 import concordat.internal.inner.InnerTransactions;
 import concordat.internal.inner.Orm;
 import concordat.internal.shared.Doubts.Kind;
+import concordat.internal.shared.Guards;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Scopes;
 
@@ -91,6 +92,46 @@ public final class SpringTransaction implements Transactions.Completion {
 
     public static boolean hasViewSession() {
         return HAS_HIBERNATE && !BoundSessions.viewSessions().isEmpty();
+    }
+
+    /** Returns true if a transaction of Spring has bound a connection or a session. */
+    public static boolean hasBoundConnection() {
+        return hasViewSession()
+                || TransactionSynchronizationManager.getResourceMap().values().stream()
+                        .anyMatch(ConnectionHolder.class::isInstance);
+    }
+
+    /**
+     * Commits a transaction of the application on a connection that a part has lent through the
+     * pool. Its callbacks wait for the outcome. `managersKeys` were bound when it began.
+     */
+    static void commitLent(
+            ResourceTransactionManager manager,
+            TransactionStatus status,
+            Connection lent,
+            Set<Object> managersKeys,
+            Guards.Block<Object, Throwable> commit)
+            throws Throwable {
+        SpringTransaction rest = new SpringTransaction(manager, null, true, false);
+        if (HAS_HIBERNATE && !status.isReadOnly()) {
+            Object key = manager.getResourceFactory();
+            rest.hibernate =
+                    BoundSessions.of(TransactionSynchronizationManager.getResource(key), lent);
+        }
+        if (rest.hibernate == null) {
+            commit.run();
+        } else {
+            rest.hibernate.endWork();
+            status.flush(); // it translates the exceptions
+            rest.hibernate.beforeCommit(true);
+            lent.commit();
+            rest.hibernate.beforeRollback(true);
+        }
+        if (rest.hibernate != null || rest.hasHooks()) {
+            rest.isCompleting = true;
+            rest.takeCallbacks(managersKeys);
+            lent.unwrap(Transactions.Context.class).defer(rest);
+        }
     }
 
     public void run(Transactions.Body body, UnaryOperator<Connection> guard) throws Exception {
@@ -416,6 +457,7 @@ public final class SpringTransaction implements Transactions.Completion {
     @Override
     public boolean hasHooks() {
         return (hibernate != null && hibernate.hasSynchronizations())
+                || !synchronizations.stream().allMatch(SpringTransaction::isCleanup)
                 || (TransactionSynchronizationManager.isSynchronizationActive()
                         && !TransactionSynchronizationManager.getSynchronizations().stream()
                                 .allMatch(SpringTransaction::isCleanup));

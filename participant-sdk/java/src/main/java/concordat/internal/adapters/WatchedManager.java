@@ -1,5 +1,8 @@
 package concordat.internal.adapters;
 
+import concordat.Transactions;
+import concordat.internal.shared.Guards;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Threads;
 
@@ -17,11 +20,13 @@ import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionStatus;
 import org.springframework.transaction.support.ResourceTransactionManager;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
 
 import java.lang.System.Logger.Level;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.sql.Connection;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -57,6 +62,9 @@ public final class WatchedManager implements MethodInterceptor {
 
     /** The savepoints of outermost NESTED transactions, by their transaction objects. */
     private final Map<Object, Object> savepoints = new ConcurrentHashMap<>();
+
+    /** The resources that were bound when a transaction began in work with a lender. */
+    private final Map<Object, Set<Object>> keysAtBegin = new ConcurrentHashMap<>();
 
     private WatchedManager() {}
 
@@ -128,6 +136,9 @@ public final class WatchedManager implements MethodInterceptor {
                 status == null
                         ? arguments[0]
                         : status.hasTransaction() ? status.getTransaction() : null;
+        if (hook.equals("doCleanupAfterCompletion")) {
+            keysAtBegin.remove(transaction);
+        }
         LentHolder holder = LentHolder.of(transaction);
         Threads.swap(FOUND, hook.equals("isExistingTransaction") ? holder : null);
         if (holder != null
@@ -138,8 +149,53 @@ public final class WatchedManager implements MethodInterceptor {
                         status,
                         arguments)) {
             return null;
+        } else if (holder == null && transaction != null && Lending.current() != null) {
+            return followLent(
+                    hook,
+                    (ResourceTransactionManager) manager,
+                    transaction,
+                    arguments,
+                    () -> original.invokeSuper(manager, arguments));
         }
         return original.invokeSuper(manager, arguments);
+    }
+
+    /** Follows a transaction whose connection may come from a part that has joined at the pool. */
+    private Object followLent(
+            String hook,
+            ResourceTransactionManager manager,
+            Object transaction,
+            Object[] arguments,
+            Guards.Block<Object, Throwable> original)
+            throws Throwable {
+        if (hook.equals("doBegin")) {
+            int propagation = ((TransactionDefinition) arguments[1]).getPropagationBehavior();
+            Lending.setRequiresNew(propagation == TransactionDefinition.PROPAGATION_REQUIRES_NEW);
+            try {
+                original.run();
+            } finally {
+                Lending.setRequiresNew(false);
+            }
+            keysAtBegin.put(
+                    transaction,
+                    Set.copyOf(TransactionSynchronizationManager.getResourceMap().keySet()));
+            return null;
+        } else if (hook.equals("doCommit")
+                && keysAtBegin.containsKey(transaction)
+                && transaction instanceof JdbcTransactionObjectSupport jdbc
+                && jdbc.hasConnectionHolder()) {
+            Connection connection = jdbc.getConnectionHolder().getConnection();
+            if (connection.isWrapperFor(Transactions.Context.class)) {
+                SpringTransaction.commitLent(
+                        manager,
+                        (DefaultTransactionStatus) arguments[0],
+                        connection,
+                        keysAtBegin.get(transaction),
+                        original);
+                return null;
+            }
+        }
+        return original.run();
     }
 
     /** Follows a transaction in the work. Returns true if the manager must do nothing. */

@@ -6,11 +6,15 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import concordat.Aborted;
 import concordat.NotBegun;
 import concordat.OutcomeUnknown;
+import concordat.Participants;
 import concordat.internal.shared.Ids;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
+import concordat.internal.shared.Ticket;
 
+import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 
 /** What a joined transaction asks of the coordinators. A rehearsal answers in their place. */
 public interface Coordination {
@@ -28,10 +32,24 @@ public interface Coordination {
     }
 
     /**
-     * Returns the `branch`, and perhaps a `prepare`, once the step is durable, or throws {@link
-     * PartFailure}.
+     * Returns the `branch`, and perhaps a `prepare` or a `part`, once the step is durable, or
+     * throws {@link PartFailure}.
      */
-    JsonNode addStep(Part part, ObjectNode step);
+    JsonNode addStep(Part part, ObjectNode step, boolean staysOpen);
+
+    /**
+     * Repeats the step of an open part, and waits for news. The result is empty if no node has
+     * answered within the limit. A rejection has no members.
+     */
+    default Optional<JsonNode> pollStep(Part part, ObjectNode step, Duration limit) {
+        throw new UnsupportedOperationException("only nodes are polled");
+    }
+
+    /** Aborts the transaction of an open part. It throws nothing. */
+    void reportFailure(Part part, ObjectNode step, String why);
+
+    /** Names a service whose work is about to join. */
+    default void expect(String name, Participants service) {}
 
     /**
      * Returns when the step is prepared, or throws {@link PartFailure}. `vote` is the preference of
@@ -40,7 +58,7 @@ public interface Coordination {
     void awaitVote(Part part, ObjectNode step, String vote);
 
     /** Commits, or throws {@link Aborted} or {@link OutcomeUnknown}. */
-    void commit(String xid, List<String> receipts);
+    void commit(String xid, List<String> receipts, List<Ticket> tickets);
 
     /** Aborts a transaction for which no commit was sent. It throws nothing. */
     void abort(String xid);

@@ -8,6 +8,7 @@ import concordat.TransactionException;
 import concordat.TransactionState;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests.Response;
+import concordat.internal.shared.Ticket;
 
 import java.util.List;
 
@@ -21,7 +22,21 @@ public final class Decisions {
     private Decisions() {}
 
     public static Response commit(Exchange.Group group, String xid, List<String> steps) {
-        ObjectNode body = Json.object();
+        return commit(group, xid, steps, List.of());
+    }
+
+    /** Tells the coordinator how many requests of each open part the caller has seen. */
+    public static ObjectNode withCounts(ObjectNode body, List<Ticket> tickets) {
+        if (!tickets.isEmpty()) {
+            ObjectNode counts = body.putObject("counts");
+            tickets.forEach(one -> counts.put(one.id(), one.count()));
+        }
+        return body;
+    }
+
+    static Response commit(
+            Exchange.Group group, String xid, List<String> steps, List<Ticket> tickets) {
+        ObjectNode body = withCounts(Json.object(), tickets);
         steps.forEach(body.putArray("steps")::add);
         return decide(group, xid, "/commit", body);
     }

@@ -7,15 +7,18 @@ import concordat.OutcomeUnknown;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange.Message;
 import concordat.internal.shared.Ids;
+import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 import concordat.internal.shared.PartFailure.Code;
 import concordat.internal.shared.Requests.Response;
+import concordat.internal.shared.Ticket;
 
 import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -32,6 +35,11 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     private static final Duration LONGEST_SILENCE = Duration.ofSeconds(15);
 
     private static final Duration LONGEST_ABORT = Duration.ofSeconds(3);
+
+    /** A leader aborts when the owner of a closed part has been silent for 5 s. */
+    private static final Duration LONGEST_POLL = Duration.ofSeconds(4);
+
+    private static final String STAY_OPEN = "carry-vote, stay-open";
 
     public static Coordination of(Exchange.Group group) {
         if (group.nodes().isEmpty()) {
@@ -73,8 +81,43 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     }
 
     @Override
-    public JsonNode addStep(Part part, ObjectNode step) {
-        return sendStep(part, step, 0, "carry-vote").body();
+    public JsonNode addStep(Part part, ObjectNode step, boolean staysOpen) {
+        return sendStep(part, step, 0, staysOpen ? STAY_OPEN : "carry-vote").body();
+    }
+
+    @Override
+    public Optional<JsonNode> pollStep(Part part, ObjectNode step, Duration limit) {
+        String path = "/v1/transactions/" + part.xid() + "/steps";
+        Message poll = new Message("POST", part.xid(), path, step.toString(), 2, LONGEST_POLL);
+        try {
+            Response response = send(part, poll, STAY_OPEN, limit);
+            return Optional.of(response.isRejection() ? Json.object() : response.body());
+        } catch (TransactionException noAnswer) {
+            return Optional.empty();
+        }
+    }
+
+    @Override
+    public void reportFailure(Part part, ObjectNode step, String why) {
+        String body = step.deepCopy().put("failure", why).toString();
+        try {
+            send(
+                    part,
+                    new Message("POST", part.xid(), "/steps", body, 0),
+                    STAY_OPEN,
+                    LONGEST_ABORT);
+        } catch (TransactionException e) { // the leader notices that the owner is silent
+            Log.LOG.log(Level.DEBUG, part.xid() + ": no node has heard of the failure", e);
+        }
+    }
+
+    private Response send(Part part, Message step, String preference, Duration limit) {
+        return owners.apply(part.xid())
+                .within(limit)
+                .exchange()
+                .tracing(part.trace())
+                .preferring(preference)
+                .request(step, answer -> answer.body().has("branch"));
     }
 
     @Override
@@ -95,20 +138,9 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     private Response sendStep(Part part, ObjectNode step, int waitSeconds, String preference) {
         Response response;
         try {
-            response =
-                    owners.apply(part.xid())
-                            .within(LONGEST_SILENCE)
-                            .exchange()
-                            .tracing(part.trace())
-                            .preferring(preference)
-                            .request(
-                                    new Message(
-                                            "POST",
-                                            part.xid(),
-                                            "/steps",
-                                            step.toString(),
-                                            waitSeconds),
-                                    answer -> answer.body().has("branch"));
+            Message message =
+                    new Message("POST", part.xid(), "/steps", step.toString(), waitSeconds);
+            response = send(part, message, preference, LONGEST_SILENCE);
         } catch (TransactionException e) {
             throw new PartFailure(
                     Code.UNAVAILABLE, "no coordinator has taken the step: " + e.reason());
@@ -123,9 +155,9 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
     }
 
     @Override
-    public void commit(String xid, List<String> receipts) {
-        Decisions.checkCommitted(
-                owners.apply(xid), xid, Decisions.commit(owners.apply(xid), xid, receipts));
+    public void commit(String xid, List<String> receipts, List<Ticket> tickets) {
+        Exchange.Group group = owners.apply(xid);
+        Decisions.checkCommitted(group, xid, Decisions.commit(group, xid, receipts, tickets));
     }
 
     @Override

@@ -1,6 +1,7 @@
 package concordat.internal.inner;
 
 import concordat.Isolation;
+import concordat.internal.inner.RealTransaction.Locals;
 import concordat.internal.inner.SqlText.Effect;
 import concordat.internal.inner.SqlText.Trait;
 import concordat.internal.shared.Doubts;
@@ -85,6 +86,11 @@ public final class InnerTransactions {
     private int committedWrites;
     private int committedUnclear;
 
+    private Locals ofRequest = Locals.NONE; // the settings of bare statements in an open part
+    private boolean marksAll;
+    private final List<Inner> rolledBack = new ArrayList<>(); // only with `marksAll`
+    private int textsThatWrite;
+
     public InnerTransactions(RealTransaction real, Doubts doubts, Routing routing) {
         this.real = real;
         this.doubts = doubts;
@@ -152,6 +158,12 @@ public final class InnerTransactions {
 
     /** Begins the work on this thread. Only a part can declare a level. */
     public void start(Owner work, Isolation declared) throws SQLException {
+        start(work, declared, null);
+    }
+
+    /** `earlier` are those of the open part's last request, or null. */
+    public void start(Owner work, Isolation declared, InnerTransactions earlier)
+            throws SQLException {
         if (!seesBoundaries
                 && work == Owner.ENDPOINT
                 && declared == Isolation.DEFAULT
@@ -159,15 +171,84 @@ public final class InnerTransactions {
             doubts.raise(Kind.STRONGER_LEVEL, UNSEEN_BOUNDARIES);
         }
         home = Thread.currentThread();
-        routing.connected();
         owner = seesBoundaries && declared == Isolation.DEFAULT ? work : Owner.WHOLE;
         levels = new LevelRules(real, isWhole(), this::doubt);
-        if (declared != Isolation.DEFAULT && declared != real.defaultLevel()) {
-            restart(declared);
+        if (earlier != null) {
+            continueAfter(earlier);
+            levels.checkLevel(declared);
+        } else {
+            routing.connected();
+            if (declared != Isolation.DEFAULT && declared != real.defaultLevel()) {
+                restart(declared);
+            }
         }
         if (!seesBoundaries) {
             hasLocked = true;
             allowUnseenStatements();
+        }
+    }
+
+    private void continueAfter(InnerTransactions earlier) {
+        levels.continueAfter(earlier.levels);
+        noteWrite();
+        mayHaveCommitted =
+                earlier.mayHaveCommitted
+                        || earlier.committedWrites > 0
+                        || earlier.hasUnseenStatements;
+    }
+
+    /**
+     * Says that {@link #endRequest} may follow the work. `mayFindNothing` allows {@link
+     * #hasOnlyRolledBackReads}.
+     */
+    public void expectFurtherRequests(boolean mayFindNothing) {
+        ofRequest = real.newLocals(doubts);
+        marksAll = mayFindNothing;
+    }
+
+    /** Ends what a COMMIT would end, so that a further request can follow. */
+    public void endRequest() throws SQLException {
+        locked(
+                () -> {
+                    Locals last = current == null ? Locals.NONE : current.locals;
+                    if (current != null && current.mark != null) {
+                        clarify(current);
+                    }
+                    last.end(true);
+                    ofRequest.end(last == Locals.NONE);
+                    return null;
+                });
+    }
+
+    /** Returns true if a transaction was rolled back, and if that has lost nothing. */
+    public boolean hasOnlyRolledBackReads() throws SQLException {
+        return locked(
+                () -> {
+                    for (Inner inner : rolledBack) {
+                        if (!hasOnlyRead(inner)) {
+                            return false;
+                        }
+                    }
+                    return !rolledBack.isEmpty() && textsThatWrite == 0;
+                });
+    }
+
+    /** Returns true if the transaction is known not to have written. It may ask the database. */
+    public boolean hasOnlyRead(Inner inner) throws SQLException {
+        return locked(
+                () -> {
+                    boolean isKnown = inner.hasWritten || !inner.isUnclear || clarify(inner);
+                    return isKnown ? !inner.hasWritten : !hasWrittenAtAll();
+                });
+    }
+
+    /** Returns false if no statement can have written. It sends nothing. */
+    public boolean mayHaveWritten() {
+        lock.lock();
+        try {
+            return !isClean;
+        } finally {
+            lock.unlock();
         }
     }
 
@@ -240,7 +321,13 @@ public final class InnerTransactions {
 
     /** The caller has rolled back to a savepoint, or fails the work. */
     public void rollBack(Inner inner) {
-        change(() -> close(inner, false));
+        change(
+                () -> {
+                    close(inner, false);
+                    if (marksAll) {
+                        rolledBack.add(inner);
+                    }
+                });
     }
 
     private void close(Inner inner, boolean isCommitted) {
@@ -556,10 +643,15 @@ public final class InnerTransactions {
                 && needsMark(inner)) {
             inner.mark = real.mark();
         }
-        inner.locals.before(text);
+        Locals locals =
+                isEnding && current != null && ofRequest != Locals.NONE
+                        ? current.locals
+                        : inner.locals;
+        (locals == Locals.NONE ? ofRequest : locals).before(text);
         inner.hasStarted = true;
         if (effect == Effect.WRITES) {
             inner.hasWritten = true;
+            textsThatWrite++;
             noteWrite();
         } else if (effect != Effect.NONE) {
             if (!hasWritten) {
@@ -589,7 +681,10 @@ public final class InnerTransactions {
         return inner.isMisrouted
                 || (doubts.isStrict()
                         && !inner.isBare
-                        && (inner.isReadOnly || orm == Orm.NONE || inner.thread != home));
+                        && (marksAll
+                                || inner.isReadOnly
+                                || orm == Orm.NONE
+                                || inner.thread != home));
     }
 
     /** The latest statement has taken a lock that its text does not show. */

@@ -19,6 +19,7 @@ final class LevelRules {
     private final boolean isWhole;
     private Isolation level = Isolation.DEFAULT;
     private Inner firstReader; // has taken the snapshot
+    private boolean hasEarlierReader; // of another request
 
     LevelRules(RealTransaction real, boolean isWhole, BiConsumer<Kind, String> doubt) {
         this.real = real;
@@ -29,6 +30,12 @@ final class LevelRules {
     void restarted(Isolation newLevel) {
         level = newLevel;
         firstReader = null;
+    }
+
+    void continueAfter(LevelRules earlier) {
+        level = earlier.level;
+        firstReader = earlier.firstReader;
+        hasEarlierReader = firstReader != null;
     }
 
     Isolation realLevel() throws SQLException {
@@ -59,10 +66,16 @@ final class LevelRules {
                     Kind.OVERLAP,
                     "a reader above READ COMMITTED goes on after another transaction: end it first");
         } else if (!inner.hasStarted && !(inner.isBare && real.isMysql()) && isStronger(inner)) {
+            checkLevel(levelOf(inner));
+        }
+    }
+
+    void checkLevel(Isolation wanted) throws SQLException {
+        if (wanted.compareTo(realLevel()) > 0) {
             doubt.accept(
                     Kind.STRONGER_LEVEL,
                     "a transaction asks for %s, but the work is held at %s: declare the level for the endpoint, the caller or the pool"
-                            .formatted(levelOf(inner), realLevel()));
+                            .formatted(wanted, realLevel()));
         }
     }
 
@@ -74,7 +87,7 @@ final class LevelRules {
         }
         inner.hasRead = true;
         firstReader = Objects.requireNonNullElse(firstReader, inner);
-        if (isWhole || (firstReader == inner && !text.has(Trait.LOCKS_TABLE))) {
+        if (isWhole ? !hasEarlierReader : firstReader == inner && !text.has(Trait.LOCKS_TABLE)) {
             return;
         }
         boolean isSerial =

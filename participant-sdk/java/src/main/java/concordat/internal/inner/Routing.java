@@ -37,7 +37,7 @@ public final class Routing {
     public static PartFailure refusal() {
         return new PartFailure(
                 PartFailure.Code.PART_FAILED,
-                "a router has chosen a second database or tenant, and the work has only one: write there through another service");
+                "a router has chosen a second database or tenant, which does not join: declare it in concordat.joining.databases, or write there through another service");
     }
 
     /** A lazy proxy has chosen at the claim, when the router could see the transaction. */
@@ -77,14 +77,16 @@ public final class Routing {
         if (!exists() || !router.routesDecisions()) {
             return false;
         }
-        Object usual =
-                CompletableFuture.supplyAsync(
-                                router::choose,
-                                task ->
-                                        new Thread(null, task, "concordat-router", 0, false)
-                                                .start())
-                        .join();
+        Object usual = usualChoice(router);
         return usual != null && usual != chosen && !addressOf(usual).equals(addressOf(chosen));
+    }
+
+    /** Returns the choice for a thread without a routing key. */
+    public static Object usualChoice(Router router) {
+        return CompletableFuture.supplyAsync(
+                        router::choose,
+                        task -> new Thread(null, task, "concordat-router", 0, false).start())
+                .join();
     }
 
     private static String addressOf(Object pool) {

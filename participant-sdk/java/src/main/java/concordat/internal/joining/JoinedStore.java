@@ -1,81 +1,172 @@
 package concordat.internal.joining;
 
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
+
 import concordat.Events;
-import concordat.TransactionContext;
 import concordat.Transactions;
-import concordat.internal.client.Coordination;
+import concordat.internal.adapters.Pools;
+import concordat.internal.adapters.Routers;
+import concordat.internal.joining.JoinedWork.Role;
+import concordat.internal.participant.Attempt;
+import concordat.internal.participant.Database;
 import concordat.internal.participant.Dialect;
 import concordat.internal.participant.Metrics;
 import concordat.internal.participant.Places;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.participant.Worker;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.PartFailure;
 
+import java.lang.System.Logger.Level;
+import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
+
+import javax.sql.DataSource;
 
 /** Admits parts to the database of a service. Thread-safe. */
 public final class JoinedStore {
     private static final int DEFAULT_SERVER_THREADS = 200;
 
     private final Worker worker;
+    private final DataSource pool;
     private final Places places;
     private final BooleanSupplier isStopped;
     private final Metrics metrics;
     private final Voter voter;
+    private final OpenParts openParts;
+    private final boolean isPlainPool;
+    private final boolean hasAutoCommit;
     private final AtomicInteger threads = new AtomicInteger();
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+    private volatile boolean isLending;
+    private volatile DataSource physicalPool; // null until work joins at the pool
     private volatile int serverThreads = DEFAULT_SERVER_THREADS;
 
     public JoinedStore(
-            Worker worker, Places places, BooleanSupplier isStopped, Metrics metrics, Voter voter) {
+            Worker worker,
+            DataSource pool,
+            Places places,
+            BooleanSupplier isStopped,
+            Metrics metrics,
+            Voter voter,
+            OpenParts openParts) {
         this.worker = worker;
+        this.pool = pool;
         this.places = places;
         this.isStopped = isStopped;
         this.metrics = metrics;
         this.voter = voter;
+        this.openParts = openParts;
+        this.isLending = worker.store() instanceof Database || Pools.isWatched(pool);
+        this.isPlainPool = Routers.below(pool, false, true) == null && Pools.isPool(pool);
+        this.hasAutoCommit = Pools.hasAutoCommit(pool);
     }
 
     public Worker worker() {
         return worker;
     }
 
+    public OpenParts openParts() {
+        return openParts;
+    }
+
+    Places places() {
+        return places;
+    }
+
+    DataSource pool() {
+        return pool;
+    }
+
+    boolean hasAutoCommit() {
+        return hasAutoCommit;
+    }
+
+    /** Returns the pool of the service's own database, below a router. */
+    public DataSource physicalPool() {
+        if (physicalPool == null) {
+            physicalPool = Pools.unwrap(Routers.usualTarget(pool));
+        }
+        return physicalPool;
+    }
+
+    /** Returns true if work of both services belongs on one connection. */
+    public boolean hasDatabaseOf(JoinedStore other) {
+        String ids = voter.identity().text();
+        return other == this
+                || Pools.areSame(pool, other.pool)
+                || (!ids.isEmpty() && ids.equals(other.voter.identity().text()));
+    }
+
     public void setServerThreads(int number) {
         serverThreads = number;
     }
 
+    /** A router would choose another database at the first use than at the start. */
+    boolean canBeLazy() {
+        return isLending && isPlainPool;
+    }
+
+    /** Returns true if a connection can outlive a transaction of the store. */
+    boolean canLend() {
+        if (!isLending && !hasWarned.getAndSet(true)) {
+            Log.LOG.log(
+                    Level.WARNING,
+                    "instance-url has no effect, because the library does not see where the store takes its "
+                            + "connections: give the store and the service one DataSource bean or JoiningDataSource");
+        }
+        return isLending;
+    }
+
+    void noteMissedLoan() {
+        isLending = false;
+    }
+
     /**
-     * Runs a part until its vote. A caller passes its `commit`, which runs after that, and a callee
-     * null.
+     * Runs a part until its vote or its ticket. A caller passes its `commit`, which runs after
+     * that, and a callee null. With `seconds` all databases join at their pools.
      */
-    public void run(Coordination coordinators, Part part, Events.Effect effect, Runnable commit)
+    public void run(
+            Member own, List<Member> seconds, Part part, Events.Effect effect, Runnable commit)
             throws Exception {
         try {
-            admit(threads.incrementAndGet());
-            JoinedWork work =
-                    new JoinedWork(
-                            worker,
-                            newTransaction(),
-                            coordinators,
-                            voter,
-                            part,
-                            effect,
-                            commit != null);
-            Optional<Transactions> session =
-                    commit == null ? Optional.empty() : worker.store().inOpenSession();
-            if (session.isPresent()) {
-                inPlace(part, () -> work.commitIn(session.get(), commit));
-                return;
+            int busyThreads = threads.incrementAndGet();
+            if (!part.isFurther()) { // the places bound further requests
+                admit(busyThreads);
             }
-            inPlace(part, work::prepare);
-            work.awaitVote();
+            Role role = commit == null ? Role.CALLEE : Role.CALLER;
+            if (!seconds.isEmpty()) {
+                PooledWork.run(own, seconds, part, role, effect);
+            } else {
+                Optional<Transactions> session =
+                        commit == null ? Optional.empty() : worker.store().inOpenSession();
+                JoinedWork work = new JoinedWork(own, part, role, false);
+                if (session.isPresent()) {
+                    work.commitIn(session.get(), effect, commit);
+                    return;
+                }
+                work.run(worker.store(), effect);
+            }
             if (commit != null) {
                 commit.run();
             }
         } finally {
             threads.decrementAndGet();
+        }
+    }
+
+    /** Runs a block in this database, for work that has begun in another one. */
+    public void runBlock(Member own, Part part, Events.Effect block) throws Exception {
+        try {
+            new JoinedWork(own, part, Role.BLOCK, false).run(worker.store(), block);
+        } catch (PartFailure failure) { // a framework would hide its code
+            throw part.doubts().fail(failure);
         }
     }
 
@@ -90,7 +181,7 @@ public final class JoinedStore {
         }
     }
 
-    private WorkTransaction newTransaction() {
+    WorkTransaction newTransaction() {
         Dialect database;
         try {
             database = worker.database();
@@ -110,22 +201,35 @@ public final class JoinedStore {
         return transaction.refusal().map("endpoints need prepared transactions to join: "::concat);
     }
 
-    private void inPlace(Part part, TransactionContext.Action<Exception> action) throws Exception {
-        Places.Place place = places.takeForPart(part.xid());
+    Places.Place takePlace(String xid) {
+        Places.Place place = places.takeForPart(xid);
         if (place == null && Thread.currentThread().isInterrupted()) {
             throw unavailable("the thread was interrupted");
         } else if (place == null) {
             metrics.countOverload();
-            throw unavailable("the service is busy: all places of max-prepares are taken");
+            throw unavailable(
+                    "the service is busy: all places of max-prepares are taken"
+                            + (places.areAllKept() ? " by open parts" : ""));
         }
-        try {
-            if (isStopped.getAsBoolean()) {
-                throw unavailable("the service is stopping");
-            }
-            action.run();
-        } finally {
-            places.release(place);
+        return place;
+    }
+
+    void checkRunning() {
+        if (isStopped.getAsBoolean()) {
+            throw unavailable("the service is stopping");
         }
+    }
+
+    void notePrepared(Member own, Attempt attempt) {
+        if (own.coordinators().hasNodes()) {
+            worker.ownParts().add(attempt.call());
+        }
+    }
+
+    /** Returns when the coordinators have the vote, or throws {@link PartFailure}. */
+    void vote(Member own, Part part, ObjectNode step, Attempt prepared, JsonNode prepare) {
+        own.coordinators()
+                .awaitVote(part, step, voter.vote(part.xid(), prepared.call().branch(), prepare));
     }
 
     private static PartFailure unavailable(String detail) {

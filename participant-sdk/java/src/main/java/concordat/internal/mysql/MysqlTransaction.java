@@ -17,6 +17,7 @@ import concordat.internal.shared.PartFailure;
 import java.lang.System.Logger.Level;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.Optional;
 import java.util.Set;
@@ -63,6 +64,7 @@ final class MysqlTransaction implements WorkTransaction {
     private final AtomicBoolean needsRollback; // for all transactions of the service
     private State state = State.OUTSIDE_XA;
     private String id;
+    private boolean hasIdleLimit;
     private JsonNode opened; // null unless this is a part
 
     MysqlTransaction(
@@ -260,17 +262,38 @@ final class MysqlTransaction implements WorkTransaction {
     }
 
     @Override
-    public boolean leaveJoined(
+    public Need leaveJoined(
             Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
             throws SQLException {
+        Need withoutRows = hasHooks ? Need.HOOKS : Need.NOTHING;
         if (part.access() != Part.Access.READ) {
-            return hasHooks || inners.hasLocked() || inners.hasWritten();
+            return inners.hasLocked() || inners.hasWritten() ? Need.ROWS : withoutRows;
         } else if (!inners.hasWritten()) {
-            return hasHooks;
+            return withoutRows;
         } else if (!sendOpening(connection, opened.path("lock").asText())) {
             throw PartFailure.alreadyJoined("the service");
         }
-        return true;
+        return Need.ROWS;
+    }
+
+    @Override
+    public void limitIdleTime(Connection connection, Duration limit) throws SQLException {
+        long seconds = Math.max(1, limit.plusMillis(999).toSeconds());
+        String saving = hasIdleLimit ? "" : "@concordat_idle = @@wait_timeout, ";
+        Database.execute(connection, "SET " + saving + "wait_timeout = " + seconds);
+        hasIdleLimit = true;
+    }
+
+    @Override
+    public void liftIdleLimit(Connection connection) throws SQLException {
+        if (hasIdleLimit) {
+            Database.execute(connection, "SET wait_timeout = @concordat_idle");
+        }
+    }
+
+    @Override
+    public boolean mayBePrepared() {
+        return state == State.UNCERTAIN || state == State.PREPARED;
     }
 
     @Override

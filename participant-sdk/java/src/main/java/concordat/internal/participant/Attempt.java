@@ -13,6 +13,8 @@ import concordat.internal.participant.WorkTransaction.Remains;
 import concordat.internal.shared.Call;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
+import concordat.internal.shared.Part;
 import concordat.internal.shared.Threads;
 
 import java.sql.Connection;
@@ -21,6 +23,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BiFunction;
+import java.util.stream.Stream;
 
 /**
  * One run of a function in a transaction of the store. It records how far the run came, so nothing
@@ -43,7 +46,12 @@ public final class Attempt implements Transactions.Context {
     }
 
     /** The statements of the transaction, in their order. */
-    public interface Steps {
+    public interface Steps extends GuardedConnection.Opening {
+        /** Returns what gives the store its connection in the place of the pool, or null. */
+        default Lending.Lender lender() {
+            return null;
+        }
+
         /** Returns false if the function must not run. */
         boolean claim(Connection connection) throws Exception;
 
@@ -53,6 +61,10 @@ public final class Attempt implements Transactions.Context {
         }
 
         void work(Connection guarded) throws Exception;
+
+        default void flush(Runnable store) throws SQLException {
+            store.run();
+        }
 
         /** Runs after the work and the flush, also if they have failed. */
         default void afterWork() {}
@@ -77,6 +89,11 @@ public final class Attempt implements Transactions.Context {
     private final Routing routing;
     private final BiFunction<Connection, BranchState, Branch> newBranch;
     private final List<Transactions.Completion> completions = new ArrayList<>();
+    private final List<Transactions.Completion> evictions = new ArrayList<>();
+    private final List<BranchState> laterStates = new ArrayList<>();
+    private Attempt enclosing; // or null
+    private Steps steps;
+    private boolean isBegun;
     private Call call;
     private Stage stage = Stage.CONNECTING;
     private GuardedConnection guard;
@@ -105,7 +122,10 @@ public final class Attempt implements Transactions.Context {
 
     /** Runs the steps. It throws nothing: see {@link #stage} and {@link #failure}. */
     public void run(Transactions store, boolean isPrepared, Steps steps) {
+        this.steps = steps;
         Attempt outer = enter(this);
+        enclosing = outer;
+        Lending.Lender outerLender = Lending.enter(steps.lender());
         PoolWait wait = PoolWait.begin();
         try {
             store.run(
@@ -129,11 +149,30 @@ public final class Attempt implements Transactions.Context {
             }
         } finally {
             wait.end();
+            Lending.enter(outerLender);
+            enclosing = null;
             enter(outer);
         }
         if (stage == Stage.CONNECTING && thrown == null) {
             thrown = new Failure.Explained("the store did not run the work");
         }
+    }
+
+    /**
+     * Begins work that no store encloses, and returns its guarded connection, or null if the claim
+     * fails. {@link #run} ends it later, with a store that passes the same connection.
+     */
+    public Connection begin(Connection connection, Steps steps) throws Exception {
+        this.steps = steps;
+        Pgjdbc.requireHooks(connection);
+        guard(connection);
+        guard.inners().attach(Orm.NONE, true);
+        if (!steps.claim(connection)) {
+            return null;
+        }
+        startWork(connection);
+        isBegun = true;
+        return guard.handle();
     }
 
     private static Attempt enter(Attempt attempt) {
@@ -148,7 +187,7 @@ public final class Attempt implements Transactions.Context {
         try {
             if (connection.getAutoCommit()) {
                 throw new Failure.Explained(AUTOCOMMIT);
-            } else if (!steps.claim(connection)) {
+            } else if (!isBegun && !steps.claim(connection)) {
                 stage = Stage.NOT_CLAIMED;
                 transaction.abandon(connection);
                 return;
@@ -169,7 +208,8 @@ public final class Attempt implements Transactions.Context {
     }
 
     private void abandon(Connection connection) {
-        Remains remains = transaction.abandon(connection);
+        Remains remains =
+                steps.isUnused() ? Remains.LEFT_TO_STORE : transaction.abandon(connection);
         isUncertain = remains == Remains.UNKNOWN;
         if (remains == Remains.ROLLED_BACK || remains == Remains.DISCONNECTED) {
             stage = Stage.WORKING; // the ending has had no effect
@@ -177,16 +217,22 @@ public final class Attempt implements Transactions.Context {
         }
     }
 
-    private void work(Connection connection, Runnable flush, Steps steps) throws Exception {
+    private void startWork(Connection connection) throws SQLException {
         state = new BranchState();
         branch = newBranch.apply(guard(connection), state);
         steps.start(guard.inners());
+    }
+
+    private void work(Connection connection, Runnable flush, Steps steps) throws Exception {
+        if (!isBegun) {
+            startWork(connection);
+        }
         try {
             steps.work(guard.handle());
             checkDoubts();
             guard.checkTransaction();
             guard.inners().endWork();
-            flush.run();
+            steps.flush(flush);
         } catch (Exception thrown) {
             if (call.branch() != Call.UNNUMBERED) { // the exception of a caller passes unchanged
                 checkDoubts();
@@ -227,8 +273,19 @@ public final class Attempt implements Transactions.Context {
 
     /** Returns true if the work has written, or cannot tell any more. */
     public boolean hasWritten() {
+        return hasWritten(inners());
+    }
+
+    /** Does the same for all databases of a part. */
+    public static boolean hasWritten(Part part) {
+        return part.connections().values().stream()
+                .flatMap(one -> InnerTransactions.of(one).stream())
+                .anyMatch(Attempt::hasWritten);
+    }
+
+    private static boolean hasWritten(InnerTransactions inners) {
         try {
-            return inners().hasWritten();
+            return inners.hasWritten();
         } catch (SQLException failed) {
             return true;
         }
@@ -245,7 +302,7 @@ public final class Attempt implements Transactions.Context {
     @Override
     public Connection guard(Connection connection) {
         if (guard == null || !guard.isOpenFor(connection)) {
-            guard = new GuardedConnection(connection, transaction, doubts, routing);
+            guard = new GuardedConnection(connection, transaction, doubts, routing, steps);
         }
         return guard.handle();
     }
@@ -253,6 +310,29 @@ public final class Attempt implements Transactions.Context {
     @Override
     public void defer(Transactions.Completion completion) {
         completions.add(completion);
+    }
+
+    /** Defers what may run repeatedly, and must follow the commit in each database of the work. */
+    public void deferEviction(Transactions.Completion eviction) {
+        evictions.add(eviction);
+        defer(eviction);
+    }
+
+    public void shareEvictionsWith(Attempt second) {
+        evictions.forEach(second::defer);
+    }
+
+    /** Takes over the hooks of a further request. */
+    public void absorb(Attempt later) {
+        completions.addAll(later.completions);
+        if (later.state != null) {
+            laterStates.add(later.state);
+        }
+    }
+
+    /** Returns the attempt in whose work this one runs, or null. */
+    public Attempt enclosing() {
+        return enclosing;
     }
 
     @Override
@@ -300,7 +380,9 @@ public final class Attempt implements Transactions.Context {
     }
 
     List<Runnable> hooks(Transactions.Outcome outcome) {
-        return state.hooks(outcome);
+        return Stream.concat(Stream.of(state), laterStates.stream())
+                .flatMap(one -> one.hooks(outcome).stream())
+                .toList();
     }
 
     List<Transactions.Completion> completions() {

@@ -6,6 +6,7 @@ import concordat.internal.adapters.DruidFilters;
 import concordat.internal.adapters.PoolWait;
 import concordat.internal.adapters.Pools;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 
 import java.lang.System.Logger.Level;
@@ -142,7 +143,9 @@ public final class Database implements Transactions {
 
     @Override
     public void run(boolean isPrepared, Body body) throws Exception {
-        try (Connection connection = PoolWait.connect(source)) {
+        Lending.Source pool = () -> PoolWait.connect((Lending.Source) source::getConnection);
+        Connection lent = Lending.borrow(source, pool);
+        try (Connection connection = lent == null ? pool.get() : lent) {
             inMode(connection, false, same -> transact(same, body));
         }
     }

@@ -39,7 +39,19 @@ public final class GuardedConnection {
     private static final String INVALID_STATE = "25000";
     private static final int MYSQL_DEADLOCK = 1213;
 
+    /** Work that takes its connection only at the first use. */
+    public interface Opening {
+        /** Returns true until then. */
+        default boolean isUnused() {
+            return false;
+        }
+
+        /** Precedes each use. */
+        default void beforeUse() throws SQLException {}
+    }
+
     private final Connection target;
+    private final Opening opening;
     private final Connection handle;
     private final WorkTransaction transaction;
     private final InnerTransactions inners;
@@ -50,7 +62,12 @@ public final class GuardedConnection {
     private volatile SQLException deadlock; // MySQL has then rolled the transaction back
 
     GuardedConnection(
-            Connection target, WorkTransaction transaction, Doubts doubts, Routing routing) {
+            Connection target,
+            WorkTransaction transaction,
+            Doubts doubts,
+            Routing routing,
+            Opening opening) {
+        this.opening = opening;
         RealTransaction real = transaction.on(target);
         this.transaction = transaction;
         this.target = target;
@@ -123,7 +140,9 @@ public final class GuardedConnection {
         if (deadlock != null) {
             throw new SQLTransactionRollbackException(
                     deadlock.getMessage(), deadlock.getSQLState(), MYSQL_DEADLOCK, deadlock);
-        } else if (isMisused || target.getAutoCommit() || Pgjdbc.isOutsideTransaction(target)) {
+        } else if (isMisused
+                || target.getAutoCommit()
+                || (!opening.isUnused() && Pgjdbc.isOutsideTransaction(target))) {
             throw misuse();
         }
     }
@@ -205,7 +224,10 @@ public final class GuardedConnection {
                             INVALID_STATE);
                 } else if (endsTransaction(method.getName(), arguments)) {
                     throw misuse();
-                } else if (method.getName().equals("unwrap")
+                } else if (!method.getName().equals("getAutoCommit")) {
+                    opening.beforeUse();
+                }
+                if (method.getName().equals("unwrap")
                         || !method.getDeclaringClass().getName().startsWith("java.")) {
                     inners.allowUnseenStatements();
                 }

@@ -3,11 +3,13 @@ package concordat.internal.participant;
 import concordat.TransactionContext;
 import concordat.internal.adapters.Pgjdbc;
 import concordat.internal.inner.InnerTransactions;
+import concordat.internal.inner.Routing;
 import concordat.internal.inner.SqlText;
 import concordat.internal.inner.StatementTexts;
 import concordat.internal.shared.Doubts;
 import concordat.internal.shared.Doubts.Kind;
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.Lending;
 import concordat.internal.shared.Log;
 import concordat.internal.shared.Part;
 import concordat.internal.shared.Proxies;
@@ -19,6 +21,8 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Set;
+
+import javax.sql.DataSource;
 
 /**
  * A connection that the application takes from a pool while it has a part or a function. During the
@@ -36,11 +40,6 @@ public final class OtherConnection {
     private static final String MISSES_WRITE =
             "another connection cannot see what this request has written: avoid REQUIRES_NEW, other "
                     + "threads and other pools, or read before the write";
-
-    /** Takes a connection from the pool. */
-    public interface Source {
-        Connection get() throws SQLException;
-    }
 
     /** The SQL that restricts a transaction on PostgreSQL, or the session on MySQL. */
     private record Restriction(String postgres, String mysql, String mysqlUndo) {}
@@ -61,17 +60,21 @@ public final class OtherConnection {
     private final Doubts doubts; // null after the prepare
     private final Part part; // or null
     private final Restriction restriction; // or null
+    private final boolean isMisrouted;
     private final boolean isMysql;
     private final boolean isPostgres;
     private boolean isSessionRestricted;
 
-    private OtherConnection(Connection target, Doubts doubts, Part part) throws SQLException {
+    private OtherConnection(Connection target, Doubts doubts, Part part, boolean isMisrouted)
+            throws SQLException {
+        this.isMisrouted = isMisrouted;
         this.part = part;
         this.target = target;
         this.doubts = doubts;
         this.isMysql = Database.isMysql(target);
         this.isPostgres = "PostgreSQL".equals(target.getMetaData().getDatabaseProductName());
-        this.restriction = doubts == null ? SHORT_WAITS : doubts.isStrict() ? READ_ONLY : null;
+        this.restriction =
+                doubts == null ? SHORT_WAITS : doubts.isStrict() || isMisrouted ? READ_ONLY : null;
         this.proxy = wrap(target, Connection.class, null);
     }
 
@@ -98,7 +101,14 @@ public final class OtherConnection {
     }
 
     /** Returns the connection as it is, unless this thread has a part or a function. */
-    public static Connection take(Source source) throws SQLException {
+    public static Connection take(DataSource pool, Lending.Source source) throws SQLException {
+        Connection lent = Lending.borrow(pool, source);
+        return lent == null ? watch(source, false) : lent;
+    }
+
+    /** `isMisrouted`: a router has chosen a database that does not join, so each write fails. */
+    public static Connection watch(Lending.Source pool, boolean isMisrouted) throws SQLException {
+        Lending.Source source = () -> Lending.bypass(pool);
         Doubts doubts = currentDoubts();
         boolean isLate =
                 Scopes.current() instanceof Scopes.Request request
@@ -114,7 +124,12 @@ public final class OtherConnection {
                     try {
                         return InnerTransactions.of(connection).isPresent()
                                 ? connection
-                                : new OtherConnection(connection, doubts, part).proxy;
+                                : new OtherConnection(
+                                                connection,
+                                                doubts,
+                                                part,
+                                                isMisrouted && doubts != null)
+                                        .proxy;
                     } catch (SQLException | RuntimeException e) {
                         connection.close();
                         throw e;
@@ -123,7 +138,7 @@ public final class OtherConnection {
     }
 
     /** A table of ids stands for a sequence, which no rollback resets either. */
-    private static boolean generatesIds() {
+    public static boolean generatesIds() {
         return StackWalker.getInstance()
                 .walk(
                         frames ->
@@ -141,9 +156,11 @@ public final class OtherConnection {
                 (self, method, arguments) -> {
                     Scopes.Scope outer =
                             Scopes.enter(new Scopes.Outside()); // a lazy proxy connects now
+                    Lending.Lender lender = Lending.enter(null);
                     try {
                         return invoke(object, texts, method, arguments);
                     } finally {
+                        Lending.enter(lender);
                         Scopes.enter(outer);
                     }
                 });
@@ -173,7 +190,7 @@ public final class OtherConnection {
     private Object send(SqlText text, Object statement, Method method, Object[] arguments)
             throws Throwable {
         if (doubts != null && text.effect() == SqlText.Effect.WRITES) {
-            doubts.raise(Kind.BYPASS, WRITES);
+            doubtWrite();
         }
         boolean hasOwnTransaction = restrict();
         try {
@@ -200,13 +217,24 @@ public final class OtherConnection {
         }
     }
 
+    private void doubtWrite() {
+        if (isMisrouted) {
+            throw doubts.fail(Routing.refusal());
+        }
+        doubts.raise(Kind.BYPASS, WRITES);
+    }
+
     private boolean missesWrite() {
-        InnerTransactions inners =
-                part == null ? null : InnerTransactions.of(part.connection()).orElse(null);
+        return part != null && part.connections().values().stream().anyMatch(this::missesWriteOf);
+    }
+
+    private boolean missesWriteOf(Connection own) {
+        InnerTransactions inners = InnerTransactions.of(own).orElse(null);
         try {
             return inners != null
                     && part.isRunning()
-                    && mayBeSame(target, part.connection())
+                    && inners.mayHaveWritten()
+                    && mayBeSame(target, own)
                     && inners.hidesWrite();
         } catch (SQLException cannotTell) {
             return part.isRunning();
@@ -258,7 +286,7 @@ public final class OtherConnection {
         Failure failure = Failure.of(error);
         if (restriction == READ_ONLY
                 && (failure.state().equals("25006") || failure.number() == 1792)) {
-            doubts.raise(Kind.BYPASS, WRITES);
+            doubtWrite();
         } else if (restriction == SHORT_WAITS
                 && (failure.state().equals("55P03") || failure.number() == 1205)) {
             String cause =

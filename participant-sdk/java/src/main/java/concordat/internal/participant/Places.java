@@ -49,19 +49,23 @@ public final class Places {
     private final Lock lock = new ReentrantLock(); // for the members below
     private final Condition idle = lock.newCondition();
     private final Set<Waiter> waiting = new LinkedHashSet<>();
+    private final int count;
     private int free;
+    private int open; // the ordinary places that open parts keep
     private int running;
     private int queued; // the waiters that count against maxQueued
     private boolean isSpareTaken;
     private boolean isWatched;
     private Blockers.Answer latest = Blockers.Answer.UNKNOWN;
     private long freedAt = System.nanoTime();
+    private long keptAt = freedAt;
     private long pausedUntil = freedAt;
     private long questionAt = freedAt;
     private long questionPause = FIRST_QUESTION;
 
     /** `isPreparedHere` takes an xid, and must not wait. */
     public Places(int count, int maxQueued, Predicate<String> isPreparedHere, Blockers blockers) {
+        this.count = count;
         this.free = count;
         this.letsPass = count > 1;
         this.maxQueued = maxQueued;
@@ -77,10 +81,10 @@ public final class Places {
         lock.lock();
         try {
             if (queued >= maxQueued || System.nanoTime() - pausedUntil < 0) {
-                return take(xid, BRIEF_WAIT, BRIEF_WAIT);
+                return take(xid, BRIEF_WAIT, BRIEF_WAIT, false);
             }
             queued++;
-            Place place = take(xid, LONGEST_STANDSTILL, LONGEST_WAIT);
+            Place place = take(xid, LONGEST_STANDSTILL, LONGEST_WAIT, false);
             queued--;
             if (place == null && System.nanoTime() - freedAt >= LONGEST_STANDSTILL) {
                 pausedUntil = System.nanoTime() + QUEUE_PAUSE;
@@ -95,13 +99,51 @@ public final class Places {
     public Place takeForPart(String xid) {
         lock.lock();
         try {
-            return take(xid, LONGEST_WAIT, LONGEST_WAIT);
+            return take(xid, LONGEST_WAIT, LONGEST_WAIT, true);
         } finally {
             lock.unlock();
         }
     }
 
-    private Place take(String xid, long longestStandstill, long longestWait) {
+    /** Makes {@link #awaitIdle} wait for work that has no place yet. */
+    public Place enter() {
+        lock.lock();
+        try {
+            running++;
+            return Place.NOT_NEEDED;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Tells that an open part keeps the place, or is about to release it. */
+    public void setKept(Place place, boolean isKept) {
+        lock.lock();
+        try {
+            if (place == Place.ORDINARY) {
+                open += isKept ? 1 : -1;
+                keptAt = System.nanoTime();
+            }
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    public boolean areAllKept() {
+        lock.lock();
+        try {
+            return open == count;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** Open parts wait for their callers, so a wait for their places is short. */
+    private long patienceWithOpenParts() {
+        return LONGEST_STANDSTILL - (open == count ? System.nanoTime() - keptAt : 0);
+    }
+
+    private Place take(String xid, long longestStandstill, long longestWait, boolean isPart) {
         Place place = grant(xid);
         if (place != null) {
             return place;
@@ -115,7 +157,11 @@ public final class Places {
         try {
             long arrivedAt = System.nanoTime();
             for (long left = longestStandstill; waiter.place == null && left > 0; ) {
-                waiter.admitted.awaitNanos(left);
+                long pause = isPart ? Math.min(left, patienceWithOpenParts()) : left;
+                if (pause <= 0) {
+                    break;
+                }
+                waiter.admitted.awaitNanos(pause);
                 long waited = System.nanoTime() - arrivedAt;
                 long stood = Math.min(waited, System.nanoTime() - freedAt);
                 left = Math.min(longestWait - waited, longestStandstill - stood);

@@ -33,6 +33,11 @@ public record Secrets(Path file) {
         return isAccepted;
     }
 
+    /** Returns no secret without a file. */
+    public List<String> all() throws IOException {
+        return file == null ? List.of() : read();
+    }
+
     private List<String> read() throws IOException {
         return Files.readAllLines(file).stream()
                 .map(String::strip)

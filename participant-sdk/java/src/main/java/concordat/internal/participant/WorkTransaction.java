@@ -9,6 +9,7 @@ import concordat.internal.shared.Part;
 
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Optional;
 
 /**
@@ -24,6 +25,14 @@ public interface WorkTransaction {
         DISCONNECTED,
         /** The work may be prepared or committed. */
         UNKNOWN
+    }
+
+    /** Why joined work needs a step. */
+    enum Need {
+        NOTHING,
+        /** It has no rows, so it does not stay open. */
+        HOOKS,
+        ROWS
     }
 
     /** The results of a record and of the claim after it. Both may be null. */
@@ -87,10 +96,21 @@ public interface WorkTransaction {
     /** Returns the result of concordat_open_part(), or null if the service already takes part. */
     JsonNode join(Connection connection, Call call, Part.Access access) throws SQLException;
 
-    /** Ends joined work. Returns true if it needs a step. */
-    boolean leaveJoined(
-            Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
+    /** Ends joined work, or the first request of an open part. */
+    Need leaveJoined(Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
             throws SQLException;
+
+    /** Ends a further request of an open part. */
+    default void leaveFurther(Connection connection, Part part) throws SQLException {}
+
+    /** Makes the database end the session if it stays idle for so long. */
+    void limitIdleTime(Connection connection, Duration limit) throws SQLException;
+
+    /** Follows the end of the transaction. */
+    default void liftIdleLimit(Connection connection) throws SQLException {}
+
+    /** Returns true once the statement that prepares has been sent. */
+    boolean mayBePrepared();
 
     /** Prepares joined work. Returns false if its branch is aborted. */
     boolean prepareJoined(Connection connection, Call call) throws SQLException;

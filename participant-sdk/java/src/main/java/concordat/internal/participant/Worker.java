@@ -70,11 +70,16 @@ public record Worker(
     }
 
     public Attempt newAttempt(Call call, WorkTransaction transaction, Doubts ofWork) {
+        return newAttempt(call, transaction, ofWork, new Routing(router));
+    }
+
+    public Attempt newAttempt(
+            Call call, WorkTransaction transaction, Doubts ofWork, Routing routing) {
         return new Attempt(
                 call,
                 transaction,
                 ofWork,
-                new Routing(router),
+                routing,
                 (connection, state) -> newBranch.create(call, this, connection, state));
     }
 

@@ -15,6 +15,7 @@ import concordat.internal.shared.PartFailure;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
@@ -29,6 +30,7 @@ final class PostgresTransaction implements WorkTransaction {
     private final boolean mayPrepare;
     private final boolean hasIdentity;
     private String ending;
+    private boolean mayBePrepared;
     private JsonNode opened; // null unless this is a part
 
     PostgresTransaction(Postgres database, boolean mayPrepare) {
@@ -105,6 +107,7 @@ final class PostgresTransaction implements WorkTransaction {
     public void prepare(Connection connection) throws SQLException {
         boolean needsNoBegin = ending.endsWith(BEGIN) && Pgjdbc.beginsTransactions(connection);
         int end = ending.length() - (needsNoBegin ? BEGIN.length() : 0);
+        mayBePrepared = true;
         Database.execute(connection, ending.substring(0, end));
     }
 
@@ -177,12 +180,12 @@ final class PostgresTransaction implements WorkTransaction {
 
     /** A rollback would drop a notification silently, and the prepare refuses it. */
     @Override
-    public boolean leaveJoined(
+    public Need leaveJoined(
             Connection connection, Part part, InnerTransactions inners, boolean hasHooks)
             throws SQLException {
-        String sql = opened.path("closing").asText() + "; " + database.select("has_written", 1);
-        if ((Boolean) Database.queryAmong(connection, sql, part.xid()) || inners.hasNotified()) {
-            return true;
+        boolean hasWritten = close(connection, part);
+        if (hasWritten || inners.hasNotified()) {
+            return hasWritten ? Need.ROWS : Need.HOOKS;
         } else if (hasHooks && part.access() == Part.Access.READ) {
             Database.execute(
                     connection,
@@ -190,7 +193,32 @@ final class PostgresTransaction implements WorkTransaction {
                             + "; BEGIN; "
                             + opened.path("rejoin_unlocked").asText());
         }
-        return hasHooks;
+        return hasHooks ? Need.HOOKS : Need.NOTHING;
+    }
+
+    /** Returns true if the part has written or locked a row. */
+    private boolean close(Connection connection, Part part) throws SQLException {
+        String sql = opened.path("closing").asText() + "; " + database.select("has_written", 1);
+        return (Boolean) Database.queryAmong(connection, sql, part.xid());
+    }
+
+    @Override
+    public void leaveFurther(Connection connection, Part part) throws SQLException {
+        close(connection, part);
+    }
+
+    @Override
+    public void limitIdleTime(Connection connection, Duration limit) throws SQLException {
+        long milliseconds = Math.max(1, Math.min(limit.toMillis(), Integer.MAX_VALUE));
+        Database.query(
+                connection,
+                "SELECT pg_catalog.set_config('idle_in_transaction_session_timeout', ?, true)",
+                Long.toString(milliseconds));
+    }
+
+    @Override
+    public boolean mayBePrepared() {
+        return mayBePrepared;
     }
 
     @Override

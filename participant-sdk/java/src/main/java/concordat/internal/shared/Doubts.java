@@ -41,14 +41,19 @@ public final class Doubts {
     private final boolean isStrict;
     private final Consumer<String> counter;
     private final Set<String> logged;
-    private final AtomicReference<PartFailure> failure = new AtomicReference<>();
+    private final AtomicReference<PartFailure> failure;
 
     /** `counter` gets the name of each doubt's kind. */
     public Doubts(boolean isStrict, Consumer<String> counter) {
-        this(isStrict, counter, ConcurrentHashMap.newKeySet());
+        this(isStrict, counter, ConcurrentHashMap.newKeySet(), new AtomicReference<>());
     }
 
-    private Doubts(boolean isStrict, Consumer<String> counter, Set<String> logged) {
+    private Doubts(
+            boolean isStrict,
+            Consumer<String> counter,
+            Set<String> logged,
+            AtomicReference<PartFailure> failure) {
+        this.failure = failure;
         this.isStrict = isStrict;
         this.counter = counter;
         this.logged = logged;
@@ -56,7 +61,12 @@ public final class Doubts {
 
     /** Returns the doubts of one part or function, which has its own {@link #failure}. */
     public Doubts ofNewWork() {
-        return new Doubts(isStrict, counter, logged);
+        return new Doubts(isStrict, counter, logged, new AtomicReference<>());
+    }
+
+    /** Returns doubts of the same work, each of which fails it. */
+    public Doubts asStrict() {
+        return new Doubts(true, counter, logged, failure);
     }
 
     public boolean isStrict() {

@@ -9,7 +9,9 @@ import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Locale;
@@ -22,8 +24,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The share of one service in a joined transaction: its outgoing calls and their receipts.
- * Thread-safe.
+ * The share of one request or caller in a joined transaction: its outgoing calls, and their
+ * receipts and tickets. Thread-safe.
  */
 public final class Part implements Scopes.Scope {
     public static final String TRANSACTION = "Concordat-Transaction";
@@ -49,6 +51,12 @@ public final class Part implements Scopes.Scope {
     public record Origin(
             String endpoint, Access access, Isolation level, UnaryOperator<String> headers) {}
 
+    /** Work whose databases join at their pools. */
+    public interface Pooled {
+        /** Returns the guarded connection of the database to which a service's pool leads now. */
+        Connection connectionOf(Object store);
+    }
+
     private final String xid;
     private final String service; // or null
     private final Origin origin;
@@ -58,13 +66,20 @@ public final class Part implements Scopes.Scope {
     private final List<String> underWay = new ArrayList<>();
     private final List<String> readsUnderWay = new ArrayList<>();
     private final Set<String> fences = new HashSet<>();
-    private final Doubts doubts;
+    private volatile Doubts doubts;
     private String route; // null until a framework has matched one
     private String failure;
     private String guardedFailure;
     private boolean hasDoubtedCall;
     private boolean hasEnded;
+    private Map<String, Ticket> tickets; // by their ids. Null below a caller that knows none
+    private final Map<Object, Connection> connections = new HashMap<>();
     private volatile Connection connection;
+    private volatile Pooled pooled; // or null
+    private volatile Object rehearsal; // or null
+    private volatile boolean isFurther;
+    private volatile boolean hasContinued;
+    private volatile boolean findsNothing;
     private volatile boolean hasViewSession;
     private volatile boolean hasStep;
 
@@ -107,6 +122,84 @@ public final class Part implements Scopes.Scope {
         connection = guarded;
     }
 
+    /** Returns the guarded connections that are in use, by the stores of their services. */
+    public synchronized Map<Object, Connection> connections() {
+        return Map.copyOf(connections);
+    }
+
+    public synchronized void addConnection(Object store, Connection guarded) {
+        connections.put(store, guarded);
+    }
+
+    public synchronized void removeConnection(Object store) {
+        connections.remove(store);
+    }
+
+    /** Returns null unless the databases join at their pools. */
+    public Pooled pooled() {
+        return pooled;
+    }
+
+    public void setPooled(Pooled databases) {
+        pooled = databases;
+    }
+
+    /** Lets parts stay open. `known` are the tickets of the request. */
+    public synchronized void acceptTickets(List<Ticket> known) {
+        tickets = new LinkedHashMap<>();
+        addTickets(known);
+    }
+
+    public synchronized boolean acceptsTickets() {
+        return tickets != null;
+    }
+
+    public synchronized void addTickets(List<Ticket> more) {
+        more.forEach(one -> tickets.merge(one.id(), one, (a, b) -> a.count() < b.count() ? b : a));
+    }
+
+    public synchronized List<Ticket> tickets() {
+        return tickets == null ? List.of() : List.copyOf(tickets.values());
+    }
+
+    /** Returns true if the request has a ticket of this process. */
+    public boolean isFurther() {
+        return isFurther;
+    }
+
+    public void noteFurther() {
+        isFurther = true;
+    }
+
+    /** Returns true if the request has taken the turn of an open part. */
+    public boolean hasContinued() {
+        return hasContinued;
+    }
+
+    /** Each doubt fails the request from now on. */
+    public void noteContinued() {
+        hasContinued = true;
+        doubts = doubts.asStrict();
+    }
+
+    /** Returns what plays the coordinators for all databases of the work, or null. */
+    public Object rehearsal() {
+        return rehearsal;
+    }
+
+    public void setRehearsal(Object coordination) {
+        rehearsal = coordination;
+    }
+
+    /** Returns true if the request is a GET or HEAD whose answer is 404. */
+    public boolean findsNothing() {
+        return findsNothing;
+    }
+
+    public void noteNothingFound() {
+        findsNothing = true;
+    }
+
     public Isolation level() {
         return origin.level;
     }
@@ -124,7 +217,7 @@ public final class Part implements Scopes.Scope {
         hasViewSession = true;
     }
 
-    /** Returns true if the part has prepared its own work. */
+    /** Returns true if the part has prepared its own work, or keeps it open. */
     public boolean hasStep() {
         return hasStep;
     }
@@ -142,12 +235,12 @@ public final class Part implements Scopes.Scope {
     }
 
     /** Describes the work as a branch that has no number yet. */
-    public Call asCall() {
+    public Call asCall(String participant) {
         return Call.of(
                 "prepare",
                 xid,
                 Call.UNNUMBERED,
-                Json.object().put("participant", service),
+                Json.object().put("participant", participant),
                 origin.headers);
     }
 
@@ -157,13 +250,13 @@ public final class Part implements Scopes.Scope {
     }
 
     /** Returns the body of the request that adds the part's step, under a new name. */
-    public synchronized ObjectNode newStep() {
+    public synchronized ObjectNode newStep(String participant) {
         noteRoute(origin.endpoint);
         String endpoint = route;
         while (endpoint.getBytes(StandardCharsets.UTF_8).length > MOST_ENDPOINT_BYTES) {
             endpoint = endpoint.substring(0, endpoint.offsetByCodePoints(endpoint.length(), -1));
         }
-        ObjectNode step = Json.object().put("name", Ids.randomId()).put("participant", service);
+        ObjectNode step = Json.object().put("name", Ids.randomId()).put("participant", participant);
         callers.forEach(
                 step.putObject("joined").put("endpoint", endpoint).putArray("callers")::add);
         return step;
@@ -173,9 +266,14 @@ public final class Part implements Scopes.Scope {
         String chain =
                 Stream.concat(callers.stream(), Stream.ofNullable(service))
                         .collect(Collectors.joining(","));
-        return chain.isEmpty()
-                ? Map.of(TRANSACTION, xid)
-                : Map.of(TRANSACTION, xid, CALLERS, chain);
+        Map<String, String> headers = new HashMap<>(Map.of(TRANSACTION, xid));
+        if (!chain.isEmpty()) {
+            headers.put(CALLERS, chain);
+        }
+        if (acceptsTickets()) {
+            headers.put(Ticket.HEADER, Ticket.header(tickets()));
+        }
+        return headers;
     }
 
     public synchronized boolean isRunning() {

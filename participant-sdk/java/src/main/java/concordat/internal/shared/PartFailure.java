@@ -12,7 +12,10 @@ public final class PartFailure extends RuntimeException {
     public enum Code {
         INVALID_XID(400),
         ENDPOINT_DOES_NOT_JOIN(400),
+        INVALID_TICKET(400),
         ALREADY_JOINED(409),
+        OUT_OF_TURN(409),
+        PART_LOST(409),
         TRANSACTION_CLOSED(409),
         PART_FAILED(409),
         RESPONSE_TOO_LARGE(500),
@@ -52,7 +55,7 @@ public final class PartFailure extends RuntimeException {
                 Code.ALREADY_JOINED,
                 service
                         + " already takes part in this transaction: "
-                        + "write in one request, or declare the endpoint independent");
+                        + "set its instance_url, write in one request, or declare the endpoint independent");
     }
 
     public Reply reply() {

@@ -1,0 +1,161 @@
+package concordat.internal.joining;
+
+import concordat.internal.adapters.Pools;
+import concordat.internal.participant.Database;
+import concordat.internal.participant.WorkTransaction;
+import concordat.internal.shared.Lending;
+import concordat.internal.shared.Log;
+import concordat.internal.shared.Proxies;
+
+import java.lang.System.Logger.Level;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Method;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.function.Function;
+
+import javax.sql.DataSource;
+
+/**
+ * Gives a store the connection of a part. A lazy loan takes it at the first use. A kept loan lets
+ * it outlive the store's transactions: their ends do nothing, until {@link #end}. One thread uses
+ * it at a time.
+ */
+final class Loan implements Lending.Lender {
+    private final DataSource pool;
+    private final boolean isKept;
+    private final Function<Lending.Source, LazyConnection> newLazy; // null if the loan is eager
+    private LazyConnection lazy;
+    private Connection kept;
+    private boolean wasAutoCommit;
+
+    /** The innermost watched DataSource, so that the wrappers above it see each request. */
+    private DataSource lender;
+
+    private boolean isOffered;
+    private volatile Object request; // null between requests
+
+    Loan(DataSource pool, boolean isKept, Function<Lending.Source, LazyConnection> newLazy) {
+        this.pool = pool;
+        this.isKept = isKept;
+        this.newLazy = newLazy;
+    }
+
+    void beginRequest() {
+        isOffered = true;
+        request = new Object();
+    }
+
+    /** Lends no further connection. Returns false if the store has got its own past the loan. */
+    boolean isBehind(Connection ofStore) throws SQLException {
+        boolean isLent = ofStore.isWrapperFor(Loan.class) && (kept != null || lazy != null);
+        isOffered = false;
+        return isLent;
+    }
+
+    /** The handles of the request stop working. */
+    void endRequest() {
+        isOffered = false;
+        request = null;
+    }
+
+    @Override
+    public Connection lend(DataSource asked, Lending.Source source) throws SQLException {
+        if (!isOffered || (asked != pool && !Pools.areSame(asked, pool))) {
+            return null;
+        } else if (kept != null) {
+            return asked == lender ? handle() : source.get();
+        }
+        lazy = newLazy == null ? null : newLazy.apply(source);
+        Connection taken = lazy == null ? source.get() : lazy.proxy();
+        if (!isKept || kept != null) {
+            return taken;
+        }
+        lender = asked;
+        kept = taken;
+        wasAutoCommit = taken.getAutoCommit();
+        taken.setAutoCommit(false);
+        return handle();
+    }
+
+    boolean isUnused() {
+        return lazy != null && lazy.isUnused();
+    }
+
+    void connect() throws SQLException {
+        if (isUnused()) {
+            lazy.connect();
+        }
+    }
+
+    /** Returns the connection itself, or null unless it is kept. */
+    Connection kept() {
+        return kept;
+    }
+
+    /** Rolls back what is not prepared, and returns a kept connection to its pool. */
+    void end(WorkTransaction transaction) {
+        if (kept != null && !isUnused()) {
+            giveBack(
+                    kept,
+                    wasAutoCommit,
+                    connection -> {
+                        transaction.liftIdleLimit(connection);
+                        return null;
+                    });
+        }
+        kept = null;
+    }
+
+    /** A connection that cannot be cleaned up must not serve another request. */
+    static void giveBack(Connection connection, boolean autoCommit, Database.Use<?> cleanup) {
+        try (connection) {
+            try {
+                if (!connection.getAutoCommit()) {
+                    connection.rollback();
+                }
+                cleanup.of(connection);
+                connection.setAutoCommit(autoCommit);
+            } catch (Exception lost) {
+                Database.destroy(connection);
+            }
+        } catch (SQLException | RuntimeException e) {
+            Log.LOG.log(Level.DEBUG, "the connection of a part did not close", e);
+        }
+    }
+
+    private Connection handle() {
+        return Proxies.of(kept, Connection.class, new Handle());
+    }
+
+    private final class Handle implements InvocationHandler {
+        private final Object owner = request;
+        private final Connection target = kept;
+        private volatile boolean autoCommit;
+        private volatile boolean isClosed;
+
+        @Override
+        public Object invoke(Object self, Method method, Object[] arguments) throws Throwable {
+            String name = method.getName();
+            boolean isOver = isClosed || owner != request;
+            if (name.equals("close")) {
+                isClosed = true;
+                return null;
+            } else if (name.equals("isClosed")) {
+                return isOver || target.isClosed();
+            } else if (isOver) {
+                throw new SQLException(
+                        "the request has ended, and its connection with it", "08003");
+            } else if (name.equals("setAutoCommit")) {
+                autoCommit = (Boolean) arguments[0];
+                return null;
+            } else if (name.equals("getAutoCommit")) {
+                return autoCommit;
+            } else if (name.equals("isWrapperFor") && arguments[0] == Loan.class) {
+                return true;
+            }
+            boolean isEnd = arguments == null && (name.equals("commit") || name.equals("rollback"));
+            return isEnd ? null : Proxies.forward(target, method, arguments);
+        }
+    }
+}
