@@ -1,6 +1,8 @@
 #include "participant-sdk/base/transport/client_shard.hpp"
 
+#include "participant-sdk/base/transport/character_class.hpp"
 #include "participant-sdk/base/transport/client_connection.hpp"
+#include "participant-sdk/base/transport/forwarded_host.hpp"
 #include "participant-sdk/base/transport/serialiser.hpp"
 #include "participant-sdk/base/transport/tls_session.hpp"
 
@@ -24,6 +26,16 @@ constexpr std::size_t most_handshakes = 16;
 // The part of a limit that falls to one of several shards; the parts add up to the limit.
 constexpr std::size_t share(std::size_t limit, std::size_t index, std::size_t shards) noexcept {
     return limit / shards + (index < limit % shards ? 1 : 0);
+}
+
+bool render_with_host(std::string& out, OutboundRequest& request, std::string_view origin) {
+    const auto forwarded = request.headers.find(forwarded_host_field);
+    if (!forwarded) {
+        return render_head(out, request, origin);
+    }
+    const std::string host(*forwarded);
+    request.headers.remove(forwarded_host_field);
+    return all(value_class, host) && render_head(out, request, host);
 }
 
 } // namespace
@@ -82,7 +94,7 @@ bool ClientPool::unused() const noexcept {
 void ClientPool::submit(OutboundRequest request, Client::Callback callback) {
     Pending pending;
     pending.head.reserve(256 + std::min(request.body.size(), largest_copied_body_bytes));
-    if (!render_head(pending.head, request, host_header_)) {
+    if (!render_with_host(pending.head, request, host_header_)) {
         fail_later(std::move(callback), {Kind::invalid_request, Effect::none,
                                          "the method, target or a header field is malformed"});
         return;

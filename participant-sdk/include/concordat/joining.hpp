@@ -10,8 +10,9 @@
 //       branch.add(…);
 //   });
 //
-// Only SQL that runs through the PostgresBranch belongs to the transaction. The branch has no
-// payload, and no number yet. The transaction follows the thread: see TransactionContext.
+// Only SQL that runs through the PostgresBranch or MysqlBranch belongs to the transaction. The
+// branch has no payload, and no number yet. The transaction follows the thread: see
+// TransactionContext.
 //
 // The SDK throws nothing, but what the service's own function throws passes after the rollback.
 
@@ -38,6 +39,8 @@
 #include <vector>
 
 namespace concordat {
+
+class MysqlBranch; // <concordat/mysql.hpp>
 
 namespace service {
 class Part;
@@ -78,24 +81,27 @@ private:
 /// unless each call has got its receipt before the work returns. For GET and HEAD that is a doubt.
 class JoinedCall {
 public:
-    /// The header of the response that has the receipts.
+    using Headers = std::vector<std::pair<std::string, std::string>>;
+    /// The headers of the response that finish() needs.
     static constexpr std::string_view receipts_header = "Concordat-Steps";
+    static constexpr std::string_view tickets_header = "Concordat-Open";
 
     /// In the calling thread's context. After an error the request must not be sent.
     [[nodiscard]] static ClientResult<JoinedCall> begin(std::string_view method,
                                                         std::string_view url);
-    /// To be added to the request.
-    [[nodiscard]] const std::vector<std::pair<std::string, std::string>>& headers() const noexcept {
-        return headers_;
-    }
-    /// `receipts` is the value of `receipts_header`, or empty if the response has none.
-    void finish(std::string_view receipts) const;
+    /// All headers to send, given the request's `own`. It drops copies of the protocol's headers.
+    [[nodiscard]] Headers headers_with(Headers own) const;
+    /// To be added to the request, instead of headers_with(). They have no tickets, so the
+    /// transaction cannot call that service again after a write.
+    [[nodiscard]] const Headers& headers() const noexcept { return headers_; }
+    /// Takes the values of the two headers. Each is empty if the response lacks it.
+    void finish(std::string_view receipts, std::string_view tickets = {}) const;
 
 private:
     JoinedCall() = default;
     std::shared_ptr<service::Part> part_;
     std::uint64_t number_ = 0;
-    std::vector<std::pair<std::string, std::string>> headers_;
+    Headers headers_;
 };
 
 /// A request for Joining::call().
@@ -111,10 +117,19 @@ struct OutgoingRequest {
 /// or above, or an exception, rolls its work back.
 struct JoinedRoute {
     using WithDatabase = std::function<HttpResponse(PostgresBranch&, const HttpRequest&)>;
+    /// A handler that names a MysqlBranch as its first parameter. One with `auto` is a
+    /// WithDatabase.
+    struct WithMysql {
+        template <class Function>
+            requires(!std::invocable<Function&, PostgresBranch&, const HttpRequest&>) &&
+                    std::invocable<Function&, MysqlBranch&, const HttpRequest&>
+        WithMysql(Function function) : run(std::move(function)) {}
+        std::function<HttpResponse(MysqlBranch&, const HttpRequest&)> run;
+    };
     /// A handler without a branch only passes the transaction on to its own callees.
-    using Handler = std::variant<WithDatabase, HttpHandler>;
+    using Handler = std::variant<WithDatabase, HttpHandler, WithMysql>;
     enum class Calls : std::uint8_t {
-        once,        ///< after the service has written, further requests of the transaction get 409
+        once,        ///< all requests make one branch. Without an instance_url, a write ends them
         independent, ///< each request is a branch of its own. They must not touch the same rows
     };
 
@@ -134,14 +149,25 @@ struct JoiningOptions {
     std::optional<TlsFiles> tls{}; ///< for call(). The default is that of the client
     /// All groups, in place of the client's coordinators. A Service uses ServiceOptions::groups.
     std::vector<Group> groups{};
+    /// Where other replicas reach this one process, such as "http://10.0.0.7:8080". With it a
+    /// transaction may call the service again after a write. Its work then keeps one of
+    /// `max_prepares` until the caller's work has ended. All its requests share one snapshot if
+    /// PostgresOptions::isolation is above read_committed. It needs `secret_file`, and rules out
+    /// independent routes.
+    std::string instance_url{};
+    /// ParticipantOptions::secret_file, which also signs tickets. A Service sets it.
+    std::string secret_file{};
+    /// The URL that all replicas share. With https, each must have a certificate for its host.
+    /// Empty: for the host of its `instance_url`. A Service uses ServiceOptions::advertise.
+    std::string url{};
 };
 
 /// Service has one. A program with an HTTP server of its own opens one itself.
 /// Threading: every member from any thread; calls block. Ownership: it must outlive its calls.
 class Joining {
 public:
-    /// `resource` is the PostgresResource of the participant that is registered as `name`, or null
-    /// for a service without a database. Error: a sentence.
+    /// `resource` is the PostgresResource or MysqlResource of the participant that is registered as
+    /// `name`, or null for a service without a database. Error: a sentence.
     CONCORDAT_OF_SERVICE [[nodiscard]] static std::expected<std::unique_ptr<Joining>, std::string>
     open(std::string name, ClientOptions client, const std::shared_ptr<Resource>& resource = {},
          JoiningOptions options = {});
@@ -151,26 +177,28 @@ public:
 
     /// Serves a request to one of the routes. Other requests get 400 if they name a transaction,
     /// and otherwise no response: the service answers them. The coordinator's vote arrives during
-    /// this call, so Participant::handle() needs other threads.
+    /// this call, so Participant::handle() needs other threads. It may forward the request to
+    /// another replica, so pass it all headers and the whole body.
     [[nodiscard]] std::optional<HttpResponse> handle(const HttpRequest& request);
 
     /// Runs `work` as a transaction that its callees join. Operators see `name`. `work` takes a
-    /// PostgresBranch&, or nothing if it needs no database. It returns void, a value or a
-    /// TransactionResult. An error or an exception aborts.
+    /// PostgresBranch& or a MysqlBranch&, or nothing if it needs no database. It returns void, a
+    /// value or a TransactionResult. An error or an exception aborts.
     ///
     /// Returns a TransactionResult with the value after the commit, or with `not_begun`, `aborted`
     /// or `unknown`. Inside another transaction `work` becomes a part of that, and ends with it.
+    /// If that belongs to another service of this process, this one joins it with its own database.
     template <class Work>
     [[nodiscard]] auto transaction(std::string_view name, Work work,
                                    const TransactionOptions& options = {}) {
         if constexpr (std::invocable<Work&, PostgresBranch&>) {
-            return client::with_value_of<PostgresBranch&>(work, [&](const auto& plain) {
-                return run(name, [&](PostgresBranch* own) { return plain(*own); }, true, options);
+            return run_with<PostgresBranch>(name, work, options);
+        } else if constexpr (std::invocable<Work&>) {
+            return client::with_value_of<>(work, [&](const auto& plain) {
+                return run(name, [&](AnyBranch) { return plain(); }, {}, options);
             });
         } else {
-            return client::with_value_of<>(work, [&](const auto& plain) {
-                return run(name, [&](PostgresBranch*) { return plain(); }, false, options);
-            });
+            return run_with<MysqlBranch>(name, work, options);
         }
     }
 
@@ -178,8 +206,8 @@ public:
     /// repeats only GET and HEAD. The response may have 16 MiB.
     [[nodiscard]] ClientResult<HttpResponse> call(const OutgoingRequest& request);
 
-    /// Refuses new transactions, and waits at most so long for those that run here. Call it before
-    /// Participant::drain().
+    /// Refuses new transactions, and waits at most so long for those that run here. It then aborts
+    /// those whose work is still open. Call it before Participant::drain().
     void drain(std::chrono::milliseconds patience);
     /// Ends all calls to coordinators and callees at once. Idempotent.
     void stop();
@@ -189,9 +217,20 @@ private:
     class Impl;
     Joining(std::string name, ClientOptions client, const std::shared_ptr<Resource>& resource,
             JoiningOptions options);
+
+    using AnyBranch = std::variant<std::monostate, PostgresBranch*, MysqlBranch*>;
+    /// `kind` is a null pointer of the type that `work` needs.
     [[nodiscard]] TransactionResult<void>
-    run(std::string_view name, const std::function<TransactionResult<void>(PostgresBranch*)>& work,
-        bool uses_database, const TransactionOptions& options);
+    run(std::string_view name, const std::function<TransactionResult<void>(AnyBranch)>& work,
+        AnyBranch kind, const TransactionOptions& options);
+
+    template <class Branch, class Work>
+    auto run_with(std::string_view name, Work& work, const TransactionOptions& options) {
+        return client::with_value_of<Branch&>(work, [&](const auto& plain) {
+            const auto on_branch = [&](AnyBranch own) { return plain(*std::get<Branch*>(own)); };
+            return run(name, on_branch, static_cast<Branch*>(nullptr), options);
+        });
+    }
 
     std::unique_ptr<Impl> impl_;
 };

@@ -1,6 +1,8 @@
 #include "participant-sdk/src/client/interactive_saga.hpp"
 
 #include "participant-sdk/base/tracing/span.hpp"
+#include "participant-sdk/base/wire/json_reader.hpp"
+#include "participant-sdk/base/wire/json_text.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 
 namespace concordat::client {
@@ -12,7 +14,48 @@ bool ends_repetitions(const ClientError& error) {
            (status >= 400 && status < 500 && status != 408 && status != 425 && status != 429);
 }
 
+ClientResult<StepAnswer> read_step_answer(std::string_view body) {
+    const auto branch = read_branch_number(body);
+    if (!branch) {
+        return std::unexpected(branch.error());
+    }
+    constexpr std::uint64_t longest_ms = 1ULL << 40; // a clock can still add it
+    StepAnswer answer{.branch = *branch};
+    wire::JsonReader reader(body);
+    const auto read_part = [&](std::string_view name) {
+        if (name == "remaining_ms") {
+            answer.remaining = std::chrono::milliseconds(reader.integer(0, longest_ms).value_or(0));
+        } else if (name == "count") {
+            answer.count = static_cast<std::uint32_t>(reader.integer(0, UINT32_MAX).value_or(0));
+        } else {
+            reader.raw();
+        }
+    };
+    reader.lenient_object([&](std::string_view name) {
+        if (name == "part") {
+            answer.is_open = reader.lenient_object(read_part);
+        } else {
+            reader.raw();
+        }
+    });
+    return answer;
+}
+
 } // namespace
+
+std::string with_counts(std::string object, const PartCounts& counts) {
+    if (counts.empty()) {
+        return object;
+    }
+    object.back() = ',';
+    object += R"("counts":)";
+    wire::ObjectWriter members(object);
+    for (const auto& [step, count] : counts) {
+        members.number(step, count);
+    }
+    members.end();
+    return object + '}';
+}
 
 std::string why_aborted(const TransactionStatus& status) {
     if (!status.detail.empty()) {
@@ -60,9 +103,16 @@ ClientResult<TransactionStatus> InteractiveSaga::read() const {
     return answer ? read_transaction(answer->body) : std::unexpected(answer.error());
 }
 
-ClientResult<std::uint16_t> InteractiveSaga::add_step(const std::string& step) const {
-    const auto answer = send(post("/steps", step, std::chrono::seconds(0)));
-    return answer ? read_branch_number(answer->body) : std::unexpected(answer.error());
+ClientResult<StepAnswer> InteractiveSaga::send_step(const std::string& step,
+                                                    const StepWish& wish) const {
+    Call call = post("/steps", step, wish.wait);
+    call.headers.back().second += wish.stays_open ? ", stay-open" : "";
+    const auto answer = wish.until ? exchange_.run(call, *wish.until) : send(call);
+    return answer ? read_step_answer(answer->body) : std::unexpected(answer.error());
+}
+
+void InteractiveSaga::pause_after(std::chrono::steady_clock::time_point sent) const {
+    exchange_.stopped().wait_until(sent + options_.backoff_initial);
 }
 
 ClientResult<BranchStatus> InteractiveSaga::await_step(const std::string& step) const {
@@ -73,7 +123,7 @@ ClientResult<BranchStatus> InteractiveSaga::await_step(const std::string& step) 
         if (!answer || answer->status != 202) {
             return answer ? read_step(answer->body) : std::unexpected(answer.error());
         }
-        exchange_.stopped().wait_until(sent + options_.backoff_initial); // a node may not wait
+        pause_after(sent);
     }
 }
 
@@ -104,8 +154,10 @@ ClientResult<TransactionStatus> InteractiveSaga::decide(const Call& call, Outcom
 }
 
 TransactionResult<void> InteractiveSaga::commit(const std::vector<std::string>& steps,
-                                                TransactionError::Kind if_steps_differ) const {
-    const Call call = post("/commit", write_commit(steps, WaitFor::completion), completion_wait);
+                                                TransactionError::Kind if_steps_differ,
+                                                const PartCounts& counts) const {
+    const Call call = post("/commit", with_counts(write_commit(steps, WaitFor::completion), counts),
+                           completion_wait);
     const auto status = decide(call, Outcome::aborted, options_.deadline);
     if (!status) {
         const bool steps_differ = status.error().code == "steps-differ";

@@ -11,11 +11,32 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace concordat::client {
+
+/// How many requests of each open part the caller has seen, by the name of its step.
+using PartCounts = std::map<std::string, std::uint32_t>;
+/// Adds the member `counts` to a JSON object that has others, unless there are no counts.
+[[nodiscard]] std::string with_counts(std::string object, const PartCounts& counts);
+
+struct StepWish {
+    std::chrono::seconds wait{0};
+    bool stays_open = false;
+    /// The end of all attempts. Nothing: after the client's deadline.
+    std::optional<std::chrono::steady_clock::time_point> until{};
+};
+
+struct StepAnswer {
+    std::uint16_t branch = 0;
+    bool is_open = false; ///< the answer has the member `part`, which the others are from
+    std::chrono::milliseconds remaining{0};
+    std::uint32_t count = 0; ///< 0 until the caller has closed the part
+};
 
 class InteractiveSaga {
 public:
@@ -37,13 +58,18 @@ public:
     /// As a part of the calling thread's trace.
     [[nodiscard]] ClientResult<Answer> open(const TransactionOptions& options, bool joined) const;
     [[nodiscard]] ClientResult<TransactionStatus> read() const;
-    /// Returns the step's branch as soon as the step is durable. `step` is the request's body.
-    [[nodiscard]] ClientResult<std::uint16_t> add_step(const std::string& step) const;
+    /// Adds a joined step if it is new. Without a wait it returns as soon as the step is durable.
+    /// `step` is the request's body.
+    [[nodiscard]] ClientResult<StepAnswer> send_step(const std::string& step,
+                                                     const StepWish& wish) const;
+    /// Between two requests that should have waited, because a node may answer at once.
+    void pause_after(std::chrono::steady_clock::time_point sent) const;
     /// Adds the step if it is new, and waits for its end for as long as nodes answer.
     [[nodiscard]] ClientResult<BranchStatus> await_step(const std::string& step) const;
     /// `if_steps_differ` is the kind of error after the answer "steps-differ".
     [[nodiscard]] TransactionResult<void> commit(const std::vector<std::string>& steps,
-                                                 TransactionError::Kind if_steps_differ) const;
+                                                 TransactionError::Kind if_steps_differ,
+                                                 const PartCounts& counts = {}) const;
     /// A value has an outcome, which is `committed` if a commit came first.
     [[nodiscard]] ClientResult<TransactionStatus> abort(std::chrono::milliseconds patience) const;
 

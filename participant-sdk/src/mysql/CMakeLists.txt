@@ -29,6 +29,7 @@ concordat_add_library(
         facts.cpp
         hooks.cpp
         identity.cpp
+        joined_parts.cpp
         outbox.cpp
         reservation_resource.cpp
         server_check.cpp

@@ -34,10 +34,30 @@ std::string why_not_in_a_branch(std::string_view verb, Style style) {
                        verb);
 }
 
+// A lock in a literal or a comment only costs a step.
+Shown shown_by(std::string_view verb, std::string_view sql) {
+    if (is_write(verb) && verb != "WITH") {
+        return Shown::write;
+    }
+    std::string letters;
+    for (const char c : sql) {
+        if (static_cast<unsigned char>(c) > ' ') {
+            letters += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+        }
+    }
+    const bool locks = letters.contains("FORUPDATE") || letters.contains("FORSHARE") ||
+                       letters.contains("LOCKINSHAREMODE");
+    return locks ? Shown::lock : Shown::nothing;
+}
+
 class WorkSession : public MysqlBranchSession {
 public:
-    WorkSession(Session& session, Style style, Queries claim)
-        : session_(session), style_(style), claim_size_(claim.size()), put_off_(std::move(claim)) {}
+    WorkSession(Session& session, Style style, Queries claim, StatementObserver observe = {})
+        : session_(session),
+          style_(style),
+          observe_(std::move(observe)),
+          claim_size_(claim.size()),
+          put_off_(std::move(claim)) {}
 
     MysqlResult run(const MysqlStatement& statement) override {
         put_off(statement);
@@ -89,8 +109,11 @@ public:
     [[nodiscard]] bool has_claim_failed() const { return has_claim_failed_; }
 
 protected:
-    /// Runs a procedure of the SDK, in either style.
+    /// Runs a procedure of the SDK that locks a row, in either style.
     void call(const Query& procedure) {
+        if (observe_) {
+            observe_(Shown::lock);
+        }
         if (const auto answers = send({procedure}); !answers) {
             raise(answers.error());
         }
@@ -114,6 +137,9 @@ private:
         if (const std::string why = why_not_in_a_branch(text->verb, style_); !why.empty()) {
             refuse(why);
         }
+        if (observe_) {
+            observe_(shown_by(text->verb, statement.sql));
+        }
         put_off_.push_back(
             {.sql = std::move(text->sql), .keeps_rows = false, .is_call = text->verb == "CALL"});
         return std::move(text->verb);
@@ -131,6 +157,7 @@ private:
 
     Session& session_;
     const Style style_;
+    const StatementObserver observe_;
     std::size_t claim_size_; ///< of `put_off_`, until it is sent
     Queries put_off_;
     std::optional<SqlError> failure_;
@@ -140,8 +167,10 @@ private:
 /// Adds what only a branch has.
 class BranchWorkSession final : public WorkSession {
 public:
-    BranchWorkSession(Session& session, const SessionPool& pool, Queries claim)
-        : WorkSession(session, pool.style(), std::move(claim)), options_(pool.options()) {}
+    BranchWorkSession(Session& session, const SessionPool& pool, Queries claim,
+                      StatementObserver observe)
+        : WorkSession(session, pool.style(), std::move(claim), std::move(observe)),
+          options_(pool.options()) {}
 
     [[nodiscard]] store::Hooks take_hooks() { return std::exchange(hooks_, {}); }
 
@@ -250,7 +279,7 @@ std::expected<void, SqlError> run_transaction(Session& session,
 Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work,
                 const store::WorkOrder& order, WorkPlan plan) {
     const store::ErrorSink& errors = pool.options().on_error;
-    BranchWorkSession statements(session, pool, std::move(plan.claim));
+    BranchWorkSession statements(session, pool, std::move(plan.claim), std::move(plan.observe));
     std::optional<NotDone> later;
     const auto cast = call_work(work, errors, statements, order, later);
     VoteCast vote = cast ? store::checked(errors, order.key, *cast) : vote_yes();

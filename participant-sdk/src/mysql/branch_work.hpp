@@ -17,6 +17,11 @@
 
 namespace concordat::mysql {
 
+/// What the text of a statement shows. Any of them may still write through a stored program.
+enum class Shown : std::uint8_t { nothing, lock, write };
+/// Called before a statement is queued.
+using StatementObserver = std::function<void(Shown)>;
+
 struct WorkPlan {
     Queries claim;
     /// Ends the transaction after a yes.
@@ -24,6 +29,7 @@ struct WorkPlan {
     /// Gets the work's hooks, unless the claim fails. So a second attempt that finds the branch
     /// prepared leaves those of the first.
     store::Hooks& hooks;
+    StatementObserver observe{};
 };
 
 struct Worked {
@@ -40,8 +46,9 @@ struct Worked {
     NotDone later{}; ///< the answer after `put_off`
 };
 
-/// Afterwards the session has no transaction. An error of the plan's end counts as a no, although a
-/// COMMIT that fails may have had its effect: the caller reads the branch before it records the no.
+/// Afterwards the session has no transaction, unless the plan's end leaves it open. An error of
+/// that end counts as a no, although a COMMIT that fails may have had its effect: the caller reads
+/// the branch before it records the no.
 [[nodiscard]] Worked run_work(Session& session, const SessionPool& pool, const MysqlWork& work,
                               const store::WorkOrder& order, WorkPlan plan);
 

@@ -5,6 +5,8 @@
 // The XA id is the branch's lock: XA START fails at once while another session has the id, and
 // while it is prepared, also after a restart. The server frees the id only after a commit is
 // durable. So what a session reads while it has the id is durable, and stays true.
+//
+// The id of a joined part has a random second half, which its row keeps in the column `work`.
 
 #include "participant-sdk/src/mysql/branch_rows.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
@@ -36,36 +38,65 @@ inline void pause_before(int attempt) {
     }
 }
 
-/// The branches of this database among the rows of XA RECOVER.
-inline std::vector<BranchKey> prepared_in(const MysqlResult& listed, const Session& session) {
+inline constexpr std::size_t part_half_size = 16;
+inline bool is_half_of_part(std::string_view half) {
+    return half.size() == part_half_size && half.starts_with('j') &&
+           half.find_first_not_of("0123456789abcdef", 1) == std::string_view::npos;
+}
+
+struct XaId {
+    Xid xid;
+    std::string half;
+    bool operator==(const XaId&) const = default;
+};
+
+/// The rows of XA RECOVER that may belong to branches of this database. The id of a joined part
+/// does not name its database.
+inline std::vector<XaId> prepared_in(const MysqlResult& listed, const Session& session) {
     const std::string tag = session.database_tag() + ':';
-    std::vector<BranchKey> keys;
+    std::vector<XaId> ids;
     for (const auto& row : listed.rows) { // format id, lengths of the two halves, both halves
         const std::string data = row[3].value_or("");
-        const std::size_t half = std::min<std::size_t>(number_in(row[1]), data.size());
-        if (row[0] != format_id || data.compare(half, tag.size(), tag) != 0) {
-            continue;
-        }
-        const std::array<std::optional<std::string>, 2> cells{data.substr(0, half),
-                                                              data.substr(half + tag.size())};
-        if (auto key = key_in(cells)) {
-            keys.push_back(std::move(*key));
+        const std::size_t middle = std::min<std::size_t>(number_in(row[1]), data.size());
+        auto xid = Xid::parse(data.substr(0, middle));
+        std::string half = data.substr(middle);
+        if (row[0] == format_id && xid && (half.starts_with(tag) || is_half_of_part(half))) {
+            ids.push_back({std::move(*xid), std::move(half)});
         }
     }
-    return keys;
+    return ids;
+}
+
+/// The condition for the row of an id from prepared_in().
+inline std::string sql_where(const XaId& id) {
+    if (is_half_of_part(id.half)) {
+        return fmt::format("xid = '{}' AND work = '{}'", id.xid.value(), id.half);
+    }
+    const std::array<std::optional<std::string>, 2> cells{id.xid.value(),
+                                                          id.half.substr(id.half.find(':') + 1)};
+    const auto key = key_in(cells);
+    return key ? sql_where(*key) : "FALSE";
+}
+
+inline Query lock_ballots(const BranchKey& key) {
+    return {
+        fmt::format("INSERT INTO concordat_branch SET {} ON DUPLICATE KEY UPDATE calls = calls + 1",
+                    sql_set_key(key))};
 }
 
 /// The statements for one branch on one session.
 class XaBranch {
 public:
-    XaBranch(Session& session, const BranchKey& key)
+    /// `part` is the half of a joined part, if the branch is known to be one.
+    XaBranch(Session& session, const BranchKey& key, std::string part = {})
         : session_(session),
           key_(key),
-          id_(fmt::format("'{}','{}:{}'", key.xid.value(), session.database_tag(), key.branch)) {}
+          half_(part.empty() ? fmt::format("{}:{}", session.database_tag(), key.branch)
+                             : std::move(part)) {}
 
     [[nodiscard]] Session& session() const { return session_; }
     [[nodiscard]] Query xa(std::string_view verb) const {
-        return {fmt::format("XA {} {},{}", verb, id_, format_id)};
+        return {fmt::format("XA {} {},{}", verb, id(), format_id)};
     }
     /// `queries`, and the end of the session's XA transaction.
     [[nodiscard]] Queries and_end(Queries queries, Phases phases) const {
@@ -104,7 +135,33 @@ public:
         return std::unexpected(SqlError{code::duplicate_xid, "the branch is being worked on"});
     }
 
+    /// read_facts() for a branch that may be a joined part, whose id this object then uses.
+    /// Without any row, `needs_row` gives State::fresh at once, and the session has no XA id.
+    [[nodiscard]] std::expected<Facts, SqlError> find_facts(bool needs_row = false) {
+        const auto seen = session_.ask(
+            {{read_uncommitted}, {"SELECT work FROM concordat_outcome WHERE " + sql_where(key_)}});
+        if (!seen) {
+            return std::unexpected(seen.error());
+        }
+        const auto& rows = seen->back().rows;
+        if (rows.empty()) {
+            return needs_row ? Facts{} : read_facts();
+        }
+        if (std::string work = rows[0][0].value_or(""); is_half_of_part(work)) {
+            half_ = std::move(work);
+            if (auto facts = look_at_prepared(); !facts || facts->state == State::prepared) {
+                return facts;
+            }
+        }
+        return read_facts();
+    }
+
 private:
+    /// Without the format id.
+    [[nodiscard]] std::string id() const {
+        return fmt::format("'{}','{}'", key_.xid.value(), half_);
+    }
+
     [[nodiscard]] Query select() const {
         return {fmt::format("SELECT outcome, reason, GREATEST(o.epoch, COALESCE(b.epoch, 0)), "
                             "work, COALESCE(b.context, o.context) FROM {} WHERE {}",
@@ -118,7 +175,7 @@ private:
         constexpr std::size_t statement_column = 7;
         return std::ranges::any_of(sessions.rows, [&](const auto& row) {
             return row.size() > statement_column &&
-                   may_prepare(row[statement_column].value_or(""), id_);
+                   may_prepare(row[statement_column].value_or(""), id());
         });
     }
 
@@ -143,12 +200,13 @@ private:
             return std::unexpected(error_of_xa_recover(seen.error()));
         }
         const auto& before = (*seen)[1].rows;
-        const std::vector<BranchKey> listed = prepared_in((*seen)[2], session_);
+        const std::vector<XaId> listed = prepared_in((*seen)[2], session_);
         const auto& row = (*seen)[5].rows;
         const auto& after = (*seen)[7].rows;
         const auto& committed = (*seen)[8].rows;
         if (before.empty() || before != after || row.empty() || !committed.empty() ||
-            std::ranges::find(listed, key_) == listed.end() || is_being_prepared((*seen)[3])) {
+            std::ranges::find(listed, XaId{key_.xid, half_}) == listed.end() ||
+            is_being_prepared((*seen)[3])) {
             return Facts{};
         }
         Facts facts = facts_in(row[0]);
@@ -158,7 +216,7 @@ private:
 
     Session& session_;
     const BranchKey& key_;
-    const std::string id_; ///< without the format id
+    std::string half_; ///< the second half of the XA id
 };
 
 } // namespace concordat::mysql

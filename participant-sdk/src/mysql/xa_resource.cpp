@@ -6,6 +6,7 @@
 #include "participant-sdk/src/mysql/facts.hpp"
 #include "participant-sdk/src/mysql/hooks.hpp"
 #include "participant-sdk/src/mysql/identity.hpp"
+#include "participant-sdk/src/mysql/joined_parts.hpp"
 #include "participant-sdk/src/mysql/server_check.hpp"
 #include "participant-sdk/src/mysql/sql_text.hpp"
 #include "participant-sdk/src/mysql/xa_branch.hpp"
@@ -24,7 +25,7 @@
 namespace concordat::mysql {
 namespace {
 
-class XaBranches final : public MysqlResource {
+class XaBranches final : public MysqlResource, public store::Joinable {
 public:
     XaBranches(const MysqlOptions& options, MysqlWork work, MysqlWork undo)
         : pool_(options, Style::xa), work_(std::move(work)), undo_(std::move(undo)) {}
@@ -54,6 +55,39 @@ public:
         return facts ? outcome_of(*facts) : std::unexpected(facts.error());
     }
 
+    // The branch may be prepared, so an error of the database must never become a refusal.
+    std::expected<VoteCast, NotDone> vote_joined(const PrepareOrder& order) override {
+        const auto session = pool_.acquire();
+        if (!session) {
+            return std::unexpected(effect_unknown(session.error()));
+        }
+        XaBranch branch(**session, order.key);
+        auto facts = branch.find_facts(true);
+        if (facts ? facts->state == State::fresh : facts.error().code == code::duplicate_xid) {
+            return std::unexpected(store::later("the branch is being worked on"));
+        }
+        if (facts) {
+            voted_parts_.note(order.key, *facts);
+            facts = facts_for_vote(**session, order, std::move(*facts));
+        }
+        if (!facts) {
+            return std::unexpected(effect_unknown(facts.error()));
+        }
+        if (order.epoch > facts->epoch) {
+            if (const Found raised = raise_epoch(branch, order, *facts); !raised) {
+                return std::unexpected(NotDone{NotDone::Kind::unknown, raised.error().reason});
+            }
+        }
+        return vote_of(*facts, order);
+    }
+
+    std::unique_ptr<store::JoinedDatabase> open_for_joining(std::string participant,
+                                                            std::size_t connections) override {
+        return open_parts({pool_, hooks_, std::move(participant),
+                           [this](Session& session) { return check_rights(session); }},
+                          connections);
+    }
+
     std::expected<void, NotDone> commit(const BranchKey& key) override {
         return twice([&] { return decide(key, Outcome::committed); });
     }
@@ -72,8 +106,8 @@ public:
         const auto session = pool_.acquire();
         if (const auto listed = session ? (*session)->ask({{"XA RECOVER"}}) : Answers{};
             listed && !listed->empty()) {
-            for (BranchKey& key : prepared_in(listed->front(), **session)) {
-                prepared.xids.push_back(std::move(key.xid));
+            for (XaId& id : prepared_in(listed->front(), **session)) {
+                prepared.xids.push_back(std::move(id.xid));
             }
         }
         return prepared;
@@ -106,7 +140,11 @@ public:
 
     std::expected<std::size_t, NotDone> forget_finished() override {
         constexpr std::array<std::string_view, 2> tables{"concordat_outcome", "concordat_branch"};
-        return forget(pool_, tables, "decided_at");
+        auto count = forget(pool_, tables, "decided_at");
+        if (count) {
+            *count += forget_parts(pool_);
+        }
+        return count;
     }
 
     std::expected<DatabaseIds, NotDone> database_ids(const std::string& earlier) override {
@@ -284,15 +322,17 @@ private:
     /// them. The second check covers a statement that waited while the server became read-only:
     /// the coordinator then repeats its call. A write as a check would queue behind a pending FLUSH
     /// TABLES WITH READ LOCK, which may itself wait for this branch's rows.
-    std::expected<bool, NotDone> end_prepared(const BranchKey& key, Outcome decided) {
+    std::expected<bool, NotDone> end_prepared(const BranchKey& key, const std::string& part,
+                                              Outcome decided) {
         const auto session = pool_.acquire(Use::ending_prepared);
         if (!session) {
             return std::unexpected(nothing_done(session.error()));
         }
-        const auto ended = (*session)->ask(
-            {{fails_if_read_only},
-             XaBranch(**session, key).xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK"),
-             {fails_if_read_only}});
+        const auto ended =
+            (*session)->ask({{fails_if_read_only},
+                             XaBranch(**session, key, part)
+                                 .xa(decided == Outcome::committed ? "COMMIT" : "ROLLBACK"),
+                             {fails_if_read_only}});
         if (!ended && ended.error().code == code::read_only && ended.error().at == 0) {
             return std::unexpected(nothing_done(ended.error()));
         }
@@ -305,12 +345,13 @@ private:
     std::expected<void, NotDone> decide(const BranchKey& key, Outcome decided,
                                         std::string_view use = {}) {
         const bool commits = decided == Outcome::committed;
+        std::string part = voted_parts_.take(key);
         // A commit follows a yes. An abort may overtake the XA PREPARE, so it reads the branch
         // first.
         for (int attempt = commits ? 0 : -1; attempt < xa_attempts; ++attempt) {
             pause_before(attempt);
-            const auto ended =
-                attempt < 0 ? std::expected<bool, NotDone>(false) : end_prepared(key, decided);
+            const auto ended = attempt < 0 ? std::expected<bool, NotDone>(false)
+                                           : end_prepared(key, part, decided);
             if (!ended) {
                 return std::unexpected(ended.error());
             }
@@ -318,7 +359,7 @@ private:
                 hooks_.ended(key, decided);
                 return {};
             }
-            const auto is_settled = settle(key, decided, use, *ended);
+            const auto is_settled = settle(key, decided, use, *ended, part);
             if (!is_settled) {
                 return std::unexpected(is_settled.error());
             }
@@ -331,16 +372,16 @@ private:
     }
 
     /// Compares the branch with the decision, and records the abort of one that has no row.
-    /// False: the branch is prepared.
+    /// False: the branch is prepared, and `part` is its half if it is a joined one.
     std::expected<bool, NotDone> settle(const BranchKey& key, Outcome decided, std::string_view use,
-                                        bool has_ended) {
+                                        bool has_ended, std::string& part) {
         const auto session = pool_.acquire();
         if (!session) {
             return std::unexpected(has_ended ? effect_unknown(session.error())
                                              : nothing_done(session.error()));
         }
-        const XaBranch branch(**session, key);
-        const auto facts = branch.read_facts();
+        XaBranch branch(**session, key);
+        const auto facts = branch.find_facts();
         if (!facts) {
             return std::unexpected(has_ended || facts.error().is_lost
                                        ? effect_unknown(facts.error())
@@ -352,6 +393,7 @@ private:
         const bool commits = decided == Outcome::committed;
         const State state = facts->state;
         if (state == State::prepared) {
+            part = is_half_of_part(facts->work) ? facts->work : "";
             return false;
         }
         if (state == State::read_only || state == (commits ? State::committed : State::aborted)) {
@@ -368,17 +410,11 @@ private:
         return true;
     }
 
-    static Query lock_ballots(const BranchKey& key) {
-        return {fmt::format(
-            "INSERT INTO concordat_branch SET {} ON DUPLICATE KEY UPDATE calls = calls + 1",
-            sql_set_key(key))};
-    }
-
     /// The XA id orders the calls for a branch that is not prepared, and the row of
     /// concordat_branch those for a prepared one.
-    static std::expected<AcceptorState, NotDone>
-    apply_rule(const XaBranch& branch, const BranchKey& key, const AcceptorRule& rule) {
-        const auto facts = branch.read_facts();
+    static std::expected<AcceptorState, NotDone> apply_rule(XaBranch branch, const BranchKey& key,
+                                                            const AcceptorRule& rule) {
+        const auto facts = branch.find_facts();
         if (!facts) {
             return std::unexpected(nothing_done(facts.error()));
         }
@@ -439,7 +475,7 @@ private:
                 queries.push_back({read_uncommitted});
                 queries.push_back({fmt::format(
                     "SELECT xid, branch, GREATEST(0, TIMESTAMPDIFF(MICROSECOND, decided_at, "
-                    "UTC_TIMESTAMP(6)) DIV 1000), COALESCE(b.context, o.context) FROM {} "
+                    "UTC_TIMESTAMP(6)) DIV 1000), COALESCE(b.context, o.context), work FROM {} "
                     "WHERE {} AND (FALSE)",
                     both_tables, is_of_a_prepare)});
             }
@@ -454,6 +490,7 @@ private:
         for (const MysqlResult& result : *answers) {
             for (const auto& row : result.rows) {
                 if (auto branch = in_doubt_in(row)) {
+                    branch->has_not_voted = !row[3] && is_half_of_part(row[4].value_or(""));
                     branches.push_back(std::move(*branch));
                 }
             }
@@ -467,6 +504,7 @@ private:
     std::atomic<bool> can_abort_ = false;
     const MysqlWork work_;
     const MysqlWork undo_;
+    VotedParts voted_parts_;
     ResourceHooks hooks_{pool_};
 };
 

@@ -25,6 +25,7 @@ concordat_add_library(
         # What the resources of all databases share.
         ../store/branch_context.cpp
         ../store/branch_hooks.cpp
+        ../store/joined_work.cpp
         ../store/service_work.cpp
     PUBLIC concordat::wire
     PRIVATE concordat_tracing concordat::transport concordat_dep::fmt

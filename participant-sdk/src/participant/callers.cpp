@@ -55,4 +55,10 @@ std::string Callers::problem() {
     return problem_;
 }
 
+std::vector<std::string> Callers::secrets() {
+    const std::lock_guard lock(mutex_);
+    look_again();
+    return secrets_;
+}
+
 } // namespace concordat::participant

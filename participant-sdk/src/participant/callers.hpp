@@ -23,6 +23,8 @@ public:
     [[nodiscard]] bool may_call(std::string_view authorization);
     /// Empty, or why the file does not serve. Nobody is let in by a file that never did.
     [[nodiscard]] std::string problem();
+    /// The lines of the file.
+    [[nodiscard]] std::vector<std::string> secrets();
 
 private:
     using Clock = std::chrono::steady_clock;

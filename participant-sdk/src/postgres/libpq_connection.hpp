@@ -80,6 +80,9 @@ public:
     void guard_lead();
     /// Others have ended the transaction that was guarded, and begun no other.
     [[nodiscard]] bool has_lost_transaction() const;
+    /// run() in a guarded transaction that passes to other work, which must not find the settings,
+    /// cursors and prepared statements of the earlier work. Locks stay.
+    [[nodiscard]] SqlResult renew_and_run(const std::string& statements);
     bool reset() override;
     [[nodiscard]] bool is_usable() const override;
     [[nodiscard]] bool is_in_transaction() const override;

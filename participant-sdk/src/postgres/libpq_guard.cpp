@@ -38,6 +38,16 @@ bool LibpqConnection::has_lost_transaction() const {
            PQtransactionStatus(handle_.get()) == PQTRANS_IDLE;
 }
 
+// It closes and resets the guard too, so it sets that again.
+SqlResult LibpqConnection::renew_and_run(const std::string& statements) {
+    auto done = run("CLOSE ALL; DEALLOCATE ALL; DISCARD SEQUENCES; " + sql_of(settings_) +
+                    "SET default_transaction_read_only = on; " + sql_of(set_guard()) + statements);
+    if (done) {
+        statements_.deallocated();
+    }
+    return done;
+}
+
 // A failed transaction cannot close the cursor. Its rollback drops it.
 Commands LibpqConnection::lift_guard() {
     if (!std::exchange(is_guarded_, false) ||

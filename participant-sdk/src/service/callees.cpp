@@ -1,5 +1,6 @@
 #include "participant-sdk/src/service/callees.hpp"
 
+#include "participant-sdk/base/transport/forwarded_host.hpp"
 #include "participant-sdk/src/service/joining_messages.hpp"
 
 #include <future>
@@ -16,6 +17,41 @@ transport::ClientOptions options_for_callees(std::shared_ptr<transport::TlsConte
     return options;
 }
 
+transport::ClientOptions options_for_replicas(std::shared_ptr<transport::TlsContext> tls) {
+    transport::ClientOptions options = options_for_callees(std::move(tls));
+    options.connect_timeout = std::chrono::seconds(2);
+    options.request_timeout = std::chrono::minutes(10);
+    return options;
+}
+
+std::string host_of(const std::string& url) {
+    const auto parsed = transport::parse_base_url(url);
+    return parsed ? parsed->origin.host : std::string();
+}
+
+void remove_headers_of_hop(HeaderList& headers) {
+    for (const std::string& name :
+         pieces_of(header_value(headers, "Connection").value_or(""), ',')) {
+        remove_header(headers, name);
+    }
+    for (const char* name :
+         {"Connection", "Expect", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization",
+          "Proxy-Connection", "TE", "Trailer", "Transfer-Encoding", "Upgrade"}) {
+        remove_header(headers, name);
+    }
+}
+
+transport::Client::Result send_and_wait(transport::Client& client, const transport::Origin& origin,
+                                        transport::OutboundRequest request) {
+    std::promise<transport::Client::Result> promise;
+    auto future = promise.get_future();
+    client.send(origin, std::move(request),
+                [promise = std::move(promise)](transport::Client::Result result) mutable {
+                    promise.set_value(std::move(result));
+                });
+    return future.get();
+}
+
 transport::OutboundRequest outbound_of(const OutgoingRequest& request, const JoinedCall& call) {
     transport::OutboundRequest outbound;
     outbound.method = request.method;
@@ -25,13 +61,10 @@ transport::OutboundRequest outbound_of(const OutgoingRequest& request, const Joi
     outbound.idempotent = only_reads(request.method);
     outbound.content_type =
         header_value(request.headers, "Content-Type").value_or(outbound.content_type);
-    for (const auto& [name, value] : request.headers) {
+    for (const auto& [name, value] : call.headers_with(request.headers)) {
         outbound.headers.add(name, value);
     }
     outbound.headers.remove("Content-Type");
-    for (const auto& [name, value] : call.headers()) {
-        outbound.headers.set(name, value);
-    }
     return outbound;
 }
 
@@ -69,15 +102,22 @@ std::unexpected<ClientError> error_of_call(const OutgoingRequest& request,
 
 } // namespace
 
-Callees::Callees(const TlsFiles& tls)
+Callees::Callees(const TlsFiles& tls, const std::string& own_url)
     : tls_(transport::TlsContext::load_if_any({tls.certificate_file, tls.key_file, tls.ca_file})),
-      client_(threads_, options_for_callees(tls_.value_or(nullptr))) {
+      certificate_name_(host_of(own_url)),
+      client_(threads_, options_for_callees(tls_.value_or(nullptr))),
+      forwarder_(threads_, options_for_replicas(tls_.value_or(nullptr))) {
     threads_.start();
 }
 
 Callees::~Callees() {
     stop();
     threads_.stop();
+}
+
+void Callees::stop() {
+    client_.stop();
+    forwarder_.stop();
 }
 
 ClientResult<HttpResponse> Callees::call(const OutgoingRequest& request) {
@@ -91,18 +131,41 @@ ClientResult<HttpResponse> Callees::call(const OutgoingRequest& request) {
         return error_of_call(request, {transport::TransportError::Kind::invalid_request,
                                        Effect::none, url ? tls_.error() : url.error()});
     }
-    std::promise<transport::Client::Result> promise;
-    auto future = promise.get_future();
-    client_.send(url->origin, outbound_of(request, *joined),
-                 [promise = std::move(promise)](transport::Client::Result result) mutable {
-                     promise.set_value(std::move(result));
-                 });
-    auto answer = future.get();
+    auto answer = send_and_wait(client_, url->origin, outbound_of(request, *joined));
     if (!answer) {
         return error_of_call(request, answer.error());
     }
     HttpResponse response = plain_response(std::move(*answer));
-    joined->finish(header_value(response.headers, JoinedCall::receipts_header).value_or(""));
+    joined->finish(header_value(response.headers, JoinedCall::receipts_header).value_or(""),
+                   header_value(response.headers, JoinedCall::tickets_header).value_or(""));
+    return response;
+}
+
+std::expected<HttpResponse, std::string> Callees::forward(const HttpRequest& request,
+                                                          const std::string& owner) {
+    auto url = transport::parse_base_url(owner);
+    if (!url || !tls_) {
+        return std::unexpected(url ? tls_.error() : url.error());
+    }
+    url->origin.certificate_name = url->origin.tls ? certificate_name_ : "";
+    transport::OutboundRequest outbound{.method = request.method,
+                                        .target = request.target,
+                                        .body = request.body,
+                                        .content_type = {}, // it is among the headers
+                                        .idempotent = false};
+    HeaderList headers = request.headers;
+    remove_headers_of_hop(headers);
+    for (const auto& [name, value] : headers) {
+        const bool is_host = transport::equals_ignoring_case(name, "Host");
+        outbound.headers.add(is_host ? transport::forwarded_host_field : name, value);
+    }
+    outbound.headers.set(forwarded_header, "1");
+    auto answer = send_and_wait(forwarder_, url->origin, std::move(outbound));
+    if (!answer) {
+        return std::unexpected(std::move(answer.error().detail));
+    }
+    HttpResponse response = plain_response(std::move(*answer));
+    remove_headers_of_hop(response.headers);
     return response;
 }
 

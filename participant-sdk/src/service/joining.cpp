@@ -1,35 +1,30 @@
-// Callee and caller of a joined transaction. Both run a part, as docs/internals/joining.md says.
+// Callee and caller of a joined transaction: their HTTP and their errors. PartRunner does the rest.
 
 #include "participant-sdk/base/wire/problem_document.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/client/interactive_saga.hpp"
 #include "participant-sdk/src/service/callees.hpp"
-#include "participant-sdk/src/service/part.hpp"
+#include "participant-sdk/src/service/part_runner.hpp"
 
 #include <concordat/joining.hpp>
-#include <concordat/status.hpp>
 
 #include <algorithm>
-#include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <tuple>
 
 namespace concordat {
 namespace {
 
 using client::InteractiveSaga;
-using postgres::JoinAccess;
-using postgres::PartFailure;
-using postgres::PartResult;
-using service::NameList;
 using service::Part;
+using service::PartOrder;
+using service::PartRunner;
+using store::JoinAccess;
+using store::part_failure;
+using store::PartFailure;
+using store::PartResult;
 
 constexpr std::size_t max_response_bytes = 1UL << 20;
-constexpr const char* is_stopping = "the service is stopping";
-constexpr const char* has_no_database =
-    " takes a PostgresBranch, but has no database: call Service::enable_joining(), or give "
-    "Joining::open() a PostgresResource";
 
 HttpResponse joining_problem(int status, std::string_view code, std::string_view detail) {
     return {.status = status,
@@ -48,30 +43,40 @@ HttpResponse joining_problem(const PartFailure& failure) {
         return joining_problem(409, "part-failed", failure.detail);
     case PartFailure::Kind::unavailable:
         return joining_problem(503, "unavailable", failure.detail);
+    case PartFailure::Kind::invalid_ticket:
+        return joining_problem(400, "invalid-ticket", failure.detail);
+    case PartFailure::Kind::out_of_turn:
+        return joining_problem(409, "out-of-turn", failure.detail);
+    case PartFailure::Kind::part_lost:
+        return joining_problem(409, "part-lost", failure.detail);
     case PartFailure::Kind::outcome_unknown:
         break;
     }
     return joining_problem(500, "outcome-unknown", failure.detail);
 }
 
-std::unexpected<PartFailure> failure_of_step(const ClientError& error) {
-    const bool is_closed = error.http_status == 404 ||
-                           (error.http_status == 409 && error.code != "participant-paused");
-    return part_failure(is_closed ? PartFailure::Kind::transaction_closed
-                                  : PartFailure::Kind::unavailable,
-                        error.code + ": " + error.detail);
-}
-
-bool takes_branch(const JoinedRoute& route) {
-    return std::holds_alternative<JoinedRoute::WithDatabase>(route.handler);
+store::AnyBranch kind_of(const JoinedRoute& route) {
+    if (std::holds_alternative<JoinedRoute::WithDatabase>(route.handler)) {
+        return static_cast<PostgresBranch*>(nullptr);
+    }
+    if (std::holds_alternative<JoinedRoute::WithMysql>(route.handler)) {
+        return static_cast<MysqlBranch*>(nullptr);
+    }
+    return {};
 }
 
 HttpResponse ask_handler(const JoinedRoute& route, const HttpRequest& request,
-                         PostgresBranch* branch) {
-    HttpResponse response =
-        branch != nullptr ? std::get<JoinedRoute::WithDatabase>(route.handler)(*branch, request)
-                          : std::get<HttpHandler>(route.handler)(request);
+                         store::AnyBranch branch) {
+    HttpResponse response;
+    if (auto* const* postgres = std::get_if<PostgresBranch*>(&branch)) {
+        response = std::get<JoinedRoute::WithDatabase>(route.handler)(**postgres, request);
+    } else if (auto* const* mysql = std::get_if<MysqlBranch*>(&branch)) {
+        response = std::get<JoinedRoute::WithMysql>(route.handler).run(**mysql, request);
+    } else {
+        response = std::get<HttpHandler>(route.handler)(request);
+    }
     service::remove_header(response.headers, JoinedCall::receipts_header);
+    service::remove_header(response.headers, JoinedCall::tickets_header);
     return response;
 }
 
@@ -86,33 +91,24 @@ JoinAccess access_of(const JoinedRoute& route, const HttpRequest& request) {
     return service::only_reads(request.method) ? JoinAccess::read : JoinAccess::write;
 }
 
-/// Counts the transactions that run in this process.
-class Admissions {
-public:
-    /// Counts until the result is destroyed. Null after close().
-    [[nodiscard]] auto enter() {
-        const auto leave = [](Admissions* self) {
-            const std::lock_guard lock(self->mutex_);
-            --self->running_;
-            self->left_.notify_all();
-        };
-        const std::lock_guard lock(mutex_);
-        running_ += is_closed_ ? 0 : 1;
-        return std::unique_ptr<Admissions, decltype(leave)>(is_closed_ ? nullptr : this, leave);
+void add_receipts(HttpResponse& response, const service::Receipts& receipts) {
+    service::remove_header(response.headers, "Cache-Control");
+    response.headers.emplace_back("Cache-Control", "no-store");
+    response.headers.emplace_back(JoinedCall::receipts_header,
+                                  service::write_names(receipts.steps));
+    if (!receipts.tickets.empty()) {
+        response.headers.emplace_back(JoinedCall::tickets_header,
+                                      service::write_tickets(receipts.tickets));
     }
+}
 
-    void close(std::chrono::milliseconds patience) {
-        std::unique_lock lock(mutex_);
-        is_closed_ = true;
-        left_.wait_for(lock, patience, [this] { return running_ == 0; });
+/// The requests of open parts wait at the leader, and must not keep other requests waiting.
+ClientOptions with_room_for_parts(ClientOptions client, const JoiningOptions& options) {
+    if (!options.instance_url.empty()) {
+        client.max_connections += service::OpenParts::threads_for(options.max_prepares);
     }
-
-private:
-    std::mutex mutex_;
-    std::condition_variable left_;
-    int running_ = 0;
-    bool is_closed_ = false;
-};
+    return client;
+}
 
 } // namespace
 
@@ -121,20 +117,20 @@ public:
     Impl(std::string name, ClientOptions client, const std::shared_ptr<Resource>& resource,
          JoiningOptions options)
         : name_(std::move(name)),
-          client_(std::move(client)),
+          client_(with_room_for_parts(std::move(client), options)),
           options_(std::move(options)),
-          callees_(options_.tls.value_or(client_.tls)) {
+          callees_(options_.tls.value_or(client_.tls), options_.url),
+          parts_(name_, resource, options_) {
         for (const Group& group : options_.groups) {
             exchanges_.emplace_back(client::options_for(group, client_));
         }
         if (exchanges_.empty()) {
             exchanges_.emplace_back(client_);
         }
-        if (auto joinable = std::dynamic_pointer_cast<postgres::JoinableBranches>(resource)) {
-            database_ = std::make_unique<postgres::JoinedWork>(std::move(joinable), name_,
-                                                               options_.max_prepares);
-        }
     }
+    ~Impl() { stop(); }
+    Impl(const Impl&) = delete;
+    Impl& operator=(const Impl&) = delete;
 
     /// What is wrong with the settings; empty if nothing is.
     [[nodiscard]] std::string check(bool has_resource) const {
@@ -149,9 +145,20 @@ public:
         } else if (client_.coordinators.empty()) {
             return "joined transactions need coordinators: set ClientOptions::coordinators";
         }
-        if (has_resource && !database_) {
-            return "joined transactions need the prepared transactions of a PostgresResource: with "
-                   "MySQL, reservations or another resource, use Client::submit() or a saga";
+        if (has_resource && parts_.database() == nullptr) {
+            return "joined transactions need the prepared transactions of a PostgresResource or a "
+                   "MysqlResource: with reservations or another resource, use Client::submit() or "
+                   "a saga";
+        }
+        if (const std::string wrong =
+                service::check_instance_url(options_.instance_url, options_.secret_file);
+            !wrong.empty()) {
+            return "JoiningOptions::instance_url " + wrong;
+        }
+        if (!options_.url.empty() && !options_.instance_url.empty() &&
+            !transport::parse_base_url(options_.url)) {
+            return "JoiningOptions::url must be like https://host:8080, unlike " +
+                   transport::without_user(options_.url);
         }
         if (options_.max_prepares == 0) {
             return "JoiningOptions::max_prepares must be at least 1";
@@ -161,8 +168,12 @@ public:
                 return "a route is a method and a path such as POST /orders/{id}, unlike " +
                        route.pattern;
             }
-            if (takes_branch(route) && !database_) {
-                return route.pattern + has_no_database;
+            if (std::string wrong = check_kind(route.pattern, kind_of(route)); !wrong.empty()) {
+                return wrong;
+            }
+            if (route.calls == JoinedRoute::Calls::independent && !options_.instance_url.empty()) {
+                return route.pattern + " is independent, so further requests could miss its "
+                                       "writes: with an instance_url, let it join as usual";
             }
         }
         return callees_.problem();
@@ -182,53 +193,54 @@ public:
                                        " does not join transactions: list it among the routes "
                                        "that join, or call it outside the transaction");
         }
+        const auto xid =
+            header == "." || header == ".." ? std::nullopt : Xid::parse(header.value_or(""));
+        PartOrder order;
+        if (auto response = xid ? read_order(*route, request, *xid, order) : std::nullopt) {
+            return response;
+        }
         if (auto refusal = options_.authenticate ? options_.authenticate(request) : std::nullopt) {
             return refusal;
         }
         if (!header) {
             return serve_alone(*route, request);
         }
-        const auto xid = Xid::parse(*header);
-        if (!xid || *header == "." || *header == "..") {
+        if (!xid) {
             return joining_problem(400, "invalid-xid",
                                    "Concordat-Transaction does not name a transaction id");
         }
-        return serve_joined(*route, request, *xid);
+        return serve_joined(*route, request, *xid, std::move(order));
     }
 
-    TransactionResult<void> run_caller(std::string_view name, const Part::Work& work,
-                                       bool uses_database, const TransactionOptions& options) {
+    TransactionResult<void> run_caller(std::string_view name, const store::PartWork& work,
+                                       AnyBranch kind, const TransactionOptions& options) {
         using Kind = TransactionError::Kind;
         if (const auto outer = Part::current()) {
-            const PartResult worked = outer->run_inner(work, uses_database, name_);
-            if (worked) {
-                return {};
-            }
-            const bool has_run = worked.error().kind != PartFailure::Kind::transaction_closed;
-            return std::unexpected(TransactionError{has_run ? Kind::aborted : Kind::not_begun,
-                                                    worked.error().detail, outer->xid().value()});
+            return run_inside(*outer, name, work, kind);
         }
         const InteractiveSaga saga = saga_of(new_xid());
-        if (uses_database && !database_) {
-            return saga.error(Kind::not_begun, std::string(name) + has_no_database);
+        if (std::string wrong = check_kind(name, kind); !wrong.empty()) {
+            return saga.error(Kind::not_begun, std::move(wrong));
         }
-        const auto admission = admissions_.enter();
+        const auto admission = parts_.admit();
         if (!admission) {
-            return saga.error(Kind::not_begun, is_stopping);
+            return saga.error(Kind::not_begun, admission.error().detail);
         }
         if (const auto opened = saga.open(options, true); !opened || opened->status != 201) {
             return saga.error(Kind::not_begun, opened ? "the coordinators have not opened it"
                                                       : opened.error().detail);
         }
-        std::expected<NameList, PartFailure> receipts;
+        PartRunner::Result receipts;
         try {
-            receipts = run_part(saga, {.endpoint = name, .uses_database = uses_database}, work);
+            receipts = parts_.run(
+                saga, {.endpoint = std::string(name), .kind = kind, .is_caller = true}, {work});
         } catch (...) {
             std::ignore = saga.abort(InteractiveSaga::completion_wait);
             throw;
         }
         if (receipts) {
-            return saga.commit(*receipts, Kind::unknown);
+            return saga.commit(receipts->steps, Kind::unknown,
+                               service::counts_of(receipts->tickets));
         }
         // No commit was sent, so the outcome is certain even without an answer.
         std::ignore = saga.abort(InteractiveSaga::completion_wait);
@@ -238,7 +250,7 @@ public:
     ClientResult<HttpResponse> call(const OutgoingRequest& request) {
         return callees_.call(request);
     }
-    void drain(std::chrono::milliseconds patience) { admissions_.close(patience); }
+    void drain(std::chrono::milliseconds patience) { parts_.drain(patience); }
     void stop() {
         for (client::Exchange& exchange : exchanges_) {
             exchange.stop();
@@ -247,13 +259,19 @@ public:
     }
 
 private:
-    struct PartOrder {
-        std::string_view endpoint;
-        bool uses_database = true;
-        JoinAccess access = JoinAccess::write;
-        NameList callers{};
-        std::function<bool()> takes_step = [] { return true; }; ///< asked after the work
-    };
+    /// What is wrong with work that takes this kind of branch; empty if nothing is.
+    [[nodiscard]] std::string check_kind(std::string_view work, AnyBranch kind) const {
+        const store::JoinedDatabase* const database = parts_.database();
+        if (kind == AnyBranch() || (database != nullptr && database->kind() == kind)) {
+            return {};
+        }
+        const std::string type = std::holds_alternative<MysqlBranch*>(kind) ? "Mysql" : "Postgres";
+        const std::string problem = std::string(work) + " takes a " + type + "Branch, but ";
+        return database != nullptr
+                   ? problem + "the service has another kind of database"
+                   : problem + "has no database: call Service::enable_joining(), or give " +
+                         "Joining::open() a " + type + "Resource";
+    }
 
     /// Of a random group.
     [[nodiscard]] Xid new_xid() const {
@@ -268,37 +286,100 @@ private:
         return {exchanges_[client::named_by(options_.groups, xid).value_or(0)], client_, xid};
     }
 
+    /// A transaction that is opened inside another one.
+    TransactionResult<void> run_inside(Part& outer, std::string_view name,
+                                       const store::PartWork& work, AnyBranch kind) {
+        const InteractiveSaga saga = saga_of(outer.xid());
+        const auto number =
+            outer.expect("a transaction inside this one has failed, or is still running");
+        if (!number) {
+            return saga.error(TransactionError::Kind::not_begun,
+                              "the work of the outer transaction has ended");
+        }
+        const auto branch = kind == AnyBranch() ? kind : outer.branch_at(name_);
+        PartRunner::Result receipts;
+        if (std::string wrong = check_kind(name, kind); !wrong.empty()) {
+            receipts = part_failure(PartFailure::Kind::part_failed, std::move(wrong));
+        } else if (!branch) {
+            receipts = parts_.run(saga, outer.order_for(name, kind), {work});
+        } else if (branch->index() != kind.index()) {
+            receipts = part_failure(PartFailure::Kind::part_failed,
+                                    "an inner transaction gets the branch of the outer one, so "
+                                    "it must use that one's thread");
+        } else if (const PartResult worked = work(*branch); !worked) {
+            receipts = std::unexpected(worked.error());
+        }
+        if (!receipts) {
+            return saga.error(TransactionError::Kind::aborted, receipts.error().detail);
+        }
+        outer.settle(*number, *receipts);
+        return {};
+    }
+
     HttpResponse serve_alone(const JoinedRoute& route, const HttpRequest& request) {
         const TransactionScope scope(TransactionContext::outside());
-        if (!takes_branch(route)) {
-            return ask_handler(route, request, nullptr);
+        if (kind_of(route) == AnyBranch()) {
+            return ask_handler(route, request, {});
+        }
+        const auto session = parts_.database()->begin_local();
+        if (!session) {
+            return joining_problem(session.error());
         }
         HttpResponse response;
-        const PartResult committed = database_->commit([&](PostgresBranch& branch) {
-            response = ask_handler(route, request, &branch);
+        const PartResult worked = (*session)->run([&](AnyBranch branch) {
+            response = ask_handler(route, request, branch);
             return verdict_on(response);
         });
+        const PartResult committed = worked ? (*session)->commit() : worked;
         return committed || !verdict_on(response) ? response : joining_problem(committed.error());
     }
 
-    HttpResponse serve_joined(const JoinedRoute& route, const HttpRequest& request,
-                              const Xid& xid) {
-        const auto admission = admissions_.enter();
-        if (!admission) {
-            return joining_problem({PartFailure::Kind::unavailable, is_stopping});
+    /// Fills `order` from the request. A response is a refusal, or that of the part's owner.
+    std::optional<HttpResponse> read_order(const JoinedRoute& route, const HttpRequest& request,
+                                           const Xid& xid, PartOrder& order) {
+        const auto header = service::header_value(request.headers, JoinedCall::tickets_header);
+        auto tickets = service::read_tickets(header.value_or("-"));
+        if (!tickets) {
+            return joining_problem({PartFailure::Kind::invalid_ticket,
+                                    "Concordat-Open is not a list of at most 64 tickets"});
+        }
+        const auto way = parts_.issuer().way_of(xid, *tickets);
+        if (!way) {
+            return joining_problem(way.error());
+        }
+        if (!way->is_here && service::header_value(request.headers, service::forwarded_header)) {
+            return joining_problem({PartFailure::Kind::part_lost,
+                                    "the request was forwarded, but has no ticket of this "
+                                    "replica: each instance_url must lead to one process"});
+        }
+        if (!way->owner.empty()) {
+            auto response = callees_.forward(request, way->owner);
+            return response ? std::move(*response)
+                            : joining_problem({PartFailure::Kind::unavailable,
+                                               "the replica with the earlier work of this "
+                                               "transaction does not answer: " +
+                                                   response.error()});
         }
         const auto callers = service::header_value(request.headers, service::callers_header);
+        order = {.endpoint = route.pattern,
+                 .kind = kind_of(route),
+                 .access = access_of(route, request),
+                 .callers = service::read_callers(callers.value_or("")),
+                 .takes_tickets = header.has_value(),
+                 .tickets = std::move(*tickets),
+                 .continues = way->is_here,
+                 .entrance = parts_.issuer().own()};
+        return std::nullopt;
+    }
+
+    HttpResponse serve_joined(const JoinedRoute& route, const HttpRequest& request, const Xid& xid,
+                              PartOrder order) {
         HttpResponse response;
-        // Such an answer loses no write, so it gets a receipt unless the work has written.
+        // Such an answer loses no write, so it gets a receipt unless a first request has written.
         const auto finds_nothing = [&] {
             return response.status == 404 && service::only_reads(request.method);
         };
-        const PartOrder order{.endpoint = route.pattern,
-                              .uses_database = takes_branch(route),
-                              .access = access_of(route, request),
-                              .callers = service::read_callers(callers.value_or("")),
-                              .takes_step = [&] { return !finds_nothing(); }};
-        const auto work = [&](PostgresBranch* branch) {
+        const auto work = [&](AnyBranch branch) {
             response = ask_handler(route, request, branch);
             if (verdict_on(response) && response.body.size() > max_response_bytes) {
                 response = joining_problem(500, "response-too-large",
@@ -306,61 +387,23 @@ private:
             }
             return finds_nothing() ? PartResult() : verdict_on(response);
         };
-        const auto receipts = run_part(saga_of(xid), order, work);
+        const auto redirects = [&] { return response.status >= 300 && response.status < 400; };
+        const bool continues = order.continues;
+        const client::PartCounts open = service::counts_of(order.tickets);
+        const auto receipts =
+            parts_.run(saga_of(xid), std::move(order), {work, finds_nothing, redirects});
         if (!receipts) {
             return verdict_on(response) ? joining_problem(receipts.error()) : response;
         }
-        if (finds_nothing() ? !receipts->empty() : response.status >= 300 && receipts->empty()) {
+        const auto was_open = [&open](const std::string& step) { return open.contains(step); };
+        if (finds_nothing() && !continues && !std::ranges::all_of(receipts->steps, was_open)) {
+            return response;
+        }
+        if (redirects() && receipts->steps.empty()) {
             return response; // a redirect to a login must not count as a success
         }
-        service::remove_header(response.headers, "Cache-Control");
-        response.headers.emplace_back("Cache-Control", "no-store");
-        response.headers.emplace_back(JoinedCall::receipts_header, service::write_names(*receipts));
+        add_receipts(response, *receipts);
         return response;
-    }
-
-    /// Returns the receipts of the part and of its callees.
-    std::expected<NameList, PartFailure> run_part(const InteractiveSaga& saga,
-                                                  const PartOrder& order, const Part::Work& work) {
-        NameList chain = order.callers;
-        chain.push_back(name_);
-        const auto part = std::make_shared<Part>(saga.xid(), std::move(chain), order.endpoint);
-        std::string receipt;
-        std::string step;
-        const auto add_step = [&]() -> std::expected<std::uint16_t, PartFailure> {
-            if (!order.takes_step()) {
-                return part_failure(PartFailure::Kind::part_failed, {});
-            }
-            receipt = Xid::random().value();
-            step = service::write_joined_step(receipt, name_, order.callers, order.endpoint);
-            const auto branch = saga.add_step(step);
-            if (!branch) {
-                return failure_of_step(branch.error());
-            }
-            return *branch;
-        };
-        const auto on_branch = [&](PostgresBranch& branch) { return part->run(work, &branch); };
-        const PartResult worked =
-            order.uses_database ? database_->prepare(saga.xid(), order.access, on_branch, add_step)
-                                : part->run(work, nullptr);
-        if (!worked) {
-            return std::unexpected(worked.error());
-        }
-        NameList receipts = part->receipts();
-        if (step.empty()) {
-            return receipts;
-        }
-        const auto voted = saga.await_step(step);
-        if (!voted) {
-            return failure_of_step(voted.error());
-        }
-        if (phase_of(*voted) != BranchPhase::prepared) {
-            return part_failure(PartFailure::Kind::transaction_closed,
-                                "the step of " + name_ + " is " + voted->state +
-                                    (voted->last_error.empty() ? "" : ": " + voted->last_error));
-        }
-        receipts.push_back(std::move(receipt));
-        return receipts;
     }
 
     const std::string name_;
@@ -368,8 +411,7 @@ private:
     const JoiningOptions options_;
     std::deque<client::Exchange> exchanges_; ///< one for each group
     service::Callees callees_;
-    std::unique_ptr<postgres::JoinedWork> database_;
-    Admissions admissions_;
+    PartRunner parts_; // last: its open parts use the exchanges
 };
 
 Joining::Joining(std::string name, ClientOptions client, const std::shared_ptr<Resource>& resource,
@@ -394,16 +436,15 @@ std::optional<HttpResponse> Joining::handle(const HttpRequest& request) {
     return impl_->handle(request);
 }
 
-TransactionResult<void>
-Joining::run(std::string_view name,
-             const std::function<TransactionResult<void>(PostgresBranch*)>& work,
-             bool uses_database, const TransactionOptions& options) {
-    const auto as_part = [&work](PostgresBranch* branch) {
+TransactionResult<void> Joining::run(std::string_view name,
+                                     const std::function<TransactionResult<void>(AnyBranch)>& work,
+                                     AnyBranch kind, const TransactionOptions& options) {
+    const auto as_part = [&work](AnyBranch branch) {
         const auto worked = work(branch);
         return worked ? PartResult()
                       : part_failure(PartFailure::Kind::part_failed, worked.error().detail);
     };
-    return impl_->run_caller(name, as_part, uses_database, options);
+    return impl_->run_caller(name, as_part, kind, options);
 }
 
 ClientResult<HttpResponse> Joining::call(const OutgoingRequest& request) {

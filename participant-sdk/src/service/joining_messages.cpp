@@ -9,9 +9,7 @@
 #include <cstddef>
 
 namespace concordat::service {
-namespace {
 
-/// Without the spaces around each.
 NameList pieces_of(std::string_view text, char separator) {
     NameList pieces;
     for (std::size_t at = 0; at <= text.size();) {
@@ -23,8 +21,6 @@ NameList pieces_of(std::string_view text, char separator) {
     }
     return pieces;
 }
-
-} // namespace
 
 std::optional<std::string> header_value(const HeaderList& headers, std::string_view name) {
     std::optional<std::string> all;
@@ -50,13 +46,14 @@ NameList read_callers(std::string_view header) {
     return names;
 }
 
-std::optional<NameList> read_receipts(std::string_view header) {
+bool is_step_name(std::string_view name) {
     constexpr std::size_t longest = 32;
+    return name.size() <= longest && wire::is_participant_name(name);
+}
+
+std::optional<NameList> read_receipts(std::string_view header) {
     NameList names = pieces_of(header, ',');
-    const auto is_step = [](const std::string& name) {
-        return name.size() <= longest && wire::is_participant_name(name);
-    };
-    if (!std::ranges::all_of(names, is_step)) {
+    if (!std::ranges::all_of(names, is_step_name)) {
         return std::nullopt;
     }
     std::erase(names, "-");
@@ -92,6 +89,15 @@ std::string write_joined_step(std::string_view name, std::string_view participan
     joined.end();
     step.end();
     return out;
+}
+
+std::string with_failure(std::string step, std::string_view why) {
+    constexpr std::size_t failure_bytes = 1000;
+    step.back() = ',';
+    step += R"("failure":)";
+    wire::append_json_string(
+        step, wire::first_bytes(wire::plain_text(why, failure_bytes), failure_bytes));
+    return step + '}';
 }
 
 bool only_reads(std::string_view method) {

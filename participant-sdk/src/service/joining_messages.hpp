@@ -18,6 +18,10 @@ using NameList = std::vector<std::string>;
 
 inline constexpr std::string_view transaction_header = "Concordat-Transaction";
 inline constexpr std::string_view callers_header = "Concordat-Callers";
+inline constexpr std::string_view forwarded_header = "Concordat-Forwarded";
+
+/// Without the spaces around each.
+[[nodiscard]] NameList pieces_of(std::string_view text, char separator);
 
 /// The values of all fields of this name, separated by commas.
 [[nodiscard]] std::optional<std::string> header_value(const HeaderList& headers,
@@ -26,12 +30,15 @@ void remove_header(HeaderList& headers, std::string_view name);
 
 /// The first 16 names of participants in the header.
 [[nodiscard]] NameList read_callers(std::string_view header);
+[[nodiscard]] bool is_step_name(std::string_view name);
 /// Nothing if the header is empty or malformed.
 [[nodiscard]] std::optional<NameList> read_receipts(std::string_view header);
 /// Separated by commas, or "-" for none.
 [[nodiscard]] std::string write_names(const NameList& names);
 [[nodiscard]] std::string write_joined_step(std::string_view name, std::string_view participant,
                                             const NameList& callers, std::string_view endpoint);
+/// The step with the member that aborts its transaction.
+[[nodiscard]] std::string with_failure(std::string step, std::string_view why);
 
 /// True for GET and HEAD.
 [[nodiscard]] bool only_reads(std::string_view method);

@@ -16,14 +16,21 @@ thread_local TransactionContext context_of_this_thread;
 
 namespace service {
 
-using postgres::PartFailure;
-using postgres::PartResult;
+using store::AnyBranch;
+using store::part_failure;
+using store::PartFailure;
+using store::PartResult;
+
+Part::Part(Xid xid, std::string participant, PartOrder order)
+    : xid_(std::move(xid)), participant_(std::move(participant)), order_(std::move(order)) {
+    merge_tickets(receipts_.tickets, order_.tickets);
+}
 
 std::shared_ptr<Part> Part::current() {
     return context_of_this_thread.part_;
 }
 
-PartResult Part::run(const Work& work, PostgresBranch* branch) {
+PartResult Part::run(const store::PartWork& work, AnyBranch branch) {
     TransactionContext context;
     context.part_ = shared_from_this();
     const TransactionScope scope(std::move(context));
@@ -39,7 +46,7 @@ PartResult Part::run(const Work& work, PostgresBranch* branch) {
 }
 
 PartResult Part::end() {
-    branch_ = nullptr;
+    branch_ = {};
     {
         const std::lock_guard lock(mutex_);
         has_ended_ = true; // so nothing changes the complaints and doubts any more
@@ -48,37 +55,45 @@ PartResult Part::end() {
         return part_failure(PartFailure::Kind::part_failed, complaints_.begin()->second);
     }
     for (const auto& [number, doubt] : doubts_) {
-        if (auto passed =
-                wire::raise_doubt(wire::Doubt::no_receipt, place_,
-                                  doubt + ": make an optional read outside the transaction");
-            !passed) {
-            return part_failure(PartFailure::Kind::part_failed, std::move(passed.error()));
+        const std::string cause = doubt + ": make an optional read outside the transaction";
+        if (!wire::raise_doubt(wire::Doubt::no_receipt, order_.endpoint, cause) ||
+            order_.continues) {
+            return part_failure(PartFailure::Kind::part_failed, "no-receipt: " + cause);
         }
     }
     return {};
 }
 
-PartResult Part::run_inner(const Work& work, bool uses_database, const std::string& participant) {
-    const auto number = expect("a transaction inside this one has failed, or is still running");
-    if (!number) {
-        return part_failure(PartFailure::Kind::transaction_closed,
-                            "the work of the outer transaction has ended");
+std::optional<AnyBranch> Part::branch_at(const std::string& participant) const {
+    for (const Part* part = this; part != nullptr; part = part->order_.outer.get()) {
+        if (part->participant_ == participant &&
+            !std::holds_alternative<std::monostate>(part->order_.kind)) {
+            return std::this_thread::get_id() == part->thread_ ? part->branch_ : AnyBranch();
+        }
     }
-    const bool is_own = std::this_thread::get_id() == thread_ && participant == callers_.back();
-    PostgresBranch* const branch = is_own ? branch_ : nullptr;
-    if (uses_database && branch == nullptr) {
-        return part_failure(PartFailure::Kind::part_failed,
-                            "an inner transaction gets the branch of the outer one: let the outer "
-                            "function take a PostgresBranch, and use its thread and its service");
-    }
-    PartResult worked = work(branch);
-    if (worked) {
-        settle(*number, {});
-    }
-    return worked;
+    return std::nullopt;
 }
 
-NameList Part::receipts() const {
+PartOrder Part::order_for(std::string_view endpoint, AnyBranch kind) {
+    const bool reads = order_.access == store::JoinAccess::read;
+    return {.endpoint = std::string(endpoint),
+            .kind = kind,
+            .access = reads ? store::JoinAccess::read : store::JoinAccess::write,
+            .callers = read_callers(write_names(chain())),
+            .takes_tickets = order_.takes_tickets,
+            .tickets = receipts().tickets,
+            .continues = order_.continues,
+            .entrance = order_.entrance,
+            .outer = shared_from_this()};
+}
+
+NameList Part::chain() const {
+    NameList names = order_.callers;
+    names.push_back(participant_);
+    return names;
+}
+
+Receipts Part::receipts() const {
     const std::lock_guard lock(mutex_);
     return receipts_;
 }
@@ -86,10 +101,15 @@ NameList Part::receipts() const {
 HeaderList Part::headers() const {
     HeaderList headers;
     headers.emplace_back(transaction_header, xid_.value());
-    headers.emplace_back(callers_header, write_names(callers_));
+    headers.emplace_back(callers_header, write_names(chain()));
     const TraceContext trace = current_trace();
     client::add_trace(headers, trace.traceparent.empty() ? trace_ : trace);
     return headers;
+}
+
+std::string Part::tickets_header() const {
+    const std::lock_guard lock(mutex_);
+    return order_.takes_tickets ? write_tickets(receipts_.tickets) : std::string();
 }
 
 std::optional<std::uint64_t> Part::expect(std::string complaint, bool reads) {
@@ -101,17 +121,21 @@ std::optional<std::uint64_t> Part::expect(std::string complaint, bool reads) {
     return last_number_;
 }
 
-void Part::settle(std::uint64_t number, const NameList& receipts) {
+void Part::settle(std::uint64_t number, const Receipts& receipts) {
     const std::lock_guard lock(mutex_);
     if (has_ended_) {
         return;
     }
     complaints_.erase(number);
     doubts_.erase(number);
-    for (const std::string& receipt : receipts) {
-        if (std::ranges::find(receipts_, receipt) == receipts_.end()) {
-            receipts_.push_back(receipt);
+    NameList& steps = receipts_.steps;
+    for (const std::string& step : receipts.steps) {
+        if (std::ranges::find(steps, step) == steps.end()) {
+            steps.push_back(step);
         }
+    }
+    if (order_.takes_tickets) {
+        merge_tickets(receipts_.tickets, receipts.tickets);
     }
 }
 
@@ -160,9 +184,24 @@ ClientResult<JoinedCall> JoinedCall::begin(std::string_view method, std::string_
     return call;
 }
 
-void JoinedCall::finish(std::string_view receipts) const {
-    if (const auto names = service::read_receipts(receipts); names && part_) {
-        part_->settle(number_, *names);
+JoinedCall::Headers JoinedCall::headers_with(Headers own) const {
+    service::remove_header(own, tickets_header);
+    service::remove_header(own, service::forwarded_header);
+    for (const auto& [name, value] : headers_) {
+        service::remove_header(own, name);
+        own.emplace_back(name, value);
+    }
+    if (std::string tickets = part_ ? part_->tickets_header() : ""; !tickets.empty()) {
+        own.emplace_back(tickets_header, std::move(tickets));
+    }
+    return own;
+}
+
+void JoinedCall::finish(std::string_view receipts, std::string_view tickets) const {
+    const auto steps = service::read_receipts(receipts);
+    const auto open = service::read_tickets(tickets.empty() ? "-" : tickets);
+    if (steps && open && part_) {
+        part_->settle(number_, {*steps, *open});
     }
 }
 

@@ -1,12 +1,14 @@
 #pragma once
 
-// One service's share of a joined transaction while its work runs: its calls and their receipts.
+// One service's share of a joined transaction while the work of one request runs: its calls, their
+// receipts, and the tickets that it knows.
 //
 // Threading: every member from any thread. Ownership: shared with the contexts of threads and with
 // calls, which may outlive the work.
 
-#include "participant-sdk/src/postgres/joined_branches.hpp"
 #include "participant-sdk/src/service/joining_messages.hpp"
+#include "participant-sdk/src/service/tickets.hpp"
+#include "participant-sdk/src/store/joined_work.hpp"
 
 #include <concordat/joining.hpp>
 #include <concordat/tracing.hpp>
@@ -19,47 +21,67 @@
 
 namespace concordat::service {
 
+/// What a caller learns from work that has succeeded.
+struct Receipts {
+    NameList steps{};
+    Tickets tickets{};
+};
+
+struct PartOrder {
+    std::string endpoint{};  ///< or the name of the function
+    store::AnyBranch kind{}; ///< of the branch that the work takes
+    store::JoinAccess access = store::JoinAccess::write;
+    NameList callers{};
+    bool takes_tickets = true; ///< false: the caller's library is older than they are
+    Tickets tickets{};
+    bool is_caller = false;
+    bool continues = false; ///< it is a further request, or runs in one: each doubt aborts
+    Entrance entrance{};
+    std::shared_ptr<Part> outer{}; ///< the work that uses this one as its second database
+};
+
 class Part : public std::enable_shared_from_this<Part> {
 public:
-    /// The branch is null for work without a database.
-    using Work = std::function<postgres::PartResult(PostgresBranch*)>;
-
-    /// `callers` ends with this service. `place` names its endpoint or function.
-    Part(Xid xid, NameList callers, std::string_view place)
-        : xid_(std::move(xid)), callers_(std::move(callers)), place_(place) {}
+    Part(Xid xid, std::string participant, PartOrder order);
     /// Null if the calling thread has none.
     [[nodiscard]] static std::shared_ptr<Part> current();
     [[nodiscard]] const Xid& xid() const noexcept { return xid_; }
 
     /// Runs `work` in this part's context, and ends the part. Once, on the thread that created it.
-    [[nodiscard]] postgres::PartResult run(const Work& work, PostgresBranch* branch);
-    /// Runs a transaction that `participant` has opened inside this part.
-    [[nodiscard]] postgres::PartResult run_inner(const Work& work, bool uses_database,
-                                                 const std::string& participant);
-    [[nodiscard]] NameList receipts() const;
+    [[nodiscard]] store::PartResult run(const store::PartWork& work, store::AnyBranch branch);
+    [[nodiscard]] Receipts receipts() const;
+
+    /// The branch that this work, or work around it, has at `participant`. Nothing: it has none.
+    /// An empty branch: the calling thread may not use it.
+    [[nodiscard]] std::optional<store::AnyBranch> branch_at(const std::string& participant) const;
+    /// For a second database, as if this work called its service.
+    [[nodiscard]] PartOrder order_for(std::string_view endpoint, store::AnyBranch kind);
 
     /// For an outgoing call, with the trace of the calling thread or else that of the part.
     [[nodiscard]] HeaderList headers() const;
+    /// The value of Concordat-Open for an outgoing call, or an empty text.
+    [[nodiscard]] std::string tickets_header() const;
     /// Begins a call or an inner transaction. Unless settle() follows, the part fails with
     /// `complaint`, or has it as a doubt if the call only reads. Nothing: the part has ended.
     [[nodiscard]] std::optional<std::uint64_t> expect(std::string complaint, bool reads = false);
-    void settle(std::uint64_t number, const NameList& receipts);
+    void settle(std::uint64_t number, const Receipts& receipts);
 
 private:
-    postgres::PartResult end();
+    store::PartResult end();
+    [[nodiscard]] NameList chain() const;
 
     const Xid xid_;
-    const NameList callers_;
-    const std::string place_;
+    const std::string participant_;
+    const PartOrder order_;
     const TraceContext trace_ = current_trace();
     const std::thread::id thread_ = std::this_thread::get_id();
-    PostgresBranch* branch_ = nullptr; ///< only for that thread
-    mutable std::mutex mutex_;         ///< guards what follows
+    store::AnyBranch branch_;  ///< only for that thread
+    mutable std::mutex mutex_; ///< guards what follows
     bool has_ended_ = false;
     std::uint64_t last_number_ = 0;
     std::map<std::uint64_t, std::string> complaints_;
     std::map<std::uint64_t, std::string> doubts_;
-    NameList receipts_;
+    Receipts receipts_;
 };
 
 } // namespace concordat::service

@@ -100,6 +100,8 @@ std::expected<std::uint16_t, std::string> Service::Impl::start() {
     }
     client.emplace(options.client);
     options.joining.groups = options.groups;
+    options.joining.secret_file = options.participant.secret_file;
+    options.joining.url = options.advertise;
     if (const auto made = patiently([this] { return make_tables(); }); !made) {
         return std::unexpected(
             about(database_setting, "the tables cannot be made: " + made.error().detail));

@@ -5,6 +5,7 @@
 #include "participant-sdk/src/client/group_list.hpp"
 #include "participant-sdk/src/postgres/connection_string.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
+#include "participant-sdk/src/service/tickets.hpp"
 
 #include <algorithm>
 
@@ -82,6 +83,8 @@ void Service::Impl::declare() {
     settings.add("name", options.name, "of the participant");
     settings.add("advertise", options.advertise,
                  "base URL for coordinators, unless it listens there");
+    settings.add("instance-url", options.joining.instance_url,
+                 "base URL of this one replica, for repeated joined requests");
     settings.add_switch(
         "no-register", [this] { options.registers = false; }, "it is registered by other means");
     declare_for_connections();
@@ -164,6 +167,11 @@ std::string Service::Impl::check() const {
     } else if (options.client.coordinators.empty() && is_participant()) {
         return "no coordinator is named: set SERVICE_COORDINATORS or --coordinator to its URL, "
                "http://host:8700";
+    }
+    if (const std::string wrong = service::check_instance_url(options.joining.instance_url,
+                                                              options.participant.secret_file);
+        !wrong.empty()) {
+        return "SERVICE_INSTANCE_URL or --instance-url " + wrong;
     }
     const std::string url = url_for_coordinators(options.server.port);
     const auto cannot_call = [&](const ClientOptions& group) {

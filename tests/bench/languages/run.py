@@ -225,12 +225,11 @@ def row(name: str, rounds: list[dict[str, Figures]]) -> str:
 
 
 def compare(bench: Bench, chosen: argparse.Namespace) -> None:
-    has_cpp = (bench.kind, bench.way) != ("mysql", "joined")
     loads = {ALONE: bench.alone()}
     has_uvloop = chosen.uvloop and bench.kind == "postgresql" and bench.way != "joined"
     has_floors = chosen.floors and (bench.kind, bench.way) == ("postgresql", "submitted")
     floors = [name + FLOOR for name in chosen.languages] * has_floors
-    for name in ["cpp"] * has_cpp + chosen.languages + [WITH_UVLOOP] * has_uvloop + floors:
+    for name in ["cpp", *chosen.languages, *[WITH_UVLOOP] * has_uvloop, *floors]:
         loads[name] = bench.library(name, has_batches=name == "cpp" or not chosen.no_batches)
     for name, load in loads.items():
         load(max(chosen.clients), WARM_UP_SECONDS.get(name.removesuffix(FLOOR), 1.5))

@@ -7,6 +7,9 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include <filesystem>
+#include <fstream>
+
 namespace concordat {
 namespace {
 
@@ -30,11 +33,64 @@ TEST(JoiningTest, names_wrong_settings) {
     const auto error_of = [](const auto& opened) { return opened ? "" : opened.error(); };
     EXPECT_TRUE(error_of(Joining::open("shop", {})).contains("ClientOptions::coordinators"));
     EXPECT_TRUE(error_of(open_joining({}, std::make_shared<testing::MemoryResource>()))
-                    .contains("MySQL, reservations"));
+                    .contains("with reservations"));
     EXPECT_TRUE(error_of(open_joining({.routes = {{"/debit", HttpHandler()}}}))
                     .contains("a method and a path"));
     EXPECT_TRUE(error_of(open_joining({.routes = {{"GET /", JoinedRoute::WithDatabase()}}}))
                     .contains("has no database"));
+}
+
+// Purpose: an instance_url that other replicas cannot use is refused at the start.
+TEST(JoiningTest, names_a_wrong_instance_url) {
+    const auto error_of = [](const char* url, const char* secret_file) {
+        const auto opened = open_joining({.instance_url = url, .secret_file = secret_file});
+        return opened ? "" : opened.error();
+    };
+    EXPECT_TRUE(error_of("http://10.0.0.7/shop", "secret").contains("without a path"));
+    EXPECT_TRUE(error_of("http://0.0.0.0:80", "secret").contains("wildcard"));
+    EXPECT_TRUE(error_of("http://[::]:80", "secret").contains("wildcard"));
+    EXPECT_TRUE(error_of("http://10.0.0.7/", "").contains("set secret_file"));
+    EXPECT_TRUE(error_of("http://10.0.0.7/", "no-such-file").contains("no-such-file"));
+    const std::string secret = ::testing::TempDir() + Xid::random().value();
+    std::ofstream(secret) << "a secret that is long enough";
+    const auto opened =
+        open_joining({.routes = {{"POST /", HttpHandler(), JoinedRoute::Calls::independent}},
+                      .instance_url = "http://10.0.0.7",
+                      .secret_file = secret});
+    std::filesystem::remove(secret);
+    EXPECT_TRUE(!opened && opened.error().contains("POST / is independent"));
+}
+
+// Purpose: a released handler with `auto` still gets a PostgresBranch.
+TEST(JoiningTest, tells_handlers_apart_by_their_branch) {
+    const JoinedRoute::Handler generic = [](auto&, const auto&) { return HttpResponse{}; };
+    const JoinedRoute::Handler on_mysql = [](MysqlBranch&, const auto&) { return HttpResponse{}; };
+    EXPECT_TRUE(std::holds_alternative<JoinedRoute::WithDatabase>(generic));
+    EXPECT_TRUE(open_joining({.routes = {{"GET /", on_mysql}}}).error().contains("MysqlResource"));
+}
+
+// Purpose: another HTTP client sends tickets only if it asks for them, and never copied ones.
+TEST(JoiningTest, passes_tickets_through_another_http_client) {
+    const std::string first = "bank~a~1~http://127.0.0.1:1~" + std::string(32, '0');
+    const std::string second = "bank~a~2~http://127.0.0.1:1~" + std::string(32, '0');
+    const JoinedCall::Headers copied{{"concordat-open", "old"}, {"Concordat-Forwarded", "1"}};
+    const auto handler = [&](const HttpRequest&) {
+        const JoinedCall call = JoinedCall::begin("POST", "/debit").value();
+        const JoinedCall::Headers sent = call.headers_with(copied);
+        EXPECT_EQ(service::header_value(call.headers(), "Concordat-Open"), std::nullopt);
+        EXPECT_EQ(service::header_value(sent, "Concordat-Open"), first);
+        EXPECT_EQ(service::header_value(sent, "Concordat-Forwarded"), std::nullopt);
+        call.finish("a", second);
+        return HttpResponse{};
+    };
+    const HttpResponse response =
+        open_joining({.routes = {{"POST /", handler}}})
+            .value()
+            ->handle({"POST", "/", {{"Concordat-Transaction", "x"}, {"Concordat-Open", first}}})
+            .value_or(HttpResponse{});
+    EXPECT_EQ(service::header_value(response.headers, "Concordat-Open"), second);
+    const TransactionScope scope(TransactionContext::outside());
+    EXPECT_TRUE(JoinedCall::begin("POST", "/debit").value().headers_with(copied).empty());
 }
 
 // Purpose: a handler runs only for its route, after authentication, and not during a stop.

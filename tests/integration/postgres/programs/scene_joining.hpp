@@ -1,34 +1,55 @@
 #pragma once
 
 // The joined transactions of the scene service (tests/scenes/README.md).
+//
+// Only here, ["at", participant, action, …] runs the actions in a transaction of another store.
 
 #include "participant-sdk/base/transport/uri.hpp"
 #include "tests/integration/postgres/programs/scene_clients.hpp"
 #include "tests/integration/postgres/programs/scene_groups.hpp"
 
 #include <concordat/joining.hpp>
+#include <concordat/mysql.hpp>
 
 #include <future>
+#include <map>
 #include <utility>
+#include <variant>
 
 namespace concordat::scenes {
 
 class JoinedScenes {
 public:
-    /// Runs the actions that every branch has. The branch may be null.
-    using Act = std::function<void(const PostgresBranch*, const Json& action)>;
+    /// The pointer is null without a database.
+    using Branch = std::variant<const PostgresBranch*, const MysqlBranch*>;
+    /// Runs the actions that every branch has.
+    using Act = std::function<void(Branch, const Json& action)>;
 
     JoinedScenes(const Json& settings, const std::shared_ptr<Resource>& resource, Act act)
-        : act_(std::move(act)) {
+        : act_(std::move(act)),
+          is_on_mysql_(dynamic_cast<MysqlResource*>(resource.get()) != nullptr) {
         set_strict(settings.value("strict", false));
-        const JoinedRoute::WithDatabase handler = std::bind_front(&JoinedScenes::answer, this);
-        const JoiningOptions options{
-            .routes = {{"POST /joined", handler},
-                       {"GET /joined", handler},
-                       {"POST /independent", handler, JoinedRoute::Calls::independent}},
-            .groups = groups_in(settings)};
+        const auto on_postgres = [this](const PostgresBranch& branch, const HttpRequest& request) {
+            return answer(&branch, request);
+        };
+        const auto on_mysql = [this](const MysqlBranch& branch, const HttpRequest& request) {
+            return answer(&branch, request);
+        };
+        const JoinedRoute::Handler handler =
+            is_on_mysql_ ? JoinedRoute::Handler(on_mysql) : JoinedRoute::Handler(on_postgres);
+        const bool stays_open = !settings.value("instance_url", "").empty();
+        const auto calls = stays_open ? JoinedRoute::Calls::once : JoinedRoute::Calls::independent;
+        const JoiningOptions options{.routes = {{"POST /joined", handler},
+                                                {"GET /joined", handler},
+                                                {"POST /independent", handler, calls}},
+                                     .max_prepares = stays_open ? 4U : 8U,
+                                     .groups = groups_in(settings),
+                                     .instance_url = settings.value("instance_url", ""),
+                                     .secret_file = settings.value("secret_file", "")};
         const ClientOptions client{.coordinators = coordinators_in(settings)};
         joining_ = Joining::open(settings.at("participant"), client, resource, options).value();
+        const std::lock_guard lock(stores_mutex_);
+        stores_[settings.at("participant")] = this;
     }
 
     std::optional<HttpResponse> serve(const HttpRequest& request) {
@@ -50,14 +71,14 @@ public:
 
 private:
     struct Run {
-        const PostgresBranch* branch = nullptr;
+        Branch branch{};
         HttpResponse response{};
         Json body{{"value", nullptr}};
     };
 
-    HttpResponse answer(const PostgresBranch& branch, const HttpRequest& request) {
+    HttpResponse answer(Branch branch, const HttpRequest& request) {
         const std::string query = request.target.substr(request.target.find('?') + 1);
-        Run run{&branch};
+        Run run{branch};
         act_all(run, request.method == "GET"
                          ? Json::parse(transport::parse_query(query).value().at(0).second)
                          : Json::parse(request.body).at("do"));
@@ -94,8 +115,15 @@ private:
             run.branch = &branch;
             return work();
         };
-        return uses_database ? joining_->transaction("scene", on_branch, options)
-                             : joining_->transaction("scene", work, options);
+        const auto on_mysql = [&](const MysqlBranch& branch) {
+            run.branch = &branch;
+            return work();
+        };
+        if (!uses_database) {
+            return joining_->transaction("scene", work, options);
+        }
+        return is_on_mysql_ ? joining_->transaction("scene", on_mysql, options)
+                            : joining_->transaction("scene", on_branch, options);
     }
 
     void act_all(Run& run, const Json& actions) {
@@ -125,7 +153,11 @@ private:
             act_all(run, rest);
         } else if (name == "transaction") {
             Run inner;
-            run.body["value"] = transaction(inner, rest, run.branch != nullptr, {}).value();
+            run.body["value"] = transaction(inner, rest, run.branch != Branch(), {}).value();
+        } else if (name == "at") {
+            Run inner;
+            const Json actions(rest.begin() + 1, rest.end());
+            run.body["value"] = store(action.at(1)).transaction(inner, actions, true, {}).value();
         } else if (name == "detach") {
             detach(rest);
         } else {
@@ -157,7 +189,15 @@ private:
         return Json::parse(response->body).value("value", Json());
     }
 
+    static JoinedScenes& store(const std::string& participant) {
+        const std::lock_guard lock(stores_mutex_);
+        return *stores_.at(participant);
+    }
+
+    static inline std::mutex stores_mutex_;
+    static inline std::map<std::string, JoinedScenes*> stores_;
     const Act act_;
+    const bool is_on_mysql_;
     std::unique_ptr<Joining> joining_;
     std::mutex mutex_;
     std::vector<std::jthread> detached_;

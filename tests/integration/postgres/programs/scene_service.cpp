@@ -209,9 +209,10 @@ public:
                                      .coordinators = scenes::coordinators_in(settings)},
                         .secret_file = settings.value("secret_file", ""),
                         .groups = settings.contains("groups") ? settings["groups"].size() : 1}),
-          joined_(mysql_ ? nullptr
-                         : std::make_unique<scenes::JoinedScenes>(
-                               settings, prepared_, std::bind_front(&Store::act_joined, this))),
+          joined_(name.ends_with("-mariadb")
+                      ? nullptr
+                      : std::make_unique<scenes::JoinedScenes>(
+                            settings, prepared_, std::bind_front(&Store::act_joined, this))),
           server_(participant_,
                   {.port = settings.at("port"),
                    .service = [this](const HttpRequest& request) { return serve(request); },
@@ -296,11 +297,11 @@ private:
         return vote_yes();
     }
 
-    void act_joined(const PostgresBranch* branch, const Json& action) {
-        if (branch == nullptr || action.at(0) == "refuse") {
+    void act_joined(scenes::JoinedScenes::Branch branch, const Json& action) {
+        if (branch == scenes::JoinedScenes::Branch() || action.at(0) == "refuse") {
             throw std::runtime_error(action.dump());
         }
-        act(*branch, action);
+        std::visit([this, &action](const auto* own) { this->act(*own, action); }, branch);
     }
 
     void act(const auto& branch, const Json& action) {
