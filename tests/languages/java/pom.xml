@@ -132,6 +132,11 @@
       <artifactId>druid</artifactId>
       <version>1.2.28</version>
     </dependency>
+    <dependency>
+      <groupId>com.baomidou</groupId>
+      <artifactId>dynamic-datasource-spring</artifactId>
+      <version>4.3.1</version>
+    </dependency>
   </dependencies>
 
   <build>

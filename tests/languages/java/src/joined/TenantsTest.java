@@ -1,7 +1,9 @@
 package joined;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import concordat.Aborted;
 import concordat.ConcordatSchema;
 import concordat.Joining;
 import concordat.JoiningRehearsal;
@@ -19,6 +21,7 @@ import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
 import org.springframework.transaction.support.TransactionTemplate;
 
+import java.io.IOException;
 import java.net.http.HttpResponse;
 import java.util.List;
 import java.util.UUID;
@@ -41,10 +44,15 @@ class TenantsTest {
     @LocalServerPort private int port;
     private JoiningRehearsal rehearsal;
     private String xid;
+    private String tickets = "-";
 
     @DynamicPropertySource
-    static void connect(DynamicPropertyRegistry properties) {
+    static void connect(DynamicPropertyRegistry properties) throws IOException {
         properties.add("concordat.coordinators", () -> Peer.URL);
+        properties.add("concordat.url", () -> "");
+        properties.add("concordat.instance-url", () -> Peer.URL);
+        String secrets = Cluster.secretFile("tenants").toString();
+        properties.add("concordat.secret-file", () -> secrets);
     }
 
     @BeforeEach
@@ -163,6 +171,37 @@ class TenantsTest {
         var response = send("GET", "nobody");
         assertThat(response.statusCode()).isEqualTo(404);
         assertThat(response.headers().firstValue("Concordat-Steps")).contains("-");
+    }
+
+    @Test
+    void aFurtherRequestHasItsOwnSessionAndTenantAndMayFindNothing() throws Exception {
+        xid = rehearsal.begin();
+        assertThat(
+                        List.of(
+                                further("POST", id + "/debit").statusCode(),
+                                further("GET", "nobody").statusCode(),
+                                further("POST", id + "/pay,debit").statusCode()))
+                .containsExactly(200, 404, 200);
+        assertThat(further("GET", id).body()).isEqualTo("has 97");
+        rehearsal.commit(xid);
+        xid = rehearsal.begin();
+        tickets = "-";
+        further("POST", id + "/debit");
+        assertThat(further("POST", id + "/debit?filtered=other").body())
+                .contains("a router has chosen");
+        assertThatThrownBy(() -> rehearsal.commit(xid)).isInstanceOf(Aborted.class);
+        assertThat(money()).containsExactly(97, 100);
+    }
+
+    private HttpResponse<String> further(String method, String path) throws Exception {
+        var response =
+                Peer.HTTP.send(
+                        Peer.request(method, "http://127.0.0.1:" + port + "/purses/" + path)
+                                .headers("Concordat-Transaction", xid, "Concordat-Open", tickets)
+                                .build(),
+                        HttpResponse.BodyHandlers.ofString());
+        tickets = response.headers().firstValue("Concordat-Open").orElse(tickets);
+        return response;
     }
 
     @Test

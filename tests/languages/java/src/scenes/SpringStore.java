@@ -16,6 +16,7 @@ import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 
+import liquibase.exception.LiquibaseException;
 import liquibase.integration.spring.SpringLiquibase;
 
 import org.springframework.beans.factory.annotation.Autowired;
@@ -128,7 +129,22 @@ class SpringStore extends Store {
     static class WithJdbc {
         @Bean
         SpringLiquibase liquibase(DataSource pool) {
-            SpringLiquibase liquibase = new SpringLiquibase();
+            SpringLiquibase liquibase =
+                    new SpringLiquibase() {
+                        /**
+                         * Liquibase fails if two replicas create its own tables at the same time.
+                         */
+                        @Override
+                        public void afterPropertiesSet() throws LiquibaseException {
+                            try (Connection turn = pool.getConnection()) {
+                                execute(turn, "SELECT pg_advisory_lock(1)");
+                                super.afterPropertiesSet();
+                                execute(turn, "SELECT pg_advisory_unlock(1)");
+                            } catch (SQLException e) {
+                                throw new LiquibaseException(e);
+                            }
+                        }
+                    };
             liquibase.setDataSource(pool);
             liquibase.setChangeLog("classpath:scenes/liquibase.yaml");
             return liquibase;

@@ -75,7 +75,15 @@ final class LazyConnection implements InvocationHandler {
             first.of(taken);
             return taken;
         } catch (Throwable thrown) {
-            Loan.giveBack(taken, wasAutoCommit, connection -> null);
+            Loan.giveBack(
+                    taken,
+                    wasAutoCommit,
+                    connection -> {
+                        if (!connection.getAutoCommit()) {
+                            connection.rollback();
+                        }
+                        return null;
+                    });
             throw Failure.<SQLException>rethrow(thrown);
         }
     }

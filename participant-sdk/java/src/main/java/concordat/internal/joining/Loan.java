@@ -100,6 +100,9 @@ final class Loan implements Lending.Lender {
                     kept,
                     wasAutoCommit,
                     connection -> {
+                        if (!transaction.hasEnded()) {
+                            connection.rollback();
+                        }
                         transaction.liftIdleLimit(connection);
                         return null;
                     });
@@ -111,9 +114,6 @@ final class Loan implements Lending.Lender {
     static void giveBack(Connection connection, boolean autoCommit, Database.Use<?> cleanup) {
         try (connection) {
             try {
-                if (!connection.getAutoCommit()) {
-                    connection.rollback();
-                }
                 cleanup.of(connection);
                 connection.setAutoCommit(autoCommit);
             } catch (Exception lost) {
