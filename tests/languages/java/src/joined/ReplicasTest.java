@@ -369,7 +369,10 @@ class ReplicasTest {
     }
 
     @Test
-    void aBadInstanceUrlNamesTheCause() {
+    void aBadInstanceUrlNamesTheCause() throws IOException {
+        Endpoints endpoints = replica(options -> options).endpoints;
+        assertThatThrownBy(() -> endpoints.withIndependent("/log"))
+                .hasMessageContaining("excludes");
         Participants.Builder options = Participants.builder(BANK);
         for (String url : List.of("http://127.0.0.1:80/shop", "127.0.0.1:80", "http://a:b")) {
             assertThatThrownBy(() -> options.instanceUrl(url))

@@ -140,7 +140,7 @@ final class JdbcStore {
                 new JoiningHandler(
                         joining.endpoints("/joined", "/handler")
                                 .withIsolation(Isolation.SERIALIZABLE, "/serializable")
-                                .withIndependent("POST /independent"),
+                                .withIndependent(settings.independentEndpoints()),
                         routes));
         server.start();
     }

@@ -29,6 +29,10 @@ public final class SceneService {
             @JsonProperty("instance_url") String instanceUrl,
             @JsonProperty("secret_file") Path secretFile,
             @JsonProperty("token_file") Path tokenFile) {
+        String[] independentEndpoints() {
+            return instanceUrl == null ? new String[] {"POST /independent"} : new String[0];
+        }
+
         boolean isPostgres() {
             return database.startsWith("postgres");
         }

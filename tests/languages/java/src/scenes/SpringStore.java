@@ -177,6 +177,8 @@ class SpringStore extends Store {
                         "--concordat.coordinators=" + String.join(",", settings.coordinators()),
                         "--spring.flyway.locations=classpath:scenes/"
                                 + (settings.isPostgres() ? "flyway" : "mysql"),
+                        "--concordat.joining.independent-endpoints="
+                                + String.join(",", settings.independentEndpoints()),
                         "--concordat.strict=" + settings.strict(),
                         "--participant=" + settings.participant());
     }

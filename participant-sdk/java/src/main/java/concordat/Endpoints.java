@@ -55,9 +55,16 @@ public final class Endpoints {
      * Returns these endpoints and further ones, which one transaction may call repeatedly. Each
      * call is a branch of its own, and does not see the writes of the others.
      *
-     * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}
+     * @throws IllegalArgumentException an entry is no pattern of {@link Joining#endpoints}, or the
+     *     service has `instanceUrl`
      */
     public Endpoints withIndependent(String... entries) {
+        if (entries.length > 0 && joining != null && joining.keepsPartsOpen()) {
+            throw new IllegalArgumentException(
+                    "instance-url excludes independent endpoints, because a further request would miss their writes: list "
+                            + entries[0]
+                            + " as an ordinary endpoint");
+        }
         return with(entries, true, Isolation.DEFAULT);
     }
 
@@ -132,11 +139,6 @@ public final class Endpoints {
         try {
             return joining.ownTicket(xid, Ticket.parse(header).orElse(List.of()))
                     .filter(ticket -> !joining.owns(ticket))
-                    .filter(
-                            ticket ->
-                                    find(exchange.method(), exchange.path()).stream()
-                                            .limit(1)
-                                            .noneMatch(EndpointPattern::isIndependent))
                     .map(Ticket::owner)
                     .orElse(null);
         } catch (PartFailure invalid) {
@@ -166,10 +168,7 @@ public final class Endpoints {
         if (header != null) {
             part.acceptTickets(tickets);
         }
-        Optional<Ticket> own =
-                part.access() == Part.Access.INDEPENDENT
-                        ? Optional.empty()
-                        : joining.ownTicket(part.xid(), tickets);
+        Optional<Ticket> own = joining.ownTicket(part.xid(), tickets);
         if (own.filter(joining::owns).isPresent()) {
             part.noteFurther();
         } else if (exchange.header(Ticket.FORWARDED) != null) {
@@ -244,6 +243,7 @@ public final class Endpoints {
                     part,
                     connection -> {
                         if (exchange.hold(body) && !body.isTooLarge()) {
+                            part.setRedirects(exchange.status() / 100 == 3);
                             return;
                         } else if (part.hasContinued()
                                 && isMissingResource(exchange)
@@ -264,7 +264,7 @@ public final class Endpoints {
                 exchange.reject(Code.RESPONSE_TOO_LARGE.reply(ServerExchange.Body.TOO_LARGE));
             } else if (thrown instanceof Declined) {
                 boolean hasReceipt =
-                        findsNothing.get() && !part.hasFailed() && part.receipts().isEmpty();
+                        findsNothing.get() && !part.hasFailed() && part.hasOnlyContinuedCallees();
                 exchange.release(
                         hasReceipt ? receiptHeaders(part, 404) : Map.of(), body.toByteArray());
             } else {

@@ -13,9 +13,6 @@ public interface ForwardableExchange {
     /** Returns the method in capitals. */
     String method();
 
-    /** Returns the path below the application's root, still encoded and without the query. */
-    String path();
-
     /** Returns the whole path and the query, still encoded. */
     String target();
 

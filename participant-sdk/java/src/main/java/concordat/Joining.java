@@ -353,6 +353,10 @@ public final class Joining {
         return store == null ? Optional.empty() : store.openParts().check(xid, tickets);
     }
 
+    boolean keepsPartsOpen() {
+        return store != null && store.openParts().areAllowed();
+    }
+
     boolean owns(Ticket ticket) {
         return store.openParts().owns(ticket);
     }

@@ -117,6 +117,9 @@ public final class OutgoingCall {
         } else if (tickets.isEmpty()) {
             finish("has answered with a malformed " + Ticket.HEADER);
         } else {
+            if (!names.equals(List.of("-"))) {
+                part.noteEffect();
+            }
             part.addTickets(tickets.get());
             part.addReceipts(names.stream().filter(name -> !name.equals("-")).toList());
             finish(null);

@@ -17,14 +17,9 @@ record JdkForwarding(HttpExchange exchange) implements ForwardableExchange {
     }
 
     @Override
-    public String path() {
-        return exchange.getRequestURI().getRawPath();
-    }
-
-    @Override
     public String target() {
         String query = exchange.getRequestURI().getRawQuery();
-        return path() + (query == null ? "" : "?" + query);
+        return exchange.getRequestURI().getRawPath() + (query == null ? "" : "?" + query);
     }
 
     @Override

@@ -50,10 +50,6 @@ final class ServletExchange implements ServerExchange<ServletException> {
 
     @Override
     public String path() {
-        return pathOf(request);
-    }
-
-    static String pathOf(HttpServletRequest request) {
         String path = request.getRequestURI();
         String root = request.getContextPath();
         return path.startsWith(root) ? path.substring(root.length()) : path;

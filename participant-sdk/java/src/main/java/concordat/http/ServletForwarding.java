@@ -22,11 +22,6 @@ record ServletForwarding(HttpServletRequest request, HttpServletResponse respons
     }
 
     @Override
-    public String path() {
-        return ServletExchange.pathOf(request);
-    }
-
-    @Override
     public String target() {
         String query = request.getQueryString();
         return request.getRequestURI() + (query == null ? "" : "?" + query);

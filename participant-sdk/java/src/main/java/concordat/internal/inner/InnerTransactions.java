@@ -242,6 +242,11 @@ public final class InnerTransactions {
                 });
     }
 
+    /** Returns true if this request is known to have written. It sends nothing. */
+    public boolean hasShownWrite() throws SQLException {
+        return locked(() -> textsThatWrite > 0 || committedWrites > 0);
+    }
+
     /** Returns false if no statement can have written. It sends nothing. */
     public boolean mayHaveWritten() {
         lock.lock();

@@ -359,11 +359,16 @@ final class JoinedWork implements Attempt.Steps {
         }
         if (isContinued) {
             transaction.leaveFurther(connection, part);
+            if (attempt.hasHooks() || attempt.inners().hasShownWrite()) {
+                part.noteEffect();
+            }
         } else if (!isUnused() || attempt.hasHooks()) {
             beforeUse();
             leave(connection);
         }
-        if (open != null) {
+        if (role.isMain() && part.onlyRedirects()) {
+            throw new Declined();
+        } else if (open != null) {
             attempt.inners().endRequest();
             transaction.limitIdleTime(connection, open.remaining());
             ticket = open.nextTicket();
@@ -384,7 +389,8 @@ final class JoinedWork implements Attempt.Steps {
         } else if (attempt.routing().hidesWork()) {
             throw Routing.refusal();
         }
-        boolean staysOpen = mayStayOpen && need == Need.ROWS;
+        part.noteEffect();
+        boolean staysOpen = mayStayOpen && (need == Need.ROWS || part.access() != Part.Access.READ);
         step = part.newStep(member.name());
         if (role == Role.CALLER) {
             Decisions.withCounts(step, part.tickets());

@@ -48,7 +48,7 @@ public final class OpenParts {
         }
     }
 
-    boolean areAllowed() {
+    public boolean areAllowed() {
         return instanceUrl != null && !isClosed;
     }
 
@@ -131,10 +131,7 @@ public final class OpenParts {
 
     /** Returns the part that the work continues, or null if it has no ticket of this service. */
     OpenPart takeTurn(Part work) {
-        Ticket ticket =
-                work.access() == Part.Access.INDEPENDENT
-                        ? null
-                        : own(work.xid(), work.tickets()).orElse(null);
+        Ticket ticket = own(work.xid(), work.tickets()).orElse(null);
         if (ticket == null) {
             return null;
         }

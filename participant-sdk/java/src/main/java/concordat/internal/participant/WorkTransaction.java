@@ -30,7 +30,7 @@ public interface WorkTransaction {
     /** Why joined work needs a step. */
     enum Need {
         NOTHING,
-        /** It has no rows, so it does not stay open. */
+        /** A reader with only hooks gives up its lock, so it does not stay open. */
         HOOKS,
         ROWS
     }

@@ -80,6 +80,9 @@ public final class Part implements Scopes.Scope {
     private volatile boolean isFurther;
     private volatile boolean hasContinued;
     private volatile boolean findsNothing;
+    private volatile boolean redirects;
+    private volatile boolean hasEffect;
+    private List<String> idsOfRequest = List.of(); // those of its tickets
     private volatile boolean hasViewSession;
     private volatile boolean hasStep;
 
@@ -148,6 +151,26 @@ public final class Part implements Scopes.Scope {
     public synchronized void acceptTickets(List<Ticket> known) {
         tickets = new LinkedHashMap<>();
         addTickets(known);
+        idsOfRequest = List.copyOf(tickets.keySet());
+    }
+
+    /** Returns true if each receipt is that of a part that was open before the request. */
+    public synchronized boolean hasOnlyContinuedCallees() {
+        return idsOfRequest.containsAll(receipts);
+    }
+
+    public void setRedirects(boolean isRedirect) {
+        redirects = isRedirect;
+    }
+
+    /** The request has a write, a hook, or the receipt of a call. */
+    public void noteEffect() {
+        hasEffect = true;
+    }
+
+    /** Returns true for a further request that only redirects, perhaps to a login page. */
+    public boolean onlyRedirects() {
+        return hasContinued && redirects && !hasEffect;
     }
 
     public synchronized boolean acceptsTickets() {
