@@ -261,7 +261,10 @@ export interface TransactionOptions {
 export interface EndpointOptions {
   /** Makes the work of a joined request one transaction at this level. */
   isolation?: Isolation | undefined;
-  /** One transaction may call the endpoint several times. Each call is a branch that does not see the others. */
+  /**
+   * One transaction may call the endpoint several times. Each call is a branch that does not see the others. It excludes
+   * `instanceUrl`.
+   */
   independent?: boolean | undefined;
   /** What operators see after the method. Default: the route in Express, and else the path. */
   route?: string | undefined;

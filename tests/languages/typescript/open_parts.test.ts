@@ -11,6 +11,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { text } from "node:stream/consumers";
 import { after, test, type TestContext } from "node:test";
+import { Controller, Module, Post } from "@nestjs/common";
+import { NestFactory } from "@nestjs/core";
 import { PrismaPg } from "@prisma/adapter-pg";
 import {
   Participants,
@@ -21,10 +23,12 @@ import {
   outsideTransaction,
   withTransaction,
   wrapFetch,
+  type EndpointOptions,
   type Joining,
   type ParticipantOptions,
   type Store,
 } from "concordat-sdk";
+import { ConcordatModule, Joins } from "concordat-sdk/nestjs";
 import { PgStore } from "concordat-sdk/pg";
 import { PrismaStore } from "concordat-sdk/prisma";
 import { rehearseJoining } from "concordat-sdk/testing";
@@ -41,6 +45,7 @@ writeFileSync(secretFile, "0123456789abcdef\n");
 after(() => rmSync(folder, { recursive: true }));
 
 type Task = () => unknown;
+type Layout = { certificate?: object; isParserFirst?: true; endpoint?: EndpointOptions };
 
 const store = new PgStore(pool);
 const joinedFetch = wrapFetch(fetch, { strict: true });
@@ -62,7 +67,7 @@ const tasks: Task[] = [];
 async function replica(
   t: TestContext,
   store: Store<any>,
-  { certificate, isParserFirst, ...options }: ParticipantOptions & { certificate?: object; isParserFirst?: true } = {},
+  { certificate, isParserFirst, endpoint, ...options }: ParticipantOptions & Layout = {},
 ) {
   const app = express();
   const server = (certificate ? createTlsServer(certificate, app) : createServer(app)).listen(0, "127.0.0.1");
@@ -73,7 +78,8 @@ async function replica(
   const joining = service.joining("orders");
   if (!isParserFirst) app.use(joining.forward);
   app.use(express.json(), (request, _, next) => tenants.run(request.body.tenant, next));
-  app.use(joining.endpoint(async (request: any, response: any) => response.json([await tasks[request.body.task]!()])));
+  const handler = async (request: any, response: any) => response.json([await tasks[request.body.task]!()]);
+  app.use(joining.endpoint(handler, endpoint));
   app.use((error: Error, _request: unknown, response: any, _next: unknown) => response.status(500).end(error.message));
   const call = async (task: Task, tenant?: string, send = joinedFetch) => {
     const body = JSON.stringify({ task: tasks.push(task) - 1, tenant });
@@ -111,6 +117,22 @@ test("instanceUrl is checked at the start", async (t) => {
   Object.assign(cluster, { isWorker: false });
   service.start();
   assert.match(log.lines.join(), /workers of node:cluster and PM2 share a port/);
+});
+
+test("instanceUrl excludes independent endpoints", async (t) => {
+  const [instanceUrl, remedy] = [await nobody(), /make it an ordinary one/];
+  const joining = serviceOn(t, store, { instanceUrl }).joining("orders");
+  assert.throws(() => joining.endpoint(() => {}, { independent: true }), remedy);
+  @Controller()
+  class Orders {
+    @Post()
+    @Joins({ independent: true })
+    place() {}
+  }
+  const useFactory = () => ({ store, name: "orders", instanceUrl, secretFile });
+  @Module({ imports: [ConcordatModule.forRootAsync({ useFactory })], controllers: [Orders] })
+  class Shop {}
+  await assert.rejects(NestFactory.create(Shop, { logger: false, abortOnError: false }), remedy);
 });
 
 test("a call loses the headers that the application has copied, also outside a transaction", async () => {
@@ -178,6 +200,84 @@ test("local settings of a store, a handle and an open reader end with their requ
       assert.deepEqual([await call(settings), await call(settings, "third"), await call(settings)], ["", "third", ""]);
     });
   }));
+
+test("a store's SET LOCAL leaves an endpoint its isolation", (t) =>
+  withOrders(async () => {
+    class TenantStore extends PgStore {
+      override transaction(work: (tx: PoolClient) => Promise<void>) {
+        return super.transaction(async (tx) => {
+          const tenant = tenants.getStore();
+          if (tenant) await tx.query(`SET LOCAL app.renter = '${tenant}'; SET LOCAL lock_timeout = 7000`);
+          await work(tx);
+        });
+      }
+    }
+    const { joining, call } = await replica(t, new TenantStore(pool), { endpoint: { isolation: "serializable" } });
+    const names = ["app.renter", "lock_timeout", "transaction_isolation"].map((name) => `current_setting('${name}')`);
+    const settings = async () => String(await rows(`SELECT concat_ws(' ', ${names.join()})`));
+    await transaction([joining], async () => {
+      assert.equal(await call(() => rows(insert("a")).then(settings), "first"), "first 7s serializable");
+      assert.equal(await call(settings), " 0 serializable");
+    });
+  }));
+
+test("an unclear setting does not reach the next request, also without strict", async (t) => {
+  const body =
+    "SELECT set_config('app.both', name, true) WHERE is_local; " +
+    "SELECT set_config('app.both', name, false) WHERE NOT is_local";
+  await pool.query(`CREATE FUNCTION enter(name text, is_local boolean) RETURNS text LANGUAGE sql AS $$ ${body} $$`);
+  t.after(() => pool.query("DROP FUNCTION enter"));
+  await withOrders(async () => {
+    const { joining, call } = await replica(t, store, { strict: false });
+    const after = (sql: string, id: string) =>
+      transaction([joining], async () => {
+        await call(() => withTransaction(store, async (tx) => void (await tx.query(`${sql}; ${insert(id)}`))));
+        return call(async () => String(await rows("SELECT concat(current_setting('app.both', true))")));
+      });
+    assert.equal(await after("SELECT enter('first', true)", "a"), "");
+    await assert.rejects(after("SELECT set_config('app.' || 'both', 'first', true)", "b"), /unclear-setting/);
+  });
+});
+
+test("a prepare that loses its answer runs the hooks of the real outcome", (t) =>
+  withOrders(async () => {
+    const own = new Pool({ connectionString: url });
+    t.after(() => own.end());
+    own.on("connect", (client: any) => {
+      const query = client.query.bind(client);
+      client.query = (...args: any[]) =>
+        /PREPARE TRANSACTION/.test(args[0]?.text ?? args[0])
+          ? query(...args).then(() => Promise.reject(new Error("read ECONNRESET")))
+          : query(...args);
+    });
+    const { joining, call } = await replica(t, new PgStore(own));
+    const hooks: string[] = [];
+    await transaction([joining], async () => {
+      // The leader has asked the database for the vote before the report comes.
+      (joining as any).group.failStep = async () => {};
+      await call(async () => {
+        await own.query(insert("a"));
+        currentBranch().afterCommit(() => hooks.push("commit"));
+        currentBranch().afterAbort(() => hooks.push("abort"));
+      });
+    });
+    assert.deepEqual([await idsIn(), hooks], ["a", ["commit"]]);
+  }));
+
+for (const [name, make] of Object.entries(APPLICATIONS))
+  test(`a write in withTransaction of a second store on ${name} is a bypass`, (t) =>
+    withOrders(async () => {
+      const app = make(url);
+      await app.connect?.();
+      t.after(() => app.close());
+      const { joining, call } = await replica(t, store);
+      const write = () => withTransaction(app.store, async (tx) => void (await app.sql(tx, insert("a"))));
+      await assert.rejects(
+        transaction([joining], () => call(write)),
+        /bypass:/,
+      );
+      assert.equal(await idsIn(), "");
+    }));
 
 test("the time limit of PrismaStore ends a request, but no part that waits", (t) =>
   withOrders(async () => {

@@ -18,7 +18,7 @@ export async function actionsOf(request: IncomingMessage & { body?: any }) {
   return (request.body ?? (await json(request))).do;
 }
 
-function onNode(joining: Joining, handle: Handle): RequestListener {
+function onNode(joining: Joining, handle: Handle, independent: boolean): RequestListener {
   const handler = async (request: IncomingMessage, response: ServerResponse) =>
     void response.end(JSON.stringify(await handle(request, response)));
   const bare = async (request: IncomingMessage, response: ServerResponse) =>
@@ -27,7 +27,7 @@ function onNode(joining: Joining, handle: Handle): RequestListener {
     ["/handler", joining.endpoint(bare)],
     ["/serializable", joining.endpoint(bare, { isolation: "serializable" })],
     ["/joined", joining.endpoint(handler)],
-    ["/independent", joining.endpoint(handler, { independent: true })],
+    ["/independent", joining.endpoint(handler, { independent })],
   ]);
   return (request, response) => {
     const route = routes.get(request.url!.split("?")[0]!);
@@ -37,7 +37,7 @@ function onNode(joining: Joining, handle: Handle): RequestListener {
   };
 }
 
-function onExpress(joining: Joining, handle: Handle): RequestListener {
+function onExpress(joining: Joining, handle: Handle, independent: boolean): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
   const bare = async (request: Request, response: Response) => response.json(await handle(request, response, true));
   return express()
@@ -46,7 +46,7 @@ function onExpress(joining: Joining, handle: Handle): RequestListener {
     .post("/handler", joining.endpoint(bare))
     .post("/serializable", joining.endpoint(bare, { isolation: "serializable" }))
     .all("/joined", joining.endpoint(handler))
-    .post("/independent", joining.endpoint(handler, { independent: true }))
+    .post("/independent", joining.endpoint(handler, { independent }))
     .use(joining.rejectOthers)
     .post("/unlisted", handler);
 }
@@ -65,7 +65,7 @@ async function onNest(settings: Settings, handle: Handle) {
     }
 
     @Post("independent")
-    @Joins({ independent: true })
+    @Joins({ independent: !settings.instanceUrl })
     async independent(@Req() request: Request, @Res() response: Response) {
       response.json(await handle(request, response.status(200)));
     }
@@ -103,7 +103,7 @@ export async function serverOf(store: string, settings: Settings, handle: Handle
   return {
     service,
     joining,
-    endpoints: (store === "pg" || store === "postgres" ? onNode : onExpress)(joining, handle),
+    endpoints: (store === "pg" || store === "postgres" ? onNode : onExpress)(joining, handle, !settings.instanceUrl),
   };
 }
 

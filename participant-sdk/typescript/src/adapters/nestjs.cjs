@@ -1,11 +1,11 @@
 // A module for NestJS: it provides Participants, Client and Joining, and ties them to the application's life cycle.
 const { Logger } = require("@nestjs/common");
-const { APP_INTERCEPTOR, HttpAdapterHost } = require("@nestjs/core");
+const { APP_INTERCEPTOR, HttpAdapterHost, ModulesContainer } = require("@nestjs/core");
 const { Client } = require("../client/client.cjs");
 const { Groups } = require("../client/groups.cjs");
 const { Joining } = require("../joining/joining.cjs");
 const { Participants } = require("../participants.cjs");
-const { GlobalTransactional, Joins, interceptorOf } = require("./nestjs_joining.cjs");
+const { GlobalTransactional, Joins, interceptorOf, refuseIndependent } = require("./nestjs_joining.cjs");
 
 /** @import { ConcordatOptions } from "./nestjs.cjs" */
 
@@ -79,9 +79,11 @@ function joiningOf({ name, strict, client: options }, service, client, groups) {
  * @param {ConcordatOptions} options
  * @param {unknown} joining
  * @param {InstanceType<typeof HttpAdapterHost>} host
+ * @param {InstanceType<typeof ModulesContainer>} modules
  */
-function mountForwarding({ instanceUrl }, joining, host) {
+function mountForwarding({ instanceUrl }, joining, host, modules) {
   if (!instanceUrl || !(joining instanceof Joining)) return null;
+  refuseIndependent(modules);
   const mount = () => host.httpAdapter?.getType() === "express" && host.httpAdapter.use(joining.forward);
   if (host.httpAdapter) mount();
   else host.init$?.subscribe(mount);
@@ -106,7 +108,11 @@ class ConcordatModule {
       { provide: Groups, inject: [OPTIONS], useFactory: groupsOf },
       { provide: Joining, inject: [OPTIONS, Participants, Client, Groups], useFactory: joiningOf },
       { provide: APP_INTERCEPTOR, inject: [Joining], useFactory: interceptorOf },
-      { provide: FORWARDING, inject: [OPTIONS, Joining, HttpAdapterHost], useFactory: mountForwarding },
+      {
+        provide: FORWARDING,
+        inject: [OPTIONS, Joining, HttpAdapterHost, ModulesContainer],
+        useFactory: mountForwarding,
+      },
       { provide: LIFE_CYCLE, inject: [Participants, HttpAdapterHost], useFactory: lifeCycleOf },
       {
         provide: ConcordatHealthIndicator,

@@ -2,7 +2,7 @@
 const { HttpException, Inject, SetMetadata } = require("@nestjs/common");
 const { Observable, lastValueFrom } = require("rxjs");
 const { sendProblem } = require("../joining/held_response.cjs");
-const { Joining, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
+const { Joining, NOT_INDEPENDENT, notListed, runUnjoined, xidOf } = require("../joining/joining.cjs");
 const { Rejection } = require("../joining/part.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { describe } = require("../shared/errors.cjs");
@@ -10,9 +10,11 @@ const { checkIsolation } = require("../shared/lending/statement.cjs");
 const { deferred } = require("../shared/waiting.cjs");
 
 /** @import { CallHandler, NestInterceptor } from "@nestjs/common" */
+/** @import { ModulesContainer } from "@nestjs/core" */
 /** @import { EndpointOptions } from "../index.cjs" */
 
 const JOINS = "concordat:joins";
+const HAS_INDEPENDENT = "concordat:independent";
 const INJECTED = "concordatJoining";
 
 /**
@@ -36,7 +38,16 @@ function Joins(options = {}) {
     // An interceptor of the application may turn an error into a value, or answer before the method has ended.
     wrapMethod(descriptor, (call) => currentPart()?.nest(call, "the handler", true) ?? call());
     SetMetadata(JOINS, options)(target, key, descriptor);
+    if (options.independent) Reflect.defineMetadata(HAS_INDEPENDENT, true, target.constructor);
   };
+}
+
+/** For a service with `instanceUrl`. @param {ModulesContainer} modules */
+function refuseIndependent(modules) {
+  for (const { controllers } of modules.values())
+    for (const { metatype, name } of controllers.values())
+      if (metatype && Reflect.getMetadata(HAS_INDEPENDENT, metatype))
+        throw new TypeError(`${name}: ${NOT_INDEPENDENT}`);
 }
 
 /** @type {typeof import("./nestjs.cjs").GlobalTransactional} */
@@ -101,3 +112,4 @@ const interceptorOf = (joining) => ({
 exports.GlobalTransactional = GlobalTransactional;
 exports.Joins = Joins;
 exports.interceptorOf = interceptorOf;
+exports.refuseIndependent = refuseIndependent;

@@ -21,6 +21,7 @@ const { signTicket } = require("./tickets.cjs");
 
 const UNSEEN = "an independent request has written rows that this one cannot see: read before that request";
 const LATE = "a query came after the end of the joined work: await it, or use outsideTransaction()";
+const BARE_REDIRECT = "a redirect without a write may lead to a login page";
 const REPEATED = "the store cannot run joined work a second time";
 
 /** Work that goes on after its end is incomplete. @param {Part} part @param {Attempt} attempt */
@@ -92,6 +93,7 @@ class JoinedWork {
       owner.add(id, open);
       opened.resolve();
       await whileOpen(open.hold());
+      step.isClosed = true;
     };
     const completed = this.#complete(step, work, addStep, true);
     completed
@@ -116,16 +118,23 @@ class JoinedWork {
     const { open, ticket, secret } = await this.owner.find(part.xid, part.ownTickets);
     const first = open.attempt;
     await open.serve(ticket.count, async () => {
+      let writesBefore = 0;
       const attempt = await this.protocol.attempt(callOf(part), {
         scope: { part },
         continues: first.tx,
         claim: async () => (part.isClosed ? Promise.reject(new Rejection("part-failed", REPEATED)) : true),
         work: async (tx) => {
           if (!part.lender?.isFurther) throw new Error("the store's transaction() has lost the asynchronous context");
+          writesBefore = part.lender.seen.writes;
           await part.lender.beginRequest(part.isolation);
           await work(tx);
         },
-        needsPrepare: async () => (await part.lender?.endRequest(open.remaining), false),
+        async needsPrepare(_, { hasHooks }) {
+          const hasEffect = hasHooks || part.receipts.size > 0 || part.lender?.seen.writes !== writesBefore;
+          if (part.isRedirect && !hasEffect) throw new Rejection("part-failed", BARE_REDIRECT);
+          await part.lender?.endRequest(open.remaining);
+          return false;
+        },
       });
       first.hooks.afterCommit.push(...attempt.hooks.afterCommit);
       first.hooks.afterAbort.push(...attempt.hooks.afterAbort);
@@ -172,8 +181,9 @@ class JoinedWork {
     const [{ prepared }, { part }] = [this.protocol, step];
     const call = callOf(part);
     const attempt = await this.protocol.attempt(call, { ...plan, scope: { part } });
-    // Without a receipt the branch cannot commit, even if the prepare has only lost its answer.
-    if (attempt.stage === "prepared") prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed);
+    // A prepare that fails may only have lost its answer. That branch can commit if the caller has its receipt.
+    if (attempt.stage === "prepared" || step.isClosed)
+      prepared.add({ ...call, branch: step.branch }, attempt.hooks, !step.isRehearsed);
     else if (attempt.stage !== "working") prepared.runHooks(call, attempt.hooks, "aborted");
     if (attempt.failure) throw this.#rejection(attempt);
     return attempt;

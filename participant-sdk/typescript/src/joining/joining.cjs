@@ -30,6 +30,8 @@ const { Tickets, readTickets } = require("./tickets.cjs");
 
 const ABORT_WAIT = 3000;
 const NO_COORDINATORS = "joined transactions need the URL of a coordinator: set `coordinators`";
+const NOT_INDEPENDENT =
+  "with instanceUrl, a further request could miss the writes of an independent endpoint: make it an ordinary one";
 
 /** Rolls back the work of a handler that has answered with a failure. */
 class ErrorStatus extends Error {}
@@ -91,7 +93,7 @@ class Joining {
   /** @param {string} xid @param {ConstructorParameters<typeof Part>[2]} request @param {Part} [outer] */
   #newPart(xid, request, outer) {
     const hasTicket = request.tickets?.all.some(({ participant }) => participant === this.name) === true;
-    const isFurther = hasTicket && this.local !== undefined && !request.independent;
+    const isFurther = hasTicket && this.local !== undefined;
     const strict = this.#options.strict || isFurther || outer?.doubts.isStrict;
     const doubts = new Doubts(this.local?.protocol.store ?? this, { strict, log: this.#options.log }, request.endpoint);
     return new Part(xid, this.name, request, doubts, isFurther);
@@ -200,7 +202,7 @@ class Joining {
    */
   async serve(request, response, handler, { independent, isolation, route = routeOf(request) }) {
     const [joined, { method = "", headers }, owner] = [transactionOf(request), request, this.local?.owner];
-    if (owner && !independent && (await owner.forwards(this.name, joined, request, response))) return;
+    if (owner && (await owner.forwards(this.name, joined, request, response))) return;
     const [{ xid }, tickets] = [joined, joined.tickets && new Tickets().add(...joined.tickets)];
     const part = this.#newPart(xid, {
       endpoint: `${method} ${route}`,
@@ -225,6 +227,7 @@ class Joining {
         .complete(() => handler(fail))
         .catch((error) => (part.excuses(error) ? (notFound = { error }) : Promise.reject(error)))
         .finally(unbind);
+      part.isRedirect = !notFound && held.status >= 300 && held.status < 400;
       isErrorStatus = !notFound && held.status >= 400;
       if (isErrorStatus && !part.excuses(held)) throw new ErrorStatus();
     };
@@ -243,7 +246,7 @@ class Joining {
       throw notFound.error;
     }
     // A redirect without a step may lead to a login page.
-    const isBareRedirect = held.status >= 300 && held.status < 400 && part.receipts.size === 0;
+    const isBareRedirect = part.isRedirect && part.receipts.size === 0;
     this.afterWork(response, () => held.release(isBareRedirect ? undefined : part));
   }
 
@@ -251,6 +254,7 @@ class Joining {
   endpoint(handler, options = {}) {
     if (typeof handler !== "function") throw new TypeError("endpoint() takes the handler of a route");
     checkIsolation(options.isolation);
+    if (options.independent && this.local?.owner) throw new TypeError(NOT_INDEPENDENT);
     /** @param {IncomingMessage} request @param {ServerResponse} response @param {Next} [next] */
     return async (request, response, next) => {
       // Error handlers run after the rollback, so that no answer of theirs gets a receipt.
@@ -284,6 +288,7 @@ class Joining {
 }
 
 exports.Joining = Joining;
+exports.NOT_INDEPENDENT = NOT_INDEPENDENT;
 exports.NO_COORDINATORS = NO_COORDINATORS;
 exports.notListed = notListed;
 exports.runUnjoined = runUnjoined;

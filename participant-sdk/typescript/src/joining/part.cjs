@@ -45,8 +45,9 @@ class Part {
   /** @type {Set<string>} */
   receipts = new Set();
   isClosed = false;
-  /** A GET has found nothing. It gets a receipt only if it has done nothing but read. */
+  /** A GET has found nothing. It gets a receipt only if it has added no step. */
   isNotFound = false;
+  isRedirect = false;
   /** The locks whose fence it has passed. @type {Set<string>} */
   fenced = new Set();
   /** @type {Lender | undefined} */
@@ -57,6 +58,8 @@ class Part {
   #failure;
   /** An open part sends the same receipt each time, so their set may not grow. */
   #receiptsGot = 0;
+  /** The ids in the tickets of the request. */
+  #openBefore;
 
   /**
    * @param {string} xid
@@ -89,8 +92,9 @@ class Part {
     this.isOne = method === undefined || isolation !== undefined || surroundings !== undefined;
     this.isCaller = method === undefined;
     this.isFurther = isFurther;
-    this.mayStayOpen = tickets !== undefined && !this.isCaller && !independent;
+    this.mayStayOpen = tickets !== undefined && !this.isCaller;
     this.tickets = tickets;
+    this.#openBefore = new Set(tickets?.all.map(({ id }) => id));
     this.surroundings = surroundings;
     this.doubts = doubts;
     this.headers = headers;
@@ -152,7 +156,7 @@ class Part {
     for (const { what, isRead } of this.#underWay)
       if (isRead) this.doubtReceipt(`${what} was still under way when the work ended`);
       else this.fail(`${what} was still under way when the work ended: await it`);
-    if (this.isNotFound && this.receipts.size > 0 && !this.isFurther)
+    if (this.isNotFound && !this.isFurther && [...this.receipts].some((name) => !this.#openBefore.has(name)))
       this.fail("the handler has answered 404 after a call that wrote");
     this.check();
   }

@@ -24,6 +24,8 @@ class Step {
   name = randomUUID().replaceAll("-", "");
   branch = -1;
   isRehearsed = false;
+  /** Its part has stayed open, and the caller has closed it with the right count. */
+  isClosed = false;
   /** The call that asks for the vote. @type {{ database: string, prefer: string, body: string } | undefined} */
   prepare;
   #group;

@@ -13,6 +13,7 @@ const COUNTERS = `SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com
 class MysqlReal {
   dialect = /** @type {const} */ ("mysql");
   lowestRank = 0;
+  hasHiddenSetting = false;
   /** What concordat_open_part() has returned. @type {Opened | undefined} */
   opened;
   /** The counters before the first statement that may have written without showing it. @type {number | undefined} */

@@ -34,6 +34,16 @@ const current = (name) => `pg_catalog.current_setting(${literal(name)}, true)`;
 /** @param {string[]} names */
 const readSettings = (names) => `SELECT pg_catalog.array_to_json(ARRAY[${names.map(current).join(", ")}])::text`;
 
+/**
+ * Takes no snapshot, so the isolation level can still be set. SHOW knows a custom setting only after a SET of it.
+ * @param {string} name has no quotes
+ */
+function showSetting(name) {
+  const [point, show] = ["SAVEPOINT concordat_show", `SHOW "${name}"`];
+  if (!name.includes(".")) return show;
+  return `${point}; SET LOCAL "${name}" TO DEFAULT; ROLLBACK TO ${point}; RELEASE ${point}; ${show}`;
+}
+
 /** Changes only values that differ, and first those on which the right to do so depends. @param {Settings} settings */
 const setLocally = (settings) =>
   [...settings]
@@ -52,6 +62,8 @@ class PgReal {
   opened;
   /** @type {CatalogSource | undefined} */
   catalog = currentContext()?.mayStayOpen?.catalog;
+  /** A request of a part that may stay open has changed a setting that the library cannot restore. */
+  hasHiddenSetting = false;
   /** Statements that wait for the next one of the application. @type {string[]} */
   #pending = [];
   #owesConstraints = false;
@@ -118,19 +130,24 @@ class PgReal {
     for (const name of statement?.local ?? []) scope.unclear.delete(name);
     for (const name of statement?.session ?? []) scope.before.delete(name);
     scope.hasConstraints ||= statement?.constraints !== undefined;
-    if (statement && !inner.endsSettings) await this.remember(statement);
+    if (statement) await this.remember(statement);
   }
 
   /**
-   * For a statement whose local settings only the end of the request restores.
+   * Reads the settings that the end of the request restores, before a statement changes them.
    * @param {Statement} statement
    */
-  async remember({ local, session }) {
+  async remember({ effect, local, session, hidesSetting }) {
     const known = this.#ofSession;
     if (!known) return;
-    const { settings = [], unclear = [] } = (await this.catalog?.read(true)) ?? {};
-    const names = new Set([...local, ...settings, ...unclear].filter((name) => !known.has(name)));
-    for (const [name, value] of await this.#read([...names])) known.set(name, value);
+    this.hasHiddenSetting ||= hidesSetting === true;
+    if (effect === "none" && !this.opened) {
+      for (const name of local) if (!known.has(name)) known.set(name, await this.#script(showSetting(name)));
+    } else {
+      const { settings = [], unclear = [] } = (await this.catalog?.read(true)) ?? {};
+      const names = new Set([...local, ...settings, ...unclear].filter((name) => !known.has(name)));
+      for (const [name, value] of await this.#read([...names])) known.set(name, value);
+    }
     for (const name of session) known.delete(name);
   }
 

@@ -22,6 +22,7 @@ const RETURNED = `a reader has lost its snapshot to another transaction of the s
 const OLD_SNAPSHOT = "a transaction reads the snapshot of an earlier one: use READ COMMITTED, or declare `isolation`";
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
 const EARLY_UNLOCK = "a session lock ends before the writes under it commit: lock a row with FOR UPDATE instead";
+const HIDDEN_SETTING = "a local setting of an earlier request may still hold: give set_config a plain name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
 const UNDOES_OTHERS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
 
@@ -58,6 +59,7 @@ class Lender {
   /** The store has sent statements of its own, whose effect a restart would lose. */
   #hasSetup = false;
   #mayStayOpen = currentContext()?.mayStayOpen !== undefined;
+  #inheritsSetting = false;
   #keepsHandle = false;
   #hasLent = false;
   #isIncomplete = false;
@@ -96,11 +98,13 @@ class Lender {
     const earlier = first.latest;
     [first.latest, this.isFurther, this.#mayStayOpen, this.seen] = [this, true, true, { ...earlier.seen }];
     [this.#level, this.#defaultLevel, this.#isUnsure] = [earlier.#level, first.#defaultLevel, earlier.#isUnsure];
+    this.#inheritsSetting = this.real.hasHiddenSetting;
     this.#reader = earlier.#reader ?? (this.real.dialect === "postgresql" ? earlier.root : undefined);
   }
 
   /** For a further request. @param {Level | undefined} declared by its endpoint */
   async beginRequest(declared) {
+    if (this.#inheritsSetting) this.doubts?.raise("unclear-setting", HIDDEN_SETTING);
     const level = (this.#defaultLevel = declared ?? this.#defaultLevel ?? (await this.real.defaultLevel()));
     if (this.isOne) await this.#checkLevel(level);
   }

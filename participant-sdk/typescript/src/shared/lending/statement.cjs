@@ -14,6 +14,7 @@
  * @property {Level} [level]
  * @property {boolean} [isReadOnly]
  * @property {boolean} [unlocks] it releases a lock of the session
+ * @property {boolean} [hidesSetting] it computes the name of a local setting
  * @property {boolean} [locksTable]
  * @property {boolean} [notifies]
  * @property {boolean} [setsSavepoint]
@@ -124,7 +125,9 @@ function readSetConfig(into, tokens, values) {
     if (token === "(" || token === ",") calls.at(-1)?.push(tokens[at + 1] ?? "");
     const [first, , flag] = ((token === ")" || token === "]") && calls.pop()) || [];
     const name = /^['$]/.test(first ?? "") ? valueOf(first).replaceAll("'", "").toLowerCase() : "";
-    if (SETTING.test(name)) (/^'?(f|false|off|no|0)'?$/i.test(valueOf(flag)) ? into.session : into.local).push(name);
+    const isLocal = !/^'?(f|false|off|no|0)'?$/i.test(valueOf(flag));
+    if (SETTING.test(name)) (isLocal ? into.local : into.session).push(name);
+    else if (flag && isLocal && !name.startsWith("transaction_")) into.hidesSetting = true;
   }
 }
 
