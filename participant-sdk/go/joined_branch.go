@@ -92,7 +92,8 @@ func (b *joinedBranch[Tx]) run(
 		return cmp.Or(err, errNothingWritten)
 	}
 	b.step = joining.NewStep(part, b.service.options.Name)
-	if b.answer, err = b.step.Add(ctx, holdsRows && part.MayStayOpen() && b.canStayOpen()); err != nil {
+	hasLock := holdsRows || part.Access == joining.WriteAccess // a reader with only hooks has given it up
+	if b.answer, err = b.step.Add(ctx, hasLock && part.MayStayOpen() && b.canStayOpen()); err != nil {
 		return err
 	}
 	if b.key.Branch = b.answer.Branch; b.answer.Part != nil {

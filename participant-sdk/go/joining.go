@@ -22,6 +22,7 @@ type Endpoints struct {
 	// once a request of the transaction has written.
 	Joining []string
 	// Independent endpoints may be called several times in a transaction. Each call must write other rows.
+	// They exclude Options.InstanceURL.
 	Independent []string
 	// Isolation has levels for some of these patterns. All the work of such a request is one transaction at that level
 	// if the request joins.
@@ -33,10 +34,14 @@ type Endpoints struct {
 // held back until the work is prepared, and may have up to 1 MiB.
 //
 // Requests that name no transaction pass unchanged. Those that name one get 400 at an endpoint that is not listed.
-// Join panics if a pattern is invalid, or if Options.Name or Options.Coordinators is empty.
+// Join panics if the endpoints are invalid, or if Options.Name or Options.Coordinators is empty.
 func (p *Participants[Tx]) Join(endpoints Endpoints) func(http.Handler) http.Handler {
 	if problem := p.joiningProblem(); problem != "" {
 		panic("concordat: " + problem)
+	}
+	if p.options.InstanceURL != "" && len(endpoints.Independent) > 0 {
+		panic("concordat: with InstanceURL, a further request could miss the writes of an independent endpoint: list " +
+			endpoints.Independent[0] + " as Joining")
 	}
 	middleware := p.groups.middleware(endpoints, p.runPart, p.protocol.doubts)
 	middleware.Replica = p.replica

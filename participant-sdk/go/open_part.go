@@ -106,7 +106,7 @@ func (o *openPart[Tx]) resume(
 	if o.hooks.Add(local.hooks); err != nil {
 		return ticket, err
 	}
-	if part.IsRedirect && !o.latest.IsDirty() && local.hooks.IsEmpty() && len(part.Collected()) == 0 {
+	if part.IsRedirect && !o.latest.ShowsWrite() && local.hooks.IsEmpty() && len(part.Collected()) == 0 {
 		return ticket, joining.ErrBypassed // it may lead to a login page
 	}
 	if err = checkUse(local, part); err == nil {
@@ -163,9 +163,9 @@ func (o *openPart[Tx]) prepareAndVote() {
 		// The branch may be prepared in spite of the error, and the caller has its receipt. So the database decides
 		// which hooks run.
 		o.disconnect(ctx, err)
-		o.step.ReportFailure(notPrepared)
 		o.track()
 		p.places.Release(o.place)
+		o.step.ReportFailure(notPrepared)
 	} else {
 		o.end(ctx, errPrepared)
 		_ = o.vote(p.background) // without the vote the leader calls

@@ -25,7 +25,9 @@ func (p *Participants[Tx]) enter(
 		return outer.Blocks.Run(description, func() error { return work(p.returnTo(enclosing, ctx)) })
 	}
 	inner := caller{groups: p.groups, doubts: p.protocol.doubts, function: endpoint}.newPart(outer.XID, outer.Chain())
-	inner.Access = access
+	if inner.Access = access; access != joining.ReadAccess && p.options.InstanceURL != "" {
+		inner.Access = joining.WriteAccess // a further request could miss an independent write
+	}
 	err := outer.Blocks.Run(description, func() error {
 		if err := outer.Enter(inner, p.replica); err != nil {
 			return err

@@ -11,8 +11,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	concordat "example.org/concordat.git/participant-sdk/go"
 	"example.org/concordat.git/participant-sdk/go/concordattest"
@@ -181,6 +183,86 @@ func TestAFurtherReadThatFindsNothingLeavesNothing(t *testing.T) {
 	equal(t, placed(t, db), []string{"a 1", "b 1"})
 }
 
+func TestServersUndoAReadAndTakeASecondPart(t *testing.T) {
+	seats, r := emptySeats(t), plainReplica(t)
+	service := serviceAt(r, "hall", concordat.SQL(openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN)))
+	service.WithDecisionPool(concordat.SQL(openMySQL(t, mysqlDSN)))
+	taking := handling(func(request *http.Request) error {
+		return service.WithTx(request.Context(), func(ctx context.Context, tx *sql.Tx) error {
+			if err := takeSeat(ctx, tx, int(request.URL.Path[1]-'0')); err != nil || request.Method != http.MethodGet {
+				return err
+			}
+			return sql.ErrNoRows
+		})
+	})
+	r.handler = service.Join(everything)(taking)
+	must(t, r.transact(t, "POST "+r.URL+"/1", "GET "+r.URL+"/2", "POST "+r.URL+"/3"))
+	r.handler = concordat.NewClient(r.group.URL, concordat.ClientOptions{}).Join(everything)(taking)
+	must(t, r.transact(t, "POST "+r.URL+"/4", "GET "+r.URL+"/5", "POST "+r.URL+"/6"))
+	contains(t, r.transact(t, "POST "+r.URL+"/7", "POST "+r.URL+"/1"), "Duplicate")
+	equal(t, column(t, seats, takenSeats), []string{"1", "3", "4", "6"})
+}
+
+func TestTheLocalSettingsOfAHandleEndWithItsRequest(t *testing.T) {
+	db, r := database(t), plainReplica(t)
+	service := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t)))
+	statements := map[string]string{
+		"/plain":    "SET LOCAL app.tenant = 'first'",
+		"/computed": "SELECT set_config(concat('app', '.tenant'), 'first', true)",
+		"/read":     "INSERT INTO orders VALUES (concat('tenant:', current_setting('app.tenant', true)), 1)",
+	}
+	r.handler = service.Join(everything)(handling(func(request *http.Request) error {
+		tx, _ := service.Tx(request.Context())
+		return errors.Join(errorOf(tx.Exec(statements[request.URL.Path])),
+			service.WithTx(request.Context(), placing(request)))
+	}))
+	contains(t, r.transact(t, "POST "+r.URL+"/computed", "POST "+r.URL+"/read"), "unclear-setting")
+	must(t, r.transact(t, "POST "+r.URL+"/plain", "POST "+r.URL+"/read"))
+	equal(t, placed(t, db), []string{"plain 1", "read 1", "tenant: 1"})
+}
+
+func TestAFailedPrepareRunsTheAbortHooks(t *testing.T) {
+	db, r, hooks := database(t), plainReplica(t), make(chan string, 2)
+	r.options.MaxPrepares, r.options.StopTimeout = 1, 10*time.Second
+	service := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t)))
+	r.handler = service.Join(everything)(handling(func(request *http.Request) error {
+		return service.WithTx(request.Context(), func(ctx context.Context, tx *sql.Tx) error {
+			if request.URL.Path != "/temporary" {
+				return placing(request)(ctx, tx)
+			}
+			concordat.CurrentBranch(ctx).AfterCommit(func(context.Context) error { hooks <- "commit"; return nil })
+			concordat.CurrentBranch(ctx).AfterAbort(func(context.Context) error { hooks <- "abort"; return nil })
+			return errorOf(tx.Exec("CREATE TEMPORARY TABLE scratch ()"))
+		})
+	}))
+	contains(t, r.transact(t, "POST "+r.URL+"/a", "POST "+r.URL+"/temporary"), "its database has not prepared it")
+	must(t, r.transact(t, "POST "+r.URL+"/b")) // the only place is free again
+	service.Stop()
+	equal(t, placed(t, db), []string{"b 1"})
+	equal(t, len(hooks), 1)
+	equal(t, <-hooks, "abort")
+}
+
+func TestForwardingKeepsTheTargetAndTheTransaction(t *testing.T) {
+	database(t)
+	owner, seen := plainReplica(t), make(chan string, 2)
+	owner.servePlacing(watchedDatabase(t))
+	other := newReplica(t, owner.group, (*httptest.Server).Start)
+	other.servePlacing(watchedDatabase(t))
+	ofOwner, ofOther := owner.handler, other.handler
+	owner.handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		seen <- request.RequestURI + " " + strconv.FormatBool(request.Header.Get("Concordat-Transaction") != "")
+		ofOwner.ServeHTTP(response, request)
+	})
+	other.handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		request.Header.Set("Connection", "Concordat-Transaction")
+		request.RequestURI = "/b%2Fc|d" // the client of net/http would change it
+		ofOther.ServeHTTP(response, request)
+	})
+	err := owner.transact(t, "POST "+owner.URL+"/a", "POST "+other.URL+"/b")
+	equal(t, []any{<-seen, <-seen, err}, []any{"/a true", "/b%2Fc|d true", nil})
+}
+
 func TestAFurtherRedirectToALoginIsNoSuccess(t *testing.T) {
 	db, r := database(t), plainReplica(t)
 	service := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t)))
@@ -188,7 +270,8 @@ func TestAFurtherRedirectToALoginIsNoSuccess(t *testing.T) {
 		if request.URL.Path == "/a" {
 			_ = service.WithTx(request.Context(), place)
 		} else {
-			_, _ = service.Tx(request.Context()) // it looks for the session
+			tx, _ := service.Tx(request.Context())
+			_, _ = tx.Exec("SELECT FROM orders FOR UPDATE") // it looks for the session
 			response.WriteHeader(http.StatusMultipleChoices)
 		}
 	}))
@@ -275,7 +358,9 @@ func TestBadSettingsForOpenPartsNameTheRemedy(t *testing.T) {
 	} {
 		contains(t, panicOf(func() { newService(concordat.SQL(db), concordat.Options{InstanceURL: address}) }), remedy)
 	}
-	r.servePlacing(db)
+	service := r.servePlacing(db)
+	independent := concordat.Endpoints{Independent: []string{"POST /a"}}
+	contains(t, panicOf(func() { service.Join(independent) }), "list POST /a as Joining")
 	contains(t, r.transact(t, "POST "+r.URL+"/a", "POST "+r.URL+"/b"), "already-joined")
 	equal(t, r.log.count("InstanceURL has no effect"), 1)
 }
@@ -324,10 +409,20 @@ func TestASecondDatabaseIsASecondPart(t *testing.T) {
 	must(t, transact(placeAs("a"), backAndForth))
 	must(t, r.transact(t, "POST "+r.URL+"/c", "GET "+other.URL+"/undone", "POST "+other.URL+"/d"))
 
+	// An independent endpoint of another service does not make this part independent.
+	independent := concordat.Endpoints{Independent: []string{"/"}}
+	r.handler = concordat.NewClient(r.group.URL, concordat.ClientOptions{}).Join(independent)(
+		handling(func(request *http.Request) error {
+			return archive.WithTx(request.Context(), func(ctx context.Context, tx *sql.Tx) error {
+				return errorOf(tx.Exec("INSERT INTO orders SELECT $1::text, count(*) FROM orders", request.URL.Path[1:]))
+			})
+		}))
+	must(t, r.transact(t, "POST "+r.URL+"/h", "POST "+r.URL+"/i"))
+
 	r.options.InstanceURL = ""
 	build(r)
 	contains(t, transact(placeAs("e"), placeAs("f")), "set Options.InstanceURL")
 	must(t, transact(placeAs("g")))
 	equal(t, placed(t, first), []string{"own 1"})
-	equal(t, placed(t, second), []string{"a 1", "b 1", "c 1", "d 1", "g 1"})
+	equal(t, placed(t, second), []string{"a 1", "b 1", "c 1", "d 1", "g 1", "h 4", "i 5"})
 }

@@ -55,6 +55,8 @@ type Session interface {
 	End(ctx context.Context, hasHooks, isRedirect bool) (holdsRows bool, err error)
 	// LimitIdleTime follows End. The database ends the session if that stays idle for so long.
 	LimitIdleTime(ctx context.Context, limit time.Duration) error
+	// NextRequest makes the next Commit restore the local settings of the whole last request.
+	NextRequest()
 	// Abandon follows work that is not prepared. Its rollback would undo a RESET, and keep the SET before a Restart.
 	Abandon(ctx context.Context)
 }
@@ -104,6 +106,7 @@ type Transactions struct {
 type observations struct {
 	isOn         bool // the statements are the application's
 	isDirty      bool
+	showsWrite   bool
 	hasRead      bool // the real transaction has its snapshot
 	doubtsRead   bool // that snapshot is an earlier transaction's
 	doubtsLock   bool // the join has taken the snapshot, and no query has run since
@@ -122,16 +125,17 @@ func New(session Session, isBlind, isStrict bool, doubt func(*shared.Doubt) erro
 
 // Next returns the transactions of a further request, after Close. The first of them commits the last one of t.
 func (t *Transactions) Next(doubt func(*shared.Doubt) error) *Transactions {
+	t.session.NextRequest()
 	next := New(t.session, t.isBlind, true, doubt)
 	next.level, next.isUsed, next.isHeld, next.writers = t.Level(), true, true, 1
 	t.observe(func(seen *observations) { next.seen.hasRead, next.isStale = seen.hasRead, seen.hasRead || !t.isMySQL })
 	return next
 }
 
-// IsDirty is true if the text of a statement has shown a write or a lock.
-func (t *Transactions) IsDirty() (isDirty bool) {
-	t.observe(func(seen *observations) { isDirty = seen.isDirty })
-	return isDirty
+// ShowsWrite is true if the text of a statement has shown a write.
+func (t *Transactions) ShowsWrite() (showsWrite bool) {
+	t.observe(func(seen *observations) { showsWrite = seen.showsWrite })
+	return showsWrite
 }
 
 // Declare makes all the work one transaction at this level. It comes first.
@@ -365,6 +369,7 @@ func (t *Transactions) Watch(ctx context.Context, text string, values []any, pee
 		err = cmp.Or(err, errNotifies)
 	}
 	seen.isDirty = seen.isDirty || statement.Effect >= Locks
+	seen.showsWrite = seen.showsWrite || statement.Effect == Writes
 	seen.hasRead = seen.hasRead || statement.Effect == Unknown
 	seen.doubtsLock = seen.doubtsLock && statement.Effect == None
 	t.watchErr = cmp.Or(t.watchErr, err)

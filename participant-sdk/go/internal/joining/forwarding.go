@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -100,8 +101,11 @@ func rewrite(out, in *http.Request, owner *url.URL) {
 	}
 	*out.URL = *target
 	out.URL.Scheme, out.URL.Host, out.URL.User = owner.Scheme, owner.Host, nil
-	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"} {
-		if values := in.Header.Values(name); values != nil {
+	if !strings.HasPrefix(target.RawPath, "//") {
+		out.URL.Opaque = target.RawPath // net/url would encode some paths anew
+	}
+	for name, values := range in.Header {
+		if name == "Forwarded" || strings.HasPrefix(name, "X-Forwarded-") || strings.HasPrefix(name, "Concordat-") {
 			out.Header[name] = values
 		}
 	}

@@ -88,7 +88,7 @@ func (m Middleware) readTickets(response http.ResponseWriter, request *http.Requ
 		part.Tickets, part.known = NewTickets(tickets...), tickets
 	}
 	var owner string
-	if err == nil && part.Access != independentAccess {
+	if err == nil {
 		part.Ticket, owner, err = m.Replica.route(request, tickets)
 	}
 	if err == nil && owner != "" {

@@ -108,17 +108,12 @@ func (p *Part) NoteUndone(err error) {
 }
 
 // MayStayOpen is true if further requests could continue the part.
-func (p *Part) MayStayOpen() bool {
-	return p.Tickets != nil && !p.IsCaller && p.Access != independentAccess
-}
+func (p *Part) MayStayOpen() bool { return p.Tickets != nil && !p.IsCaller }
 
 // Enter readies the part of another service of this process, as if p called it. The replica is that service's.
 func (p *Part) Enter(inner *Part, replica *Replica) (err error) {
 	p.HasCalled.Store(true)
 	inner.Tickets, inner.known = p.Tickets, p.Tickets.all()
-	if inner.Access == independentAccess {
-		return nil
-	}
 	inner.Ticket, err = replica.ticketIn(p.XID, inner.known)
 	if inner.Ticket != nil && inner.Ticket.Owner != replica.URL {
 		return errOtherReplica

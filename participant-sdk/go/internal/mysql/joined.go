@@ -127,6 +127,9 @@ func (s *session) LimitIdleTime(ctx context.Context, limit time.Duration) error 
 	return s.tx.LimitIdleTime(ctx, limit)
 }
 
+// NextRequest has nothing to do, because MySQL has no local settings.
+func (s *session) NextRequest() {}
+
 // Abandon has nothing to do, because no rollback undoes a SET of MySQL.
 func (s *session) Abandon(context.Context) {}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,16 +72,33 @@ type session struct {
 	xid      string
 	isReader bool
 
-	catalog   catalog
+	catalog  catalog
+	scope                      // of the latest inner transaction
+	request  scope             // of those before it in this request, and of the statements between them
+	original map[string]string // of the settings that the work has set for the session
+	hasKept  bool              // a restart has committed some of those
+}
+
+// scope has the settings as they were at some earlier time.
+type scope struct {
 	before    map[string]string // the values that a commit restores
 	unclear   map[string]string // the values that it only compares
-	original  map[string]string // of the settings that the work has set for the session
-	hasKept   bool              // a restart has committed some of those
 	hasHidden bool              // a statement may have changed a setting that is in neither map
+}
+
+func newScope() scope { return scope{before: map[string]string{}, unclear: map[string]string{}} }
+
+// since returns the scope from the beginning of the earlier one to the end of s, whose maps it takes.
+func (s scope) since(earlier scope) scope {
+	maps.Copy(s.before, earlier.before)
+	maps.Copy(s.unclear, earlier.unclear)
+	s.hasHidden = s.hasHidden || earlier.hasHidden
+	return s
 }
 
 func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, access string) (inner.Session, error) {
 	s := &session{db: db, tx: tx, xid: xid, isReader: access == "read", original: map[string]string{}}
+	s.scope = newScope()
 	err := db.decode(ctx, tx.Query, &s.opened, "open_part", xid, name, access)
 	if shared.SQLState(err) == "42883" {
 		return nil, participant.ErrOldJoin
@@ -93,12 +111,12 @@ func (db *Database) Join(ctx context.Context, tx adapters.TxAccess, xid, name, a
 func (s *session) Opening() inner.Opening { return s.opened.Opening }
 
 func (s *session) Restart(ctx context.Context, level sql.IsolationLevel) error {
-	s.hasKept = len(s.original) > 0
+	s.hasKept, s.scope, s.request = len(s.original) > 0, newScope(), scope{}
 	return s.tx.Between(ctx, nil, s.opened.Commit+"; BEGIN ISOLATION LEVEL "+level.String()+"; "+s.opened.Rejoin)
 }
 
 func (s *session) Begin(ctx context.Context, _ bool) (err error) {
-	s.before, s.unclear, s.hasHidden = map[string]string{}, map[string]string{}, false
+	s.request, s.scope = s.since(s.request), newScope()
 	if s.catalog, err = s.db.readCatalog(ctx); err != nil {
 		return err
 	}
@@ -119,10 +137,11 @@ func (s *session) Observe(ctx context.Context, statement inner.Statement, peek a
 	}
 	for _, name := range statement.Session {
 		delete(s.before, name)
-		delete(s.unclear, name)
+		delete(s.request.before, name)
 	}
-	for _, name := range statement.Local {
+	for _, name := range slices.Concat(statement.Session, statement.Local) {
 		delete(s.unclear, name)
+		delete(s.request.unclear, name)
 	}
 	return remember(ctx, s.before, statement.Local, peek)
 }
@@ -210,6 +229,8 @@ func (s *session) LimitIdleTime(ctx context.Context, limit time.Duration) error 
 	milliseconds := strconv.FormatInt(max(participant.Milliseconds(limit), 1), 10)
 	return s.tx.Query(ctx, nil, "SET LOCAL idle_in_transaction_session_timeout = "+milliseconds)
 }
+
+func (s *session) NextRequest() { s.scope, s.request = s.since(s.request), scope{} }
 
 func (s *session) Abandon(ctx context.Context) {
 	if s.hasKept && s.tx.Query(ctx, nil, "ROLLBACK; BEGIN READ ONLY") == nil {

@@ -17,10 +17,15 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-var endpoints = concordat.Endpoints{
-	Joining:     []string{"/joined", "/handler", "/serializable"},
-	Independent: []string{"POST /independent"},
-	Isolation:   map[string]sql.IsolationLevel{"/serializable": sql.LevelSerializable},
+func endpointsOf(settings settings) concordat.Endpoints {
+	endpoints := concordat.Endpoints{
+		Joining:   []string{"/joined", "/handler", "/serializable"},
+		Isolation: map[string]sql.IsolationLevel{"/serializable": sql.LevelSerializable},
+	}
+	if settings.InstanceURL == "" {
+		endpoints.Independent = []string{"POST /independent"}
+	}
+	return endpoints
 }
 
 // framework serves the endpoint behind the middleware, under every path of one segment.

@@ -66,7 +66,7 @@ func serve[Tx any](library library[Tx], settings settings, framework framework) 
 	if err := library.migrate(); err != nil {
 		return err
 	}
-	return http.ListenAndServe(fmt.Sprintf("127.0.0.1:%d", settings.Port), s.routes(framework))
+	return http.ListenAndServe(fmt.Sprintf("127.0.0.1:%d", settings.Port), s.routes(framework, endpointsOf(settings)))
 }
 
 func (s *service[Tx]) work(ctx context.Context, tx Tx, payload script) (any, error) {
@@ -193,7 +193,7 @@ func handler[Body any](serve func(context.Context, Body) (any, error)) http.Hand
 	}
 }
 
-func (s *service[Tx]) routes(framework framework) http.Handler {
+func (s *service[Tx]) routes(framework framework, endpoints concordat.Endpoints) http.Handler {
 	router := http.NewServeMux()
 	router.Handle("/v1/branches/", s.participants)
 	router.HandleFunc("/readyz", s.participants.Ready)
