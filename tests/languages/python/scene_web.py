@@ -19,18 +19,21 @@ from django.core.handlers.wsgi import WSGIHandler
 from django.http import HttpResponse
 from django.urls import re_path
 
-LISTS = {
-    "joins": ["/joined", "POST /handler"],
-    "independent": ["POST /independent"],
-    "isolation": {"POST /serializable": "serializable"},
-}
 METHODS = ["GET", "POST"]
 NO_TLS = {"verify": ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "trust_env": False}  # loading certificates is slow
 
 
+def lists_of(scenes):
+    return {
+        "joins": ["/joined", "POST /handler"],
+        "independent": [] if scenes.service._settings.instance_url else ["POST /independent"],
+        "isolation": {"POST /serializable": "serializable"},
+    }
+
+
 def with_flask(scenes):
     app = flask.Flask(__name__)
-    concordat_sdk.flask.init_app(app, scenes.service, **LISTS)
+    concordat_sdk.flask.init_app(app, scenes.service, **lists_of(scenes))
 
     @app.route("/<_path>", methods=METHODS)
     def serve(_path):
@@ -51,14 +54,14 @@ def with_django(scenes):
     """All Django stores share the settings, so each handler gets its service while it loads its middleware."""
     globals()["middleware"] = functools.partial(concordat_sdk.django.JoiningMiddleware, service=scenes.service)
     settings.MIDDLEWARE, settings.ROOT_URLCONF = [f"{__name__}.middleware"], __name__
-    settings.CONCORDAT_JOINS, settings.CONCORDAT_INDEPENDENT, settings.CONCORDAT_ISOLATION = LISTS.values()
+    settings.CONCORDAT_JOINS, settings.CONCORDAT_INDEPENDENT, settings.CONCORDAT_ISOLATION = lists_of(scenes).values()
     handler = WSGIHandler()
     return lambda environ, start_response: handler(environ | {"scenes": scenes}, start_response)
 
 
 def with_fastapi(scenes):
     app = fastapi.FastAPI()
-    app.add_middleware(JoiningMiddleware, service=scenes.service, **LISTS)
+    app.add_middleware(JoiningMiddleware, service=scenes.service, **lists_of(scenes))
 
     async def read(request: fastapi.Request):
         return request.url.path, body_of(await request.body(), request.query_params)

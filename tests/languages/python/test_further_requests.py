@@ -3,31 +3,46 @@
 import asyncio
 import contextlib
 import contextvars
+import functools
 import io
 import os
 import subprocess
 import sys
 import uuid
 
+import asyncpg
 import concordat_sdk.httpx
 import httpx
 import psycopg
 import pytest
 import sqlalchemy as sa
 from certificates import Certificates
-from concordat_sdk import Aborted, AsyncParticipants, Client, Participants, WorkEnded, outside, schema_sql, wsgi
+from concordat_sdk import (
+    Aborted,
+    AsyncParticipants,
+    Client,
+    Participants,
+    WorkEnded,
+    current_branch,
+    outside,
+    schema_sql,
+    wsgi,
+)
 from concordat_sdk._internal.open_parts.tickets import Ticket
+from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.django import JoiningMiddleware
+from concordat_sdk.psycopg import PsycopgStore
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
+from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 from django.test import AsyncRequestFactory, RequestFactory, override_settings
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 from stack import call, free_ports, wait_until
 from stub import Stub
-from support import engine_of, orders_on, prepared, rows
+from support import engine_of, prepared, rows
 from test_frameworks import django_store
 
 HERE = "http://127.0.0.1:1"  # no request is sent
@@ -47,6 +62,10 @@ def second(empty_url):
         connection.execute("CREATE TABLE orders (id text PRIMARY KEY, quantity integer NOT NULL)")
         yield connection
         assert prepared(connection) == []
+
+
+def orders_on(url, **options):
+    return Participants(PsycopgStore(functools.partial(psycopg.connect, url)), **options)
 
 
 def client_of(service, work, status="200 OK"):
@@ -81,6 +100,69 @@ def test_a_bad_option_names_its_cause(url, secret, option, cause):
         orders_on(url, instance_url=f"{HERE}/")
 
 
+def test_the_option_excludes_independent_endpoints(url, secret):
+    service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret)
+    with pytest.raises(ValueError, match="list /log as an ordinary endpoint"):
+        wsgi.JoiningMiddleware(None, service, independent=["/log"])
+
+
+def test_the_option_needs_the_middleware_of_django_first(url, secret):
+    """Earlier middleware would put its tenant on the thread's own connection, and not on that of the part."""
+    service = Participants(django_store(url), name="orders", instance_url=HERE, secret_file=secret)
+    service._defer_start = lambda: True
+    listed = override_settings(MIDDLEWARE=["shop.TenantMiddleware", "concordat_sdk.django.JoiningMiddleware"])
+    with listed, pytest.raises(ImproperlyConfigured, match="list JoiningMiddleware first"):
+        JoiningMiddleware(pytest.fail, service)
+
+
+@pytest.mark.parametrize("hook", ["connect", "transaction", "checkout"])
+def test_no_request_gets_the_tenant_of_an_earlier_one(url, database, secret, caplog, hook):
+    tenant, engine = contextvars.ContextVar("tenant"), engine_of(url)
+    insert = "INSERT INTO orders SELECT current_setting('app.tenant'), 1 ON CONFLICT (id) DO UPDATE SET quantity = 2"
+
+    def of_tenant(connection):
+        connection.execute(f"SET app.tenant = '{tenant.get('none')}'")
+        return connection
+
+    class OfTenant(PsycopgStore):
+        @contextlib.contextmanager
+        def transaction(self):
+            with super().transaction() as connection:
+                yield of_tenant(connection)
+
+    def work():
+        with service.local_transaction() as tx:
+            tx.execute(sa.text(insert) if hook == "checkout" else insert)
+
+    sa.event.listen(engine, "checkout", lambda driver, *_: of_tenant(driver).commit())
+    store = {
+        "connect": PsycopgStore(lambda: of_tenant(psycopg.connect(url, autocommit=True))),
+        "transaction": OfTenant(functools.partial(psycopg.connect, url)),
+        "checkout": SQLAlchemyStore(engine),
+    }[hook]
+    service, statuses = Participants(store, name="orders", instance_url=HERE, secret_file=secret), []
+    with JoinedRehearsal(service) as rehearsal:
+        for name in ("north", "south"):
+            tenant.set(name)
+            statuses.append(client_of(service, work).post("/", headers=rehearsal.headers).status_code)
+        rehearsal.commit()
+    engine.dispose()
+    assert (rows(database), statuses, hook in caplog.text) == ([("north", 1)], [200, 409], True)
+
+
+def test_a_part_prepares_if_the_pool_of_asyncpg_has_a_setup(url, database, secret, caplog):
+    async def main():
+        async with asyncpg.create_pool(url, min_size=1, setup=lambda one: one.execute("SET app.tenant = 'a'")) as pool:
+            stock = AsyncParticipants(AsyncpgStore(pool), name="stock", instance_url=HERE, secret_file=secret)
+            shop = concordat_sdk.AsyncClient([HERE], name="shop")
+            async with AsyncJoinedRehearsal(shop), shop.transaction():
+                async with stock.local_transaction() as connection:
+                    await connection.execute(TAKE)
+                return len(prepared(database))
+
+    assert (asyncio.run(main()), "`setup`" in caplog.text) == (1, True)
+
+
 def test_handles_and_settings_end_with_their_request(url, database, secret):
     engine, cursors, seen = engine_of(url), [], []
     service = Participants(SQLAlchemyStore(engine), name="orders", instance_url=HERE, secret_file=secret)
@@ -107,10 +189,11 @@ def test_handles_and_settings_end_with_their_request(url, database, secret):
     engine.dispose()
 
 
-def test_a_further_redirect_without_a_write_has_no_receipt(url, database, secret):
+def test_a_further_redirect_without_a_write_or_a_hook_has_no_receipt(url, database, secret):
     service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret)
     with JoinedRehearsal(service) as rehearsal:
-        for work, has_receipt in [(lambda: take(service), True)] * 2 + [(lambda: None, False)]:
+        writes, hooks = (lambda: take(service), True), (lambda: current_branch().after_commit(list), True)
+        for work, has_receipt in [writes, writes, hooks, (lambda: None, False)]:
             response = client_of(service, work, "302 Found").post("/", headers=rehearsal.headers)
             assert ("Concordat-Steps" in response.headers) is has_receipt
         with pytest.raises(Aborted, match="a request has failed"):
@@ -245,13 +328,13 @@ def test_a_second_database_with_asyncio(url, database, empty_url, second, secret
 # Processes.
 
 PROGRAM = """
-import os, sys, psycopg
+import functools, os, sys, psycopg
 from concordat_sdk import Participants, wsgi
 from concordat_sdk.psycopg import PsycopgStore
 
 def service(name):
     options = {one: os.environ[one] for one in ("url", "secret_file")}
-    store = PsycopgStore(lambda: psycopg.connect(os.environ[name]))
+    store = PsycopgStore(functools.partial(psycopg.connect, os.environ[name]))
     options |= {"coordinators": [os.environ["node"]], "instance_url": options["url"]}
     return Participants(store, name=name + os.environ["suffix"], **options)
 
@@ -286,6 +369,9 @@ rehearsal = JoinedRehearsal(orders).__enter__()
 request()
 if os.fork() == 0:
     sys.exit(b"must lead to one process" not in request())
+assert (os.wait()[1], request()) == (0, b"")
+if os.fork() == 0:
+    sys.exit()
 assert (os.wait()[1], request()) == (0, b"")
 rehearsal.commit()
 """
@@ -347,4 +433,4 @@ def test_workers_on_one_port_prepare_and_name_the_remedy(environment, database, 
 
 def test_the_child_of_a_fork_leaves_the_parts_alone(environment, database, tmp_path):
     subprocess.run([sys.executable, "-c", FORK], cwd=tmp_path, env=environment, check=True, timeout=60)
-    assert rows(database) == [("a", 2)]
+    assert rows(database) == [("a", 3)]

@@ -48,6 +48,11 @@ class AsyncpgStore:
         self._is_strict = True
         watch_pool(self._given, is_strict=True)  # a function may have no pool yet
 
+    def _borrowing_hook(self) -> str | None:
+        if not isinstance(pool := self._pool, asyncpg.Pool):
+            return "a wrapper of the pool"
+        return "the pool's `setup`" if pool._setup else None
+
     @asynccontextmanager
     async def transaction(self) -> AsyncIterator[asyncpg.Connection]:
         """Borrows a connection, and begins a transaction on it."""

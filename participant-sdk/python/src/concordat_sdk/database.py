@@ -84,10 +84,6 @@ class Attempt(ABC):
         """Lets the database end the session if it stays idle. The limit ends with the attempt."""
         raise NotImplementedError
 
-    async def _misses_write(self, xid: str, participant: str) -> bool:
-        """Tells an open part whether an independent request has written, as far as the database can."""
-        return False
-
     @abstractmethod
     def transaction(self) -> AbstractAsyncContextManager[Any]:
         """Surrounds all other calls, and yields the store's transaction. An error rolls back what is not prepared."""

@@ -46,6 +46,12 @@ class PsycopgStore:
         self._is_strict = True
         self._watch(self._pool)
 
+    def _borrowing_hook(self) -> str | None:
+        function = self._connect.func if isinstance(self._connect, functools.partial) else self._connect
+        if getattr(function, "__module__", "").partition(".")[0] in ("psycopg", "psycopg_pool"):
+            return None
+        return "a `connect` other than pool.connection or partial(psycopg.connect, …)"
+
     def _watch(self, pool: Any) -> None:
         if _is_pool(pool) and hasattr(pool, "getconn"):
             watch_pool(pool, lambda connection, sql: _run(connection, sql, ()), is_strict=self._is_strict)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
-import gc
 import logging
 import os
 import threading
@@ -91,8 +90,6 @@ class Service(Generic[Tx]):
         with _fork_locks.setdefault(process, threading.Lock()):
             if process != self._process:
                 _inherited.append(self._runtime)
-                if self._runtime._open_parts.by_id:
-                    gc.freeze()  # or the child's exit would finalize these parts, and roll the parent's work back
                 self.metrics.reset()
                 self._reset()
                 self._process = process

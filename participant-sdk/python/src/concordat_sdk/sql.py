@@ -191,10 +191,6 @@ class PostgresAttempt(Attempt):
     async def _limit_idle_time(self, milliseconds: int) -> None:
         await self._real.query(f"SET LOCAL idle_in_transaction_session_timeout = {milliseconds:d}")
 
-    async def _misses_write(self, xid: str, participant: str) -> bool:
-        values = f"{literal(xid)}, {literal(participant)}"
-        return bool(await self._real.query(f"SELECT {self.info.schema}.concordat_misses_write({values})"))
-
     async def claim_joined(self, xid: str, branch: int) -> bool:
         return await self._claim("claim_joined", xid, branch)
 

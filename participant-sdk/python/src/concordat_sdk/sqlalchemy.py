@@ -206,6 +206,11 @@ class Engine:
     def _rolls_back_lazily(self) -> bool:
         return self._engine.dialect.driver == "psycopg"
 
+    def _borrowing_hook(self) -> str | None:
+        modules = (getattr(one, "__module__", "") for one in self._session_bind.engine.pool.dispatch.checkout)
+        only_counts = all(one.startswith("opentelemetry.") for one in modules)
+        return None if only_counts else "a listener for `checkout`"
+
     def open_decision_connection(self) -> DecisionConnection | ConnectionLink:
         """Connects through a copy of the pool, which has the same arguments and listeners."""
         if problem := self._dialect_problem():
@@ -290,6 +295,7 @@ class SQLAlchemyStore:
         self.is_lost = is_lost
         self.is_mysql = self._engine.is_mysql
         self._rolls_back_lazily = self._engine._rolls_back_lazily
+        self._borrowing_hook = self._engine._borrowing_hook
         self.hold_connection = hold_connection
         self.open_decision_connection = self._engine.open_decision_connection
         self.configuration_problem = self._engine.problem

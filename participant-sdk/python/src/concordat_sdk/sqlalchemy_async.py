@@ -34,6 +34,7 @@ class AsyncSQLAlchemyStore:
         self._engine = Engine(engine.sync_engine, getattr(bind, "sync_engine", None))
         self.is_lost = is_lost
         self.is_mysql = self._engine.is_mysql
+        self._borrowing_hook = self._engine._borrowing_hook
         self._rolls_back_lazily = self._engine._rolls_back_lazily
         self.configuration_problem = self._engine.problem
         self.pool_limit = self._engine.pool_limit

@@ -185,6 +185,12 @@ class Adapter:
         """Makes the application's ordinary queries part of joined work, if the store can."""
         self.optional("enable_joining")
 
+    def _borrowing_hook(self) -> str | None:
+        """Names code of the application that runs each time the store borrows a connection."""
+        if not getattr(self._store.transaction, "__module__", "").startswith("concordat_sdk."):
+            return "the store's own `transaction`"
+        return cast("str | None", self.optional("_borrowing_hook"))
+
     def _bind_hook(self, hook: Callable[[], object]) -> Callable[[], object]:
         return cast("Callable[[], object] | None", self.optional("bind_hook", hook)) or hook
 

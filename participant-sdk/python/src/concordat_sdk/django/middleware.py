@@ -26,6 +26,7 @@ from concordat_sdk.participants import Participants
 from concordat_sdk.wsgi import RESPONSE
 
 _HAS_VIEW_MIDDLEWARE = "concordat.view_middleware"  # a key of META
+_NAME = "concordat_sdk.django.JoiningMiddleware"
 
 
 class BranchesMiddleware:
@@ -75,6 +76,12 @@ class JoiningMiddleware(BranchesMiddleware):
             )
         except (TypeError, ValueError) as error:
             raise ImproperlyConfigured(f"a setting that begins with CONCORDAT is invalid: {error}") from error
+        instance, is_last = self._callee.member._instance, list(settings.MIDDLEWARE)[1:][-1:] == [_NAME]
+        if instance and instance.option and is_last:
+            raise ImproperlyConfigured(
+                "with instance_url, list JoiningMiddleware first and JoinedViewMiddleware last: a further request "
+                "would lack the tenant or role that earlier middleware gives its connection"
+            )
         super().__init__(get_response, service)
 
     def process_view(self, request: HttpRequest, *_: Any) -> None:

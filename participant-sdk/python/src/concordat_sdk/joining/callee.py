@@ -116,6 +116,12 @@ class Callee:
         if self.member.runtime and self.member.name is None:
             raise ValueError(NO_NAME)
         self._endpoints = endpoints_of(joins, independent)
+        apart = next((one for one in self._endpoints if one.is_independent), None)
+        if apart and self.member._instance and self.member._instance.option:
+            raise ValueError(
+                "instance_url excludes independent endpoints, because a further request could miss their writes: "
+                f"list {apart.route} as an ordinary endpoint"
+            )
         self._levels = [(Endpoint(one, False), checked_level(level)) for one, level in (isolation or {}).items()]
         self._warnings: set[str] = set()
         self.member._has_endpoints = True
@@ -175,7 +181,7 @@ class Callee:
         if tickets is None:
             raise PartFailed("invalid-ticket", f"the header {OPEN} is malformed")
         owners = []
-        for name, instance in self.member._with_seconds() if tickets and entry.access != "independent" else ():
+        for name, instance in self.member._with_seconds() if tickets else ():
             own = [one for one in tickets if one.participant == name]
             if len(own) > 1:
                 raise PartFailed("invalid-ticket", f"the header {OPEN} has several tickets of {name}")

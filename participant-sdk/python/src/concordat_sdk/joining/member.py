@@ -91,7 +91,7 @@ class Member:
             raise PartFailed("unavailable", NO_NAME)
         if runtime.database.store.has_outer_transaction():
             raise PartFailed("unavailable", OUTER_TRANSACTION)
-        ticket = entry._tickets.of(self.name) if entry._tickets and entry.access != "independent" else None
+        ticket = entry._tickets.of(self.name) if entry._tickets else None
         if ticket and self._instance:
             return further_part(entry, ticket, self._instance, runtime)
         part = DatabasePart(entry, self.name, runtime, self._interactive(entry.xid))
@@ -157,14 +157,14 @@ class Member:
         scope.is_handle_used = True
         known = scope._tickets.of(self.name) if scope._tickets else None
         tickets = scope._tickets and Tickets([known] if known else [])
-        callers = scope._chain[:_MAX_CALLERS]
+        entry = replace(scope._entry, callers=scope._chain[:_MAX_CALLERS], isolation=None, is_caller=False)
+        if entry.access == "independent" and self._instance and self._instance.option:  # which excludes that access
+            entry = replace(entry, access="write")
         try:
             if scope._rehearsal:
                 scope._rehearsal._include(self)
             with outside(), own_rows.unlimited():
-                part = self.part(
-                    replace(scope._entry, callers=callers, isolation=None, is_caller=False, _tickets=tickets)
-                )
+                part = self.part(replace(entry, _tickets=tickets))
                 part.scope._work.is_strict |= scope._work.is_strict
                 async with part.running():
                     scope._work.others += filter(None, [part.scope._work.inner])

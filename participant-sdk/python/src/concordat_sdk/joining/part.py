@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import logging
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -60,6 +61,7 @@ class Part:
     def __init__(self, entry: Entry, name: str | None) -> None:
         self.scope = Scope(entry.xid, [*entry.callers, name] if name else entry.callers, entry.headers)
         self.scope._entry, self.scope._tickets = entry, entry._tickets
+        self._open_before = set(entry._tickets.counts() if entry._tickets else ())
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[Any]:
@@ -72,8 +74,11 @@ class Part:
         """Lets the hooks of a caller run before it goes on."""
 
     async def _has_no_effect(self) -> bool:
-        """Tells whether the work could end now without a receipt. The part must roll back afterwards."""
-        return self.scope._work.has_only_rolled_back and not (self.scope.receipts or self.scope._under_way)
+        """Tells whether the work could end now without a new step. The part must roll back afterwards."""
+        scope = self.scope
+        return (
+            scope._work.has_only_rolled_back and self._open_before.issuperset(scope.receipts) and not scope._under_way
+        )
 
     def _goes_on_after_404(self) -> bool:
         """Tells whether a read that has found nothing is a success of this part."""
@@ -258,8 +263,12 @@ class DatabasePart(Part):
     @property
     def _may_stay_open(self) -> bool:
         entry = self._entry
-        is_wanted = entry._tickets is not None and not entry.is_caller and entry.access != "independent"
-        return is_wanted and entry._is_reachable and bool(self._instance and self._instance.option)
+        is_wanted = entry._tickets is not None and not entry.is_caller and entry._is_reachable
+        if not (is_wanted and self._instance and self._instance.option):
+            return False
+        if hook := self._database.store._borrowing_hook():
+            _warn_of_hook(self._name, hook)
+        return not hook
 
     @property
     def _is_rehearsed(self) -> bool:
@@ -267,7 +276,8 @@ class DatabasePart(Part):
 
     async def _take_step(self, held: contextlib.AsyncExitStack, tx: Any) -> None:
         """The transaction of a store that does not lend its connection may belong to this thread, so it prepares."""
-        stays_open = self._may_stay_open and self._attempt._holds_rows and self._state._work.inner is not None
+        has_lock = self._entry.access != "read" or self._attempt._holds_rows
+        stays_open = self._may_stay_open and has_lock and self._state._work.inner is not None
         step = await self._send_step(waits=False, prefer=STAY_OPEN if stays_open else "carry-vote")
         if stays_open and self._instance and "part" in step:
             self._state.branch.branch = step["branch"]
@@ -343,3 +353,13 @@ class DatabasePart(Part):
         failure = PartFailed("unavailable" if is_unavailable else "part-failed", errors.describe(error))
         failure.__cause__ = error
         return failure
+
+
+@functools.cache
+def _warn_of_hook(name: str, hook: str) -> None:
+    logging.getLogger("concordat").warning(
+        "a transaction can write at %s only once in spite of instance_url, because a further request would keep the "
+        "tenant or role that the first one got from %s. Set those in each transaction instead",
+        name,
+        hook,
+    )

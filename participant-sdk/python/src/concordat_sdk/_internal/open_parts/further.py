@@ -9,7 +9,7 @@ from typing import Any
 from concordat_sdk._internal.open_parts.instance import OWN_PORTS, Instance
 from concordat_sdk._internal.open_parts.owner import OpenPart, lost
 from concordat_sdk._internal.open_parts.tickets import Ticket
-from concordat_sdk.joining.part import _UNSEEN_WRITE, DatabasePart, Entry
+from concordat_sdk.joining.part import DatabasePart, Entry
 from concordat_sdk.joining.scope import PartFailed
 from concordat_sdk.runtime import Runtime
 
@@ -41,8 +41,6 @@ class FurtherPart(DatabasePart):
         assert self._opened is not None and self._opened.inner is not None
         entry, work = self._entry, self._state._work
         self._inner = self._opened.inner = await self._opened.inner.next_request(work, entry.isolation)
-        if await self._attempt._misses_write(entry.xid, self._name):
-            work.doubt("unseen-write", _UNSEEN_WRITE, place=entry.endpoint)
 
     def _goes_on_after_404(self) -> bool:
         work = self._state._work
@@ -51,7 +49,8 @@ class FurtherPart(DatabasePart):
         return work.has_only_rolled_back
 
     def _may_lead_to_login(self) -> bool:
-        return not (self.scope.receipts or (self._inner and self._inner.commits))
+        has_written = self._state.unwritten or (self._inner and self._inner.commits)
+        return not (has_written or self._state.needs_outcome or self.scope.receipts)
 
 
 def further_part(entry: Entry, ticket: Ticket, instance: Instance, runtime: Runtime) -> FurtherPart:

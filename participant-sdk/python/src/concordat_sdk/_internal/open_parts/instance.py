@@ -51,7 +51,7 @@ class Instance:
     ) -> None:
         self.option = option
         self.tls = tls
-        self.certified_host = urlsplit(url).hostname if url and tls else None  # that all replicas must prove
+        self.certified_host = urlsplit(url).hostname if url else None  # that all replicas must prove
         self._secret_file = secret_file
 
     @property
