@@ -29,10 +29,19 @@ std::string host_of(const std::string& url) {
     return parsed ? parsed->origin.host : std::string();
 }
 
+/// Without these a request would run outside its transaction, or for another tenant.
+bool must_reach_owner(std::string_view name) {
+    constexpr std::string_view prefix = "Concordat-";
+    return transport::equals_ignoring_case(name, "Host") ||
+           transport::equals_ignoring_case(name.substr(0, prefix.size()), prefix);
+}
+
 void remove_headers_of_hop(HeaderList& headers) {
     for (const std::string& name :
          pieces_of(header_value(headers, "Connection").value_or(""), ',')) {
-        remove_header(headers, name);
+        if (!must_reach_owner(name)) {
+            remove_header(headers, name);
+        }
     }
     for (const char* name :
          {"Connection", "Expect", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization",

@@ -131,7 +131,6 @@ PartRunner::Result PartRunner::run_first(const InteractiveSaga& saga, const Part
         return part_failure(PartFailure::Kind::part_failed, {});
     }
     const bool may_stay_open = *need == Need::step && order.takes_tickets && !order.is_caller &&
-
                                !issuer_->own().instance_url.empty();
     return add_step(saga, order, may_stay_open, std::move(holdings), part->receipts());
 }

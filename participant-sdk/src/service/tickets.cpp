@@ -18,7 +18,8 @@ namespace {
 
 constexpr std::size_t most_tickets = 64;
 constexpr std::size_t mac_digits = 32;
-constexpr std::size_t random_digits = 16; ///< of an id that shows its entrance
+constexpr char mark_of_entrance = 'v'; ///< begins an id that shows one; other ids are hexadecimal
+constexpr std::size_t half_of_id = 16;
 
 bool has_only(std::string_view text, std::string_view characters) {
     return !text.empty() && text.find_first_not_of(characters) == std::string_view::npos;
@@ -70,10 +71,10 @@ std::string mac_of(const Xid& xid, const Ticket& ticket, std::string_view secret
         .substr(0, mac_digits);
 }
 
-/// The begin of `id`, followed by a digest of that and of the entrance's name.
+/// The mark and the rest of the first half of `id`, then a digest of that and the entrance's name.
 std::string id_with_entrance(const std::string& id, const Entrance& entrance) {
-    const std::string random = id.substr(0, random_digits);
-    return random + transport::digest_of(random + entrance.name).substr(0, random_digits);
+    const std::string random = mark_of_entrance + id.substr(1, half_of_id - 1);
+    return random + transport::digest_of(random + entrance.name).substr(0, half_of_id);
 }
 
 /// A handler may use any service object, so no option can list them.
@@ -182,7 +183,7 @@ std::shared_ptr<TicketIssuer> TicketIssuer::create(std::string name, std::string
 
 Ticket TicketIssuer::draft(const Entrance& entrance) const {
     const std::string id = Xid::random().value();
-    if (entrance.instance_url.empty() || entrance.name == own_.name) {
+    if (entrance.instance_url.empty() || shares_server(entrance)) {
         return {own_.name, id, 1, own_.instance_url};
     }
     return {own_.name, id_with_entrance(id, entrance), 1, entrance.instance_url};
@@ -222,10 +223,14 @@ std::expected<const Ticket*, store::PartFailure> TicketIssuer::find_own(const Xi
 }
 
 const Entrance& TicketIssuer::entrance_of(const Ticket& ticket, const Issuers& all) const {
+    if (!ticket.id.starts_with(mark_of_entrance)) {
+        return own_;
+    }
+    static const Entrance of_another_program; // it shares no server
     const auto shown = std::ranges::find_if(all, [&](const auto& other) {
         return id_with_entrance(ticket.id, other->own_) == ticket.id;
     });
-    return shown == all.end() ? own_ : (*shown)->own_;
+    return shown == all.end() ? of_another_program : (*shown)->own_;
 }
 
 bool TicketIssuer::shares_server(const Entrance& entrance) const {

@@ -1,6 +1,7 @@
 """What the scenes of open parts leave out for C++: TLS between replicas, and a second database in one process."""
 
 import contextlib
+import http.client
 import json
 import subprocess
 import uuid
@@ -68,18 +69,19 @@ def test_a_replica_demands_the_certificate_of_the_shared_url(group, folder, data
 
 @pytest.fixture
 def replica(group, folder, databases, start):
-    """Starts a process with the services `a` and `b`, and returns the URL of each."""
+    """Starts a process with the services in `names`, and returns the URL of each."""
     for database in databases[:2]:
         database.execute("DROP TABLE item; CREATE TABLE item (id text PRIMARY KEY)")
 
-    def replica(*, stays_open=True):
+    def replica(names="ab", *, stays_open=True):
         stores, urls = {}, []
-        for name, port, database in zip("ab", free_ports(2), databases, strict=False):
+        for name, port in zip(names, free_ports(len(names)), strict=True):
+            database = databases["ab".index(name)]
             urls.append(f"http://127.0.0.1:{port}")
             stores[name] = {"port": port, "database": database.url, "participant": name, "coordinators": group.urls}
             stores[name] |= {"secret_file": str(folder / name), "instance_url": urls[-1] * stays_open}
         start(["env", f"STORES={json.dumps(stores)}", program("scene_service")], *urls)
-        for name, url in zip("ab", urls, strict=True):
+        for name, url in zip(names, urls, strict=True):
             register_participant(group, name, url)
         return urls
 
@@ -122,6 +124,36 @@ def test_the_ticket_of_a_second_database_leads_to_the_service_that_used_it(repli
         assert chain.send(f"{other_b}/joined", do=[["insert", "9"]]).member("code") == "part-lost"
         assert chain.send(f"{other}/joined", do=[["at", "b", copy(1, 2)], ["insert", "3"]]).status == 200
         assert (sorted(chain.counts.values()), chain.end(verb), items(databases)) == ([1, 2], outcome, left)
+
+
+def test_a_replica_without_the_first_service_does_not_forward_to_it(replica, databases, group):
+    (owner, _), [only_b] = replica(), replica("b")
+    chain = Chain(group)
+    assert chain.send(f"{owner}/joined", do=[["at", "b", ["insert", "1"]]]).status == 200
+    status = chain.send(f"{only_b}/joined", do=[["insert", "9"]]).status
+    assert (chain.end("commit"), items(databases), status) == ("committed", ["", "1"], 409)
+
+
+def test_the_header_connection_cannot_take_a_forwarded_request_out_of_its_transaction(replica, databases, group):
+    [owner], [other] = replica("a"), replica("a")
+    chain = Chain(group)
+    assert chain.send(f"{owner}/joined", do=[["insert", "1"]]).status == 200
+    headers = {"Concordat-Transaction": chain.xid, "Concordat-Open": chain.tickets}
+    with contextlib.closing(http.client.HTTPConnection(other.removeprefix("http://"), timeout=90)) as connection:
+        body = json.dumps({"do": [["insert", "2"]]})
+        connection.request("POST", "/joined", body, headers | {"Connection": "concordat-transaction"})
+        assert connection.getresponse().status == 200
+    assert (chain.end("abort"), items(databases)) == ("aborted", ["", ""])
+
+
+def test_a_stop_without_patience_aborts_the_open_parts(replica, databases, group):
+    [url] = replica("a")
+    chain = Chain(group)
+    assert chain.send(f"{url}/joined", do=[["insert", "1"]]).status == 200
+    assert call("POST", f"{url}/stop?now", {}, 90).status == 200
+    assert "has stopped" in wait_until(lambda: call("GET", chain.url).member("detail"), "the abort")
+    assert chain.send(f"{url}/joined", do=[["insert", "2"]]).member("code") == "part-lost"
+    assert (chain.end("commit"), items(databases)) == ("aborted", ["", ""])
 
 
 def test_a_further_request_gets_a_session_as_new(replica, databases, group):

@@ -67,7 +67,7 @@ public:
         }
         return response;
     }
-    void drain() { joining_->drain(std::chrono::seconds(10)); }
+    void drain(std::chrono::seconds patience) { joining_->drain(patience); }
 
 private:
     struct Run {

@@ -433,9 +433,9 @@ private:
         }
         if (request.target == "/sql") {
             run_apart(Json::parse(request.body).at("sql"));
-        } else if (request.target == "/stop") {
+        } else if (request.target.starts_with("/stop")) {
             if (joined_) {
-                joined_->drain();
+                joined_->drain(std::chrono::seconds(request.target == "/stop?now" ? 0 : 10));
             }
             participant_.drain(std::chrono::seconds(10));
         } else {
