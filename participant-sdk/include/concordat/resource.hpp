@@ -192,11 +192,11 @@ public:
     virtual void wait_for_hooks() {}
     /// Takes the place of prepare() for a step of a joined transaction (<concordat/joining.hpp>).
     /// It runs no work: it stores the context, and votes yes if a request has prepared the branch.
-    /// later: the request has not done so yet. A resource that wraps a PostgresResource passes it
-    /// on.
+    /// later: the request has not done so yet. A resource that wraps another passes it on.
     virtual std::expected<VoteCast, NotDone> vote_joined(const PrepareOrder& /*order*/) {
         return std::unexpected(NotDone{
-            NotDone::Kind::refused, "this participant cannot join: that needs a PostgresResource"});
+            NotDone::Kind::refused,
+            "this participant cannot join: that needs a PostgresResource or a MysqlResource"});
     }
     /// abort() for a call with a use. refused, with `first_use`: the branch is prepared under
     /// another stamp, or committed. A resource that wraps another passes it on.
