@@ -3,9 +3,10 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from api_client import Api
 from fake_participant import answer
-from stack import wait_until
-from test_joined import carrier, path, step  # noqa: F401 - fixtures
+from stack import Cluster, wait_until
+from test_joined import DATABASE, OPENING, carrier, path, step  # noqa: F401 - fixtures
 
 STAY = {"Prefer": "wait=0, carry-vote, stay-open"}
 POLL = {"Prefer": "wait=30, carry-vote, stay-open"}
@@ -63,3 +64,31 @@ def test_another_replica_votes_for_a_silent_owner(api, path, carrier, vote, outc
 def test_wrong_counts_are_refused(api, path, counts):  # noqa: F811
     api.problem("POST", f"{path}/commit", 400, "invalid-request", {"steps": [], "counts": counts})
     api("POST", f"{path}/abort", {})
+
+
+def test_the_deadline_blames_no_open_part(api, xid, carrier):  # noqa: F811
+    url = f"/v1/transactions/{xid}"
+    api("PUT", url, OPENING | {"timeout": "3s"})
+    api("POST", f"{url}/steps", step("a", carrier.name), STAY)
+    assert (
+        wait_until(lambda: api("GET", url).member("detail"), "the deadline") == "neither committed nor aborted in time"
+    )
+
+
+def test_a_new_leader_learns_of_an_open_part(tmp_path, specification, make_participant):
+    with Cluster(1, tmp_path) as cluster:
+        cluster.start()
+        api, account, url = Api(cluster.urls[0], specification), make_participant(cluster), "/v1/transactions/x"
+        api("PUT", f"/v1/participants/{account.name}", {"base_url": account.url}, DATABASE)
+        account.script("prepare", *[answer(503, retry_after_ms=100)] * 1000)
+        api("PUT", url, OPENING)
+        api("POST", f"{url}/steps", step("a", account.name), STAY)
+        cluster.close()
+        cluster.start()
+        assert api("POST", f"{url}/steps", step("a", account.name), STAY).member("open")
+        with ThreadPoolExecutor() as threads:
+            poll = threads.submit(api, "POST", f"{url}/steps", step("a", account.name), POLL)
+            api("POST", f"{url}/commit", {"steps": ["a"], "counts": {"a": 2}}, {"Prefer": "wait=0"})
+            closed = poll.result().json
+        api("POST", f"{url}/steps", step("a", account.name), {"Prefer": f"wait=0, {closed['prepare']['prefer']}"})
+        assert api("POST", f"{url}/commit", {"steps": ["a"], "counts": {"a": 2}}).member("outcome") == "committed"

@@ -486,7 +486,8 @@ void SagaDriver::deadline_passed(VolatileTransaction& transaction) {
         transaction.stage == Stage::queued ? "it did not get its locks in time" : "";
     std::vector<ParticipantName> silent;
     for (const VolatileBranch& branch : transaction.branches) {
-        if (is_begun(branch)) {
+        const OpenPart* part = transaction.saga->open_part(step_of(branch));
+        if (is_begun(branch) && (part == nullptr || part->count != 0)) { // else the caller is late
             waits_for += (waits_for.empty() ? "not done in time: " : "; ") +
                          action_of(transaction, step_of(branch)).spec.step->name;
             waits_for += branch.last_error.empty() ? "" : ", " + branch.last_error;

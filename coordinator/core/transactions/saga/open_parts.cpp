@@ -30,8 +30,13 @@ void SagaDriver::follow_part(VolatileBranch& branch, const StepRequest& request,
     // Nodes before 0.6.0 would refuse the counts.
     if (request.stays_open && branch.spec.step->joined && state_.level() >= level_of_0_6 &&
         !is_of_lost_group(transaction, state_)) {
-        saga.open_parts.try_emplace(step);
-        saga.carried_votes |= is_new ? step_bit(step) : 0;
+        const bool is_news = saga.open_parts.try_emplace(step).second;
+        if (is_new) {
+            saga.carried_votes |= step_bit(step);
+        } else if (is_news && branch.step == StepState::reserving) {
+            saga.carried_votes |= step_bit(step); // a new leader has asked for its vote in vain
+            calls_.expect(branch, Operation::prepare);
+        }
     }
     if (const auto part = saga.open_parts.find(step); part != saga.open_parts.end()) {
         part->second.heard_at = turn_.now();
