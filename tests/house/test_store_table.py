@@ -46,11 +46,15 @@ def rows_of_exceptions():
     yield "| where | exceptions to the guides |"
     yield "|---|---|"
     groups = defaultdict(list, {one["title"]: list(one["without"]) for one in DATABASES.values() if one["without"]})
+    places = defaultdict(dict)
     for language, store in stores():
         database = DATABASES[store["database"]]["title"] if "database" in store else "PostgreSQL"
         for scene, reason in store.get("without", {}).items():
             if scene not in FEATURES.values():
-                groups[f"{language} on {database}"].append(reason)
+                places[language, reason][database] = None
+    for (language, reason), databases in places.items():
+        is_everywhere = len(databases) > len(DATABASES)
+        groups[language if is_everywhere else f"{language} on {' and '.join(databases)}"].append(reason)
     for where, reasons in groups.items():
         yield f"| {where} | {' '.join(dict.fromkeys(reasons))} |"
 

@@ -1,5 +1,7 @@
 """A transaction calls a service several times: docs/internals/open-parts.md."""
 
+import contextlib
+import http.client
 import itertools
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -196,6 +198,20 @@ def test_a_forwarded_request_is_the_same_request(play, node):
             again = call("POST", f"{store.url}/joined", {"do": []}, 90, headers | {"Concordat-Forwarded": "1"})
             assert (rejection(again), len(seen)) == ((409, "part-lost"), 1)
         assert rejection(call("POST", f"{store.url}/joined", {"do": []}, 90, headers)) == (503, "unavailable")
+
+
+@pytest.mark.sample("web")
+def test_the_header_connection_takes_no_request_out_of_its_transaction(play):
+    @play
+    def _(store):
+        seen, xid = [], new_id()
+        with Stub(lambda *sent: seen.append(sent[2]) or (200, {})) as owner:
+            headers = {"Concordat-Transaction": xid, "Concordat-Open": signed(store, xid, "a" * 32, 1, owner.url)}
+            named = {"Connection": ", ".join(headers), "Content-Type": "application/json"}
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", store.port, timeout=90)) as connection:
+                connection.request("POST", "/joined", b'{"do": []}', headers | named)
+                assert connection.getresponse().status == 200
+        assert [{name: got[name] for name in headers} for got in seen] == [headers]
 
 
 @pytest.mark.sample("web")
