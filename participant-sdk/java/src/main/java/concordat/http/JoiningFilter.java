@@ -15,6 +15,7 @@ import jakarta.servlet.http.HttpServletResponse;
 
 import java.io.IOException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Lets the endpoints of a servlet container join their callers' transactions. Map it to all paths,
@@ -31,7 +32,7 @@ public final class JoiningFilter implements Filter {
     /**
      * Returns a filter to map before all others. With it, SQL that those send through a {@link
      * concordat.JoiningDataSource} after the prepare waits at most 5 s for a lock, and names the
-     * cause.
+     * cause. In a request without a transaction, they may call listed services.
      */
     public static Filter outermost() {
         return outermost(Endpoints.NONE);
@@ -43,17 +44,19 @@ public final class JoiningFilter implements Filter {
      */
     public static Filter outermost(Endpoints endpoints) {
         return (request, response, others) -> {
+            Scopes.Scope scope = Scopes.current();
             if (((HttpServletRequest) request).getHeader(Part.TRANSACTION) == null) {
-                others.doFilter(request, response);
-                return;
+                scope = scope == null ? new Scopes.Unjoined(new AtomicInteger()) : scope;
             } else if (request.getDispatcherType() == DispatcherType.REQUEST
                     && endpoints.forward(
                             new ServletForwarding(
                                     (HttpServletRequest) request,
                                     (HttpServletResponse) response))) {
                 return;
+            } else {
+                scope = new Scopes.Request(new AtomicBoolean());
             }
-            Scopes.Scope outer = Scopes.enter(new Scopes.Request(new AtomicBoolean()));
+            Scopes.Scope outer = Scopes.enter(scope);
             try {
                 others.doFilter(request, response);
             } finally {

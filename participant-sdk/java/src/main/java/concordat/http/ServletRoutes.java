@@ -2,6 +2,7 @@ package concordat.http;
 
 import concordat.Participants;
 import concordat.Reply;
+import concordat.internal.shared.Scopes;
 
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
@@ -44,7 +45,16 @@ public final class ServletRoutes implements Filter {
             others.doFilter(request, response);
             return;
         }
-        HttpServletRequest call = (HttpServletRequest) request;
+        // A function's calls would commit by themselves, so it must not pass for a plain request.
+        Scopes.Scope outer = Scopes.enter(null);
+        try {
+            serve((HttpServletRequest) request, (HttpServletResponse) response);
+        } finally {
+            Scopes.enter(outer);
+        }
+    }
+
+    private void serve(HttpServletRequest call, HttpServletResponse response) throws IOException {
         beforeCall.accept(call);
         Participants service = participants.serviceFor(call.getRequestURI());
         Reply reply =
@@ -53,8 +63,8 @@ public final class ServletRoutes implements Filter {
                         call.getRequestURI(),
                         call::getHeader,
                         call.getInputStream());
-        service.replyHeaders().forEach(((HttpServletResponse) response)::setHeader);
-        send((HttpServletResponse) response, "application/json", reply);
+        service.replyHeaders().forEach(response::setHeader);
+        send(response, "application/json", reply);
     }
 
     static void send(HttpServletResponse response, String type, Reply reply) throws IOException {
