@@ -27,8 +27,9 @@ void SagaDriver::follow_part(VolatileBranch& branch, const StepRequest& request,
     VolatileTransaction& transaction = *branch.transaction;
     Saga& saga = *transaction.saga;
     const std::uint16_t step = step_of(branch);
-    // Nodes before 0.6.0 would refuse the counts.
-    if (request.stays_open && branch.spec.step->joined && state_.level() >= level_of_0_6 &&
+    // Nodes before 0.6.0 would refuse the counts. A node with --dev has no stamp, and no peers.
+    const bool is_understood = state_.level() >= level_of_0_6 || !options_.founds_with_stamps;
+    if (request.stays_open && branch.spec.step->joined && is_understood &&
         !is_of_lost_group(transaction, state_)) {
         const bool is_news = saga.open_parts.try_emplace(step).second;
         if (is_new) {
