@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.alibaba.druid.pool.DruidDataSource;
+import com.alibaba.druid.wall.WallFilter;
 import com.baomidou.dynamic.datasource.DynamicRoutingDataSource;
 import com.baomidou.dynamic.datasource.ds.ItemDataSource;
 import com.baomidou.dynamic.datasource.toolkit.DynamicDataSourceContextHolder;
@@ -130,6 +131,7 @@ class DatabasesTest {
     private DruidDataSource druid(int number) {
         DruidDataSource pool = new DruidDataSource();
         pool.setUrl(urls.get(number));
+        pool.setProxyFilters(List.of(new WallFilter()));
         pool.setDefaultTransactionIsolation(TransactionDefinition.ISOLATION_READ_COMMITTED);
         running.add(pool);
         return pool;

@@ -12,26 +12,40 @@ import com.sun.net.httpserver.HttpsConfigurator;
 import com.sun.net.httpserver.HttpsServer;
 
 import concordat.Aborted;
+import concordat.Branch;
 import concordat.Callees;
 import concordat.Endpoints;
 import concordat.Joining;
+import concordat.JoiningDataSource;
 import concordat.JoiningRehearsal;
 import concordat.Participants;
 import concordat.feign.JoiningCapability;
 import concordat.http.JdkRoutes;
+import concordat.http.JoiningFilter;
 import concordat.http.JoiningHandler;
 import concordat.http.JoiningHttpClient;
+import concordat.internal.participant.Database;
+import concordat.internal.shared.Proxies;
 import concordat.spring.JoiningInterceptor;
 
 import feign.Feign;
 import feign.Headers;
 import feign.RequestLine;
 
+import jakarta.servlet.Servlet;
+import jakarta.servlet.http.HttpServlet;
+
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.jdbc.datasource.DelegatingDataSource;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.mock.web.MockFilterChain;
+import org.springframework.mock.web.MockHttpServletRequest;
+import org.springframework.mock.web.MockHttpServletResponse;
 import org.springframework.web.client.RestClient;
+import org.springframework.web.filter.ForwardedHeaderFilter;
 
 import store.Databases;
 
@@ -44,11 +58,15 @@ import java.net.http.HttpResponse.BodyHandlers;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.KeyStore;
+import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Properties;
 import java.util.UUID;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.function.UnaryOperator;
 
@@ -66,7 +84,10 @@ class ReplicasTest {
     private final String id = UUID.randomUUID().toString().substring(0, 8);
     private final List<AutoCloseable> running = new ArrayList<>();
     private final HttpClient http = new JoiningHttpClient(Peer.HTTP, Callees.of("127.0.0.1"));
+    private final List<Object> seen = new CopyOnWriteArrayList<>();
     private Path secrets;
+    private DataSource bankPool = BANK;
+    private Joining.Work<?, SQLException> beforeDebit = connection -> null;
 
     /** A process with two databases. Its endpoint debits those that the path names. */
     private final class Replica {
@@ -82,7 +103,7 @@ class ReplicasTest {
                     (server instanceof HttpsServer ? "https" : "http")
                             + "://127.0.0.1:"
                             + server.getAddress().getPort();
-            bank = join(server, "bank", BANK, options);
+            bank = join(server, "bank", bankPool, options);
             ledger = join(server, "ledger", LEDGER, options);
             endpoints = bank.endpoints("/debit/**");
             context = server.createContext("/debit/", new JoiningHandler(endpoints, this::handle));
@@ -155,6 +176,7 @@ class ReplicasTest {
     private Void debit(Joining service) throws SQLException {
         return service.withConnection(
                 connection -> {
+                    beforeDebit.run(connection);
                     Databases.execute(
                             connection,
                             "UPDATE purse SET money = money - 1 WHERE id = '" + id + "'");
@@ -312,6 +334,168 @@ class ReplicasTest {
             assertThat(send(Peer.HTTP, other.url, xid, ticket).statusCode()).isEqualTo(200);
         }
         List.of(BANK, LEDGER).forEach(one -> Cluster.reset(one, id));
+    }
+
+    private static String ticketOf(HttpResponse<String> response) {
+        return response.headers().firstValue("Concordat-Open").orElse("-");
+    }
+
+    /** Returns the answer to the second of two requests. */
+    private String debitTwice() throws Exception {
+        Replica owner = replica(options -> options);
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(owner.bank)) {
+            String xid = rehearsal.begin();
+            HttpResponse<String> first = send(Peer.HTTP, owner.url, xid, "-");
+            assertThat(first.statusCode()).isEqualTo(200);
+            return send(Peer.HTTP, owner.url, xid, ticketOf(first)).body();
+        }
+    }
+
+    /** Gives each connection the tenant of its request. */
+    private DataSource withTenants(DataSource pool) {
+        return new DelegatingDataSource(pool) {
+            @Override
+            public Connection getConnection() throws SQLException {
+                Connection connection = super.getConnection();
+                Databases.execute(connection, "SET app.tenant = 't" + seen.size() + "'");
+                return connection;
+            }
+        };
+    }
+
+    @Test
+    void aFurtherRequestNeverHasTheTenantOfTheFirst() throws Exception {
+        beforeDebit = own -> seen.add(Database.query(own, "SHOW app.tenant"));
+        bankPool = withTenants(BANK);
+        assertThat(debitTwice()).contains("already-joined");
+        bankPool = withTenants(new JoiningDataSource(BANK));
+        assertThat(debitTwice()).isEmpty();
+        assertThat(seen).containsExactly("t0", "t1", "t2");
+    }
+
+    @Test
+    void aSettingThatCannotBeRestoredStopsTheNextRequest() throws Exception {
+        beforeDebit = own -> Database.query(own, "SELECT set_config('app.' || 'a', 'b', true)");
+        assertThat(debitTwice()).contains("unclear-setting");
+        bankPool = Cluster.withPurses(Databases.empty());
+        Cluster.reset(bankPool, id);
+        try (Connection connection = bankPool.getConnection()) {
+            for (boolean isLocal : List.of(true, false)) {
+                Databases.execute(
+                        connection,
+                        "CREATE FUNCTION set_%s() RETURNS text LANGUAGE sql AS $$SELECT set_config('app.a', 'b', %<s)$$"
+                                .formatted(isLocal));
+            }
+        }
+        beforeDebit = own -> Database.query(own, "SELECT set_true()");
+        assertThat(debitTwice()).contains("unclear-setting");
+    }
+
+    @Test
+    void aSecondDatabaseWithAnInstanceUrlIsNeverIndependent() throws Exception {
+        Replica only = replica(options -> options);
+        Joining gateway = replica(options -> options.instanceUrl(null)).bank;
+        only.context.getServer().removeContext(only.context);
+        only.context
+                .getServer()
+                .createContext(
+                        "/debit/",
+                        new JoiningHandler(
+                                gateway.endpoints().withIndependent("/debit/**"),
+                                exchange -> {
+                                    try (exchange) {
+                                        debit(only.ledger);
+                                        exchange.sendResponseHeaders(204, -1);
+                                    } catch (SQLException e) {
+                                        throw new IOException(e);
+                                    }
+                                }));
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(gateway)) {
+            String xid = rehearsal.begin();
+            String ticket = ticketOf(send(Peer.HTTP, only.url, xid, "-"));
+            assertThat(ticket).startsWith("ledger-");
+            assertThat(send(Peer.HTTP, only.url, xid, ticket).statusCode()).isEqualTo(204);
+            rehearsal.commit(xid);
+        }
+        assertThat(money()).containsExactly(100, 98);
+    }
+
+    /** The answer to a prepare is lost, after the branch has been committed. */
+    private Statement losingThePrepare(Statement statement) {
+        return Proxies.of(
+                statement,
+                Statement.class,
+                (self, method, arguments) -> {
+                    Object result = Proxies.forward(statement, method, arguments);
+                    if (arguments != null && ("" + arguments[0]).contains("PREPARE TRANSACTION")) {
+                        await().atMost(Duration.ofMinutes(1)).until(() -> money().get(0) == 99);
+                        throw new SQLException("the connection is lost", "08006");
+                    }
+                    return result;
+                });
+    }
+
+    @Test
+    void theDatabaseChoosesTheHooksAfterALostPrepare() throws Exception {
+        bankPool =
+                new DriverManagerDataSource("unused") {
+                    @Override
+                    protected Connection getConnectionFromDriverManager(String url, Properties none)
+                            throws SQLException {
+                        Connection real = BANK.getConnection();
+                        return Proxies.of(
+                                real,
+                                Connection.class,
+                                (self, method, arguments) ->
+                                        method.getName().equals("createStatement")
+                                                ? losingThePrepare(real.createStatement())
+                                                : Proxies.forward(real, method, arguments));
+                    }
+                };
+        beforeDebit =
+                own -> {
+                    Branch.current().afterCommit(() -> seen.add("commit"));
+                    Branch.current().afterAbort(() -> seen.add("abort"));
+                    return null;
+                };
+        String url = replica(options -> options).register().url + "/debit/bank";
+        Cluster.NODE.client().joining("shop").transaction("lost", none -> post(http, url));
+        await().atMost(Duration.ofSeconds(30)).until(() -> seen.equals(List.of("commit")));
+    }
+
+    /** A request of HTTP/2 has no header Host. */
+    @Test
+    @SuppressWarnings({"try", "removal"}) // Spring 6 has no other constructor for its filter
+    void theOwnerSeesTheRequestAsItHasArrived() throws Exception {
+        Replica owner = replica(options -> options);
+        Endpoints other = replica(options -> options).endpoints;
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(owner.bank)) {
+            String xid = rehearsal.begin();
+            MockHttpServletRequest request = new MockHttpServletRequest("POST", "/debit/bank");
+            request.setServerName("tenant.localhost");
+            request.setServerPort(81);
+            request.addHeader("Concordat-Transaction", xid);
+            request.addHeader("Concordat-Open", ticketOf(send(Peer.HTTP, owner.url, xid, "-")));
+            request.addHeader("Connection", "Host, Concordat-Transaction");
+            request.addHeader("X-Forwarded-Prefix", "/shop");
+            owner.context
+                    .getFilters()
+                    .add(
+                            Filter.beforeHandler(
+                                    "watches",
+                                    exchange -> {
+                                        seen.addAll(exchange.getRequestHeaders().get("Host"));
+                                        seen.add(
+                                                exchange.getRequestHeaders()
+                                                        .getFirst("X-Forwarded-Prefix"));
+                                    }));
+            Servlet unused = new HttpServlet() {};
+            new MockFilterChain(unused, new ForwardedHeaderFilter(), JoiningFilter.outermost(other))
+                    .doFilter(request, new MockHttpServletResponse());
+            rehearsal.commit(xid);
+        }
+        assertThat(seen).containsExactly("tenant.localhost:81", "/shop");
+        assertThat(money()).containsExactly(98, 100);
     }
 
     interface Copying {

@@ -4,6 +4,7 @@ import concordat.ForwardableExchange;
 
 import jakarta.servlet.ServletInputStream;
 import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletRequestWrapper;
 import jakarta.servlet.http.HttpServletResponse;
 
 import java.io.IOException;
@@ -16,6 +17,13 @@ import java.util.TreeMap;
 /** A request in a servlet container that may belong to another replica. */
 record ServletForwarding(HttpServletRequest request, HttpServletResponse response)
         implements ForwardableExchange {
+    /** The owner runs the filters again, so their changes to the request must not travel. */
+    ServletForwarding {
+        while (request instanceof HttpServletRequestWrapper wrapper) {
+            request = (HttpServletRequest) wrapper.getRequest();
+        }
+    }
+
     @Override
     public String method() {
         return request.getMethod();
@@ -38,6 +46,9 @@ record ServletForwarding(HttpServletRequest request, HttpServletResponse respons
         for (String name : Collections.list(request.getHeaderNames())) {
             headers.put(name, Collections.list(request.getHeaders(name)));
         }
+        // HTTP/2 has no such header.
+        headers.putIfAbsent(
+                "Host", List.of(request.getServerName() + ":" + request.getServerPort()));
         return headers;
     }
 

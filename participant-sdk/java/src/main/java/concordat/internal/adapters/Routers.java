@@ -117,6 +117,15 @@ public final class Routers {
         return Reflection.isInstance(source, KNOWN.keySet()) && !isUnknown(source);
     }
 
+    /** Returns true if unknown code hands out this thread's connections, perhaps with a tenant. */
+    public static boolean mayAdaptConnections(DataSource source) {
+        Routing.Router router = below(source, false, true);
+        return router instanceof Probed
+                || (router != null
+                        && below(source, false, false).choose() instanceof DataSource chosen
+                        && below(chosen, false, true) instanceof Probed);
+    }
+
     /** Returns the pool that a thread without a routing key gets. */
     public static DataSource usualTarget(DataSource source) {
         if (below(source, false, true) instanceof Probed unknown) {

@@ -77,6 +77,7 @@ public final class InnerTransactions {
     private boolean hasWritten;
     private boolean hasLocked;
     private boolean hasNotified;
+    private boolean hasHiddenSetting;
     private boolean hasUnseenStatements;
     private boolean hasBareControl; // savepoints or SET CONSTRAINTS outside a transaction
     private boolean hasOverlapped;
@@ -189,6 +190,11 @@ public final class InnerTransactions {
     }
 
     private void continueAfter(InnerTransactions earlier) {
+        if (earlier.hasHiddenSetting || earlier.doubts.has(Kind.UNCLEAR_SETTING)) {
+            doubt(
+                    Kind.UNCLEAR_SETTING,
+                    "an earlier request has left a local setting that the library cannot restore: give it a constant name, and set it only locally");
+        }
         levels.continueAfter(earlier.levels);
         noteWrite();
         mayHaveCommitted =
@@ -667,6 +673,7 @@ public final class InnerTransactions {
         }
         inner.keepsTurn |= effect == Effect.LOCKS || text.has(Trait.SAVEPOINT);
         hasLocked |= effect == Effect.LOCKS;
+        hasHiddenSetting |= text.has(Trait.HIDES_SETTING);
         hasNotified |= text.has(Trait.NOTIFIES);
         hasBareControl |=
                 inner.isBare && (text.has(Trait.SAVEPOINT) || text.has(Trait.CONSTRAINTS));

@@ -39,6 +39,8 @@ public final class SqlText {
         NOTIFIES,
         UNLOCKS,
         READ_ONLY,
+        /** It computes the name of a local setting. */
+        HIDES_SETTING,
         /** The text is one SET TRANSACTION. */
         SETS_TRANSACTION
     }
@@ -199,9 +201,11 @@ public final class SqlText {
                 List<Integer> starts = open.pop();
                 if (starts.size() == 3 && at(tokens, starts.get(0) - 2).is("set_config")) {
                     String name = value(tokens, starts.get(0), parameters);
+                    boolean isLocal = !FALSE.contains(value(tokens, starts.get(2), parameters));
                     if (!name.isEmpty()) {
-                        settings.put(
-                                name, !FALSE.contains(value(tokens, starts.get(2), parameters)));
+                        settings.put(name, isLocal);
+                    } else if (isLocal) {
+                        traits.add(Trait.HIDES_SETTING);
                     }
                 }
             }

@@ -36,14 +36,15 @@ public record HttpAnswer(int status, Map<String, List<String>> headers, byte[] b
                     "expect");
 
     /**
-     * A request that lost its transaction would commit by itself, so Connection cannot name that.
+     * A request that lost its transaction would commit by itself, and its Host may choose a tenant.
+     * So Connection cannot name those.
      */
     static Map<String, List<String>> endToEnd(Map<String, List<String>> all) {
         Map<String, List<String>> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
         headers.putAll(all);
         for (String named :
                 String.join(",", headers.getOrDefault("Connection", List.of())).split(",")) {
-            if (!named.strip().toLowerCase(Locale.ROOT).startsWith("concordat-")) {
+            if (!named.strip().toLowerCase(Locale.ROOT).matches("host|concordat-.*")) {
                 headers.remove(named.strip());
             }
         }

@@ -115,13 +115,28 @@ public final class JoinedStore {
 
     /** Returns true if a connection can outlive a transaction of the store. */
     boolean canLend() {
-        if (!isLending && !hasWarned.getAndSet(true)) {
-            Log.LOG.log(
-                    Level.WARNING,
-                    "instance-url has no effect, because the library does not see where the store takes its "
+        if (!isLending) {
+            warnOfNoEffect(
+                    "the library does not see where the store takes its "
                             + "connections: give the store and the service one DataSource bean or JoiningDataSource");
         }
         return isLending;
+    }
+
+    /** Returns true if the loan's connection can serve a further request. */
+    boolean canKeep(Loan loan) {
+        if (loan.isAdapted()) {
+            warnOfNoEffect(
+                    "a DataSource of the application may give a connection the tenant of its first request: "
+                            + "let that class extend DelegatingDataSource, and make its pool a bean or a JoiningDataSource");
+        }
+        return !loan.isAdapted();
+    }
+
+    private void warnOfNoEffect(String cause) {
+        if (!hasWarned.getAndSet(true)) {
+            Log.LOG.log(Level.WARNING, "instance-url has no effect, because " + cause);
+        }
     }
 
     void noteMissedLoan() {

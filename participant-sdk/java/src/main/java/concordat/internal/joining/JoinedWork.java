@@ -61,6 +61,7 @@ final class JoinedWork implements Attempt.Steps {
     private final JoinedStore store;
     private final Part part;
     private final Role role;
+    private final Part.Access access;
     private final DataSource pool;
     private final boolean isContinued;
     private final boolean isLazy;
@@ -95,6 +96,11 @@ final class JoinedWork implements Attempt.Steps {
         this.store = member.store();
         this.part = part;
         this.role = role;
+        // The independent endpoint is another service's, because this one can have none.
+        this.access =
+                part.access() == Part.Access.INDEPENDENT && store.openParts().areAllowed()
+                        ? Part.Access.WRITE
+                        : part.access();
         this.pool = isPooled ? store.physicalPool() : store.pool();
         open = role == Role.CALLER ? null : store.openParts().takeTurn(part);
         isContinued = open != null;
@@ -102,7 +108,6 @@ final class JoinedWork implements Attempt.Steps {
                 isContinued
                         || (!role.isOfCaller()
                                 && part.acceptsTickets()
-                                && part.access() != Part.Access.INDEPENDENT
                                 && store.openParts().areAllowed()
                                 && (isPooled || store.canLend()));
         isLazy =
@@ -286,7 +291,7 @@ final class JoinedWork implements Attempt.Steps {
     }
 
     private boolean join(Connection connection) throws SQLException {
-        JsonNode opened = transaction.join(connection, attempt.call(), part.access());
+        JsonNode opened = transaction.join(connection, attempt.call(), access);
         if (opened != null && opened.path("misses_write").asBoolean()) {
             part.doubts()
                     .note(
@@ -304,7 +309,7 @@ final class JoinedWork implements Attempt.Steps {
             beforeUse();
         }
         if (mayStayOpen) {
-            inners.expectFurtherRequests(isContinued && part.access() == Part.Access.READ);
+            inners.expectFurtherRequests(isContinued && access == Part.Access.READ);
         }
         inners.start(
                 role.isOfCaller() ? Owner.CALLER : Owner.ENDPOINT,
@@ -390,7 +395,10 @@ final class JoinedWork implements Attempt.Steps {
             throw Routing.refusal();
         }
         part.noteEffect();
-        boolean staysOpen = mayStayOpen && (need == Need.ROWS || part.access() != Part.Access.READ);
+        boolean staysOpen =
+                mayStayOpen
+                        && (need == Need.ROWS || access != Part.Access.READ)
+                        && store.canKeep(loan);
         step = part.newStep(member.name());
         if (role == Role.CALLER) {
             Decisions.withCounts(step, part.tickets());

@@ -1,6 +1,7 @@
 package concordat.internal.joining;
 
 import concordat.internal.adapters.Pools;
+import concordat.internal.adapters.Routers;
 import concordat.internal.participant.Database;
 import concordat.internal.participant.WorkTransaction;
 import concordat.internal.shared.Lending;
@@ -32,6 +33,7 @@ final class Loan implements Lending.Lender {
     /** The innermost watched DataSource, so that the wrappers above it see each request. */
     private DataSource lender;
 
+    private boolean isAdapted;
     private boolean isOffered;
     private volatile Object request; // null between requests
 
@@ -72,10 +74,16 @@ final class Loan implements Lending.Lender {
             return taken;
         }
         lender = asked;
+        isAdapted = Routers.mayAdaptConnections(asked);
         kept = taken;
         wasAutoCommit = taken.getAutoCommit();
         taken.setAutoCommit(false);
         return handle();
+    }
+
+    /** Returns true if code below the lender may have given the connection a request's tenant. */
+    boolean isAdapted() {
+        return isAdapted;
     }
 
     boolean isUnused() {

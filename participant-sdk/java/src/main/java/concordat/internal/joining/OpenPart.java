@@ -254,7 +254,8 @@ final class OpenPart {
             if (seat.transaction().mayBePrepared() && failure.hasUnknownEffect()) {
                 // The receipt is out, so another replica's vote may still commit the branch.
                 seat.transaction().abandon(seat.loan().kept());
-                release(hooks -> hooks.keep(first, false));
+                // It has had no other attempt, so its outcome is that of these hooks.
+                release(hooks -> hooks.keep(first, true));
                 report(why);
                 return false;
             }

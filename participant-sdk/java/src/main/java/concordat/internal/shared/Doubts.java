@@ -42,6 +42,7 @@ public final class Doubts {
     private final Consumer<String> counter;
     private final Set<String> logged;
     private final AtomicReference<PartFailure> failure;
+    private final Set<Kind> noted = ConcurrentHashMap.newKeySet();
 
     /** `counter` gets the name of each doubt's kind. */
     public Doubts(boolean isStrict, Consumer<String> counter) {
@@ -73,10 +74,15 @@ public final class Doubts {
         return isStrict;
     }
 
+    public boolean has(Kind kind) {
+        return noted.contains(kind);
+    }
+
     /** Records a doubt, and returns its message. The text ends with the remedy. */
     public String note(Kind kind, String text) {
         String name = kind.name().toLowerCase(Locale.ROOT).replace('_', '-');
         String message = name + ": " + text;
+        noted.add(kind);
         counter.accept(name);
         if (logged.size() < MOST_PLACES) {
             String place = place();
