@@ -28,18 +28,21 @@ from concordat_sdk import (
     schema_sql,
     wsgi,
 )
+from concordat_sdk._internal.open_parts.owner import OpenPart
 from concordat_sdk._internal.open_parts.tickets import Ticket
 from concordat_sdk.asyncpg import AsyncpgStore
 from concordat_sdk.django import JoiningMiddleware
 from concordat_sdk.psycopg import PsycopgStore
+from concordat_sdk.sql import PostgresAttempt
 from concordat_sdk.sqlalchemy import SQLAlchemyStore
 from concordat_sdk.sqlalchemy_async import AsyncSQLAlchemyStore
+from concordat_sdk.store import resolved
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
 from django.core.exceptions import ImproperlyConfigured
 from django.db import connections
 from django.test import AsyncRequestFactory, RequestFactory, override_settings
 from sqlalchemy.ext.asyncio import create_async_engine
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, sessionmaker
 from stack import call, free_ports, wait_until
 from stub import Stub
 from support import engine_of, prepared, rows
@@ -47,6 +50,7 @@ from test_frameworks import django_store
 
 HERE = "http://127.0.0.1:1"  # no request is sent
 TAKE = "INSERT INTO orders VALUES ('a', 1) ON CONFLICT (id) DO UPDATE SET quantity = orders.quantity + 1"
+TENANT = "SELECT coalesce(current_setting('app.tenant', true), '')"
 
 
 @pytest.fixture
@@ -175,7 +179,7 @@ def test_handles_and_settings_end_with_their_request(url, database, secret):
     def work():
         use_old_cursors()
         with engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
-            seen.append(connection.scalar(sa.text("SELECT coalesce(current_setting('app.tenant', true), '')")))
+            seen.append(connection.scalar(sa.text(TENANT)))
             connection.exec_driver_sql("SET LOCAL app.tenant = 'north'")
             connection.exec_driver_sql(TAKE)
             cursors.append(connection.connection.cursor())
@@ -189,11 +193,94 @@ def test_handles_and_settings_end_with_their_request(url, database, secret):
     engine.dispose()
 
 
+@pytest.mark.parametrize("event", ["begin", "after_begin"])
+def test_the_tenant_of_a_begin_listener_ends_with_its_request(url, database, secret, event):
+    engine, tenant, seen = engine_of(url), contextvars.ContextVar("tenant"), []
+    sessions = sessionmaker(engine)
+    service = Participants(SQLAlchemyStore(engine, sessions), name="orders", instance_url=HERE, secret_file=secret)
+
+    @sa.event.listens_for(engine if event == "begin" else sessions, event)
+    def restrict(*arguments):
+        if name := tenant.get(""):
+            arguments[-1].exec_driver_sql(f"SET LOCAL app.tenant = '{name}'")
+
+    def work():
+        with sessions.begin() as session:
+            session.execute(sa.text(TAKE))
+            seen.append(session.scalar(sa.text(TENANT)))
+
+    with JoinedRehearsal(service) as rehearsal:
+        for name in ("north", "", "south", ""):
+            tenant.set(name)
+            client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+        rehearsal.commit()
+    engine.dispose()
+    assert (seen, rows(database)) == (["north", "", "south", ""], [("a", 4)])
+
+
+def test_a_setting_on_a_handle_after_its_block_ends_with_the_request(url, database, secret):
+    service, seen = orders_on(url, name="orders", instance_url=HERE, secret_file=secret), []
+
+    def work():
+        connection = take(service)
+        seen.append(connection.execute(TENANT).fetchone()[0])
+        connection.execute("SET LOCAL app.tenant = 'north'")
+
+    with JoinedRehearsal(service) as rehearsal:
+        for _ in range(2):
+            client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+        rehearsal.commit()
+    assert seen == ["", ""]
+
+
+def test_a_setting_in_a_pipeline_reaches_no_further_request(url, database, secret):
+    service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret)
+
+    def work():
+        with service.local_transaction() as connection, connection.pipeline():
+            connection.execute("SET LOCAL app.tenant = 'north'")
+        take(service)
+
+    with JoinedRehearsal(service) as rehearsal:
+        client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+        assert "unclear-setting" in client_of(service, lambda: take(service)).post("/", headers=rehearsal.headers).text
+
+
+@pytest.mark.parametrize("outcome", ["commit", "abort"])
+def test_the_database_chooses_the_hooks_of_a_failed_prepare(url, database, secret, monkeypatch, outcome):
+    service, heard = orders_on(url, name="orders", instance_url=HERE, secret_file=secret), []
+    prepare = PostgresAttempt.prepare
+
+    async def lose_answer(attempt):
+        if outcome == "commit":
+            await prepare(attempt)
+        raise ConnectionResetError
+
+    def work():
+        take(service)
+        current_branch().after_commit(lambda: heard.append("commit"))
+        current_branch().after_abort(lambda: heard.append("abort"))
+
+    monkeypatch.setattr(PostgresAttempt, "prepare", lose_answer)
+    if outcome == "commit":  # another replica has voted before the report comes
+        monkeypatch.setattr(OpenPart, "_report", lambda *_: resolved(None))
+    with JoinedRehearsal(service) as rehearsal:
+        client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+        with contextlib.suppress(Aborted):
+            rehearsal.commit()
+    assert (heard, len(rows(database))) == ([outcome], outcome == "commit")
+
+
 def test_a_further_redirect_without_a_write_or_a_hook_has_no_receipt(url, database, secret):
     service = orders_on(url, name="orders", instance_url=HERE, secret_file=secret)
+
+    def lock():
+        with service.local_transaction() as connection:
+            connection.execute("SELECT FROM orders FOR UPDATE")
+
     with JoinedRehearsal(service) as rehearsal:
         writes, hooks = (lambda: take(service), True), (lambda: current_branch().after_commit(list), True)
-        for work, has_receipt in [writes, writes, hooks, (lambda: None, False)]:
+        for work, has_receipt in [writes, writes, hooks, (lock, False)]:
             response = client_of(service, work, "302 Found").post("/", headers=rehearsal.headers)
             assert ("Concordat-Steps" in response.headers) is has_receipt
         with pytest.raises(Aborted, match="a request has failed"):

@@ -211,6 +211,13 @@ class Engine:
         only_counts = all(one.startswith("opentelemetry.") for one in modules)
         return None if only_counts else "a listener for `checkout`"
 
+    def _has_begin_listener(self, session: Session) -> bool:
+        """Tells whether the application may have made local settings in the session's new transaction."""
+        listeners = (*self._session_bind.engine.dispatch.begin, *session.dispatch.after_begin)
+        return not self.is_mysql() and any(
+            getattr(one, "__module__", "") != watch_sessions.__module__ for one in listeners
+        )
+
     def open_decision_connection(self) -> DecisionConnection | ConnectionLink:
         """Connects through a copy of the pool, which has the same arguments and listeners."""
         if problem := self._dialect_problem():
@@ -296,6 +303,7 @@ class SQLAlchemyStore:
         self.is_mysql = self._engine.is_mysql
         self._rolls_back_lazily = self._engine._rolls_back_lazily
         self._borrowing_hook = self._engine._borrowing_hook
+        self._has_begin_listener = self._engine._has_begin_listener
         self.hold_connection = hold_connection
         self.open_decision_connection = self._engine.open_decision_connection
         self.configuration_problem = self._engine.problem

@@ -75,6 +75,9 @@ class AsyncSQLAlchemyStore:
         """Closes the connection of a failed transaction."""
         await (await tx.connection()).invalidate()
 
+    def _has_begin_listener(self, tx: AsyncSession) -> bool:
+        return self._engine._has_begin_listener(tx.sync_session)
+
     def _keep_open(self, tx: AsyncSession) -> Any:
         return getattr(tx.sync_session, TRANSACTION)._keep_open(tx)
 

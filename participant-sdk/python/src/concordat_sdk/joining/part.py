@@ -112,6 +112,7 @@ class DatabasePart(Part):
         self._receipt = runtime._open_parts.new_id()
         self._has_begun = False
         self._is_prepared = False
+        self._may_commit = False  # the caller has the receipt, and the prepare has been sent
 
     @contextlib.asynccontextmanager
     async def running(self) -> AsyncIterator[Any]:
@@ -171,7 +172,9 @@ class DatabasePart(Part):
         try:
             yield
         except BaseException:
-            if not self._is_prepared:
+            if self._may_commit and not self._is_prepared:  # the prepare may only have lost its answer
+                self._keep()
+            elif not self._is_prepared:
                 branches.start_hooks(self._state, "aborted")
             raise
         finally:
@@ -231,6 +234,9 @@ class DatabasePart(Part):
         elif server := await self._attempt._open_part(entry.xid, self._name, entry.access):
             self._has_begun, self._inner = True, self._database._inner(server, work)
             self._inner.has_handle, server.may_stay_open = entry.is_caller, self._may_stay_open
+            if server.may_stay_open and self._database.store.optional("_has_begin_listener", self._attempt._tx):
+                # What it has set would outlive this request. It runs again for each transaction of the work.
+                await server.restart(await server.level(), commits=False)
             if server.misses_write:
                 work.doubt("unseen-write", _UNSEEN_WRITE, place=entry.endpoint)
             if entry.is_caller or entry.isolation:
@@ -291,11 +297,16 @@ class DatabasePart(Part):
         self._carried = step.get("prepare")
         if not await self._attempt.claim_joined(self._entry.xid, branch):
             raise PartFailed("transaction-closed", "the transaction is aborted")
+        self._may_commit = self._opened is not None
         await self._attempt.prepare()
         self._is_prepared = True
+        self._keep()
+
+    def _keep(self) -> None:
+        """Leaves the hooks to the outcome in the database."""
         self._runtime.branches.keep(self._state)
         if not self._is_rehearsed:  # no coordinator knows a rehearsal
-            self._runtime.branches._await_decision(self._entry.xid, branch)
+            self._runtime.branches._await_decision(self._entry.xid, self._state.branch.branch)
 
     def _awaits_decision(self) -> bool:
         is_open = self._opened is not None and not self._opened.is_closed

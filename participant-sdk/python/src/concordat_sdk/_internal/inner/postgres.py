@@ -71,7 +71,6 @@ class PostgresServer(Server):
         self._session: dict[str, str | None] = {}  # the values before the work has set them for the session
         self._committed: dict[str, str | None] = {}  # those that a restart may have replaced
         self._originals: dict[str, str | None] = {}  # the values before any request has set them
-        self._hides_setting = False
 
     async def _read_level(self) -> str:
         return str(await self.query("SELECT pg_catalog.current_setting('transaction_isolation')"))
@@ -107,7 +106,7 @@ class PostgresServer(Server):
             names = [name for name in statement.session if name not in self._session]
             self._session |= {name: tx.restored.get(name, value) for name, value in (await self._values(names)).items()}
         if self.may_stay_open:
-            await self._remember_originals(statement)
+            await self.remember_originals(statement)
         if tx.is_bare and not work.is_strict:
             tx.keeps_real |= bool(statement.local)
             return
@@ -126,17 +125,17 @@ class PostgresServer(Server):
             tx.compared.pop(name, None)
         tx.hides_setting |= statement.hides_setting
 
-    async def _remember_originals(self, statement: Statement) -> None:
+    async def remember_originals(self, statement: Statement) -> None:
         catalog = await self._catalog.get() if statement.effect else {}
         names = [*statement.local, *statement.session, *statement.unclear]
         names += [*catalog.get("settings", ()), *catalog.get("unclear", ())]
         unknown = [name for name in names if name not in self._originals and not name.startswith("transaction_")]
         self._originals |= await self._values(unknown)
-        self._hides_setting |= statement.hides_setting
+        self.hides_setting |= statement.hides_setting
 
     async def next_request(self, ended: Transaction | None, work: WorkState) -> None:
         # It hides the settings of the session too, because alone a pool may reset them.
-        if self._hides_setting or (ended and ended.hides_setting):
+        if self.hides_setting:
             work.doubt("unclear-setting", f"a setting with a computed name {UNCLEAR}")
         releasing = [f"RELEASE {ended.savepoint}"] if ended and ended.savepoint else []
         deferring = [defer] if (defer := (await self._catalog.get()).get("defer")) else []

@@ -25,6 +25,7 @@ class Server(ABC):
 
     is_mysql = False
     may_stay_open = False  # so the end of the request must restore all settings
+    hides_setting = False  # some request has changed a setting whose earlier value is unknown
 
     def __init__(self, query: Query, opened: dict[str, Any]) -> None:
         self.query = query
@@ -71,6 +72,9 @@ class Server(ABC):
 
     def observe_handle(self, statement: Statement) -> None:
         """Hears of a statement of the work's own handle."""
+
+    async def remember_originals(self, statement: Statement) -> None:
+        """Reads what `next_request` must restore, before a statement changes it."""
 
     async def save_settings(self, tx: Transaction) -> None:
         """Reads the local settings of a reader that steps aside."""

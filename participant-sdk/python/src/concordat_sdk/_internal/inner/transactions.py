@@ -107,6 +107,7 @@ class InnerTransactions:
         """Surrounds a statement of the application."""
         if self.is_sending:  # as in a pipeline, where the library cannot ask
             tx.hides_setting |= bool(statement.local)
+            self.server.hides_setting |= bool(statement.local or statement.unclear or statement.hides_setting)
             yield
             self._note(tx, statement)
             return
@@ -255,6 +256,9 @@ class InnerTransactions:
         if not (self._is_held and [verb for verb, _ in statement.savepoints] == ["release"]):
             await self._hold()
         self.server.observe_handle(statement)
+        if self.server.may_stay_open and self.root.error is None:
+            with self._own_statements():
+                await self.server.remember_originals(statement)
         if self.server.is_mysql:
             with self._own_statements():
                 await self.server.observe(self.root, statement, self.work, is_asked=self._needs_first_write)
