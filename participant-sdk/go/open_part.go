@@ -14,6 +14,8 @@ import (
 const (
 	cannotStayOpen = "concordat: InstanceURL has no effect, so a transaction can write here only once: " +
 		"use concordat.SQL, Pgx or GORM, and open the pool with concordat.Driver or concordat.WatchPgx"
+	keepsTenant = "concordat: a transaction can write here only once in spite of InstanceURL, because a further " +
+		"request would keep the tenant or role that the first one got from %s. Set those in each transaction instead"
 	notPrepared = "its database has not prepared it"
 )
 
@@ -35,8 +37,13 @@ func (b *joinedBranch[Tx]) canStayOpen() bool {
 	}
 	if b.tx.Revoke == nil {
 		b.service.protocol.warnOnce(cannotStayOpen, cannotStayOpen)
+		return false
 	}
-	return b.tx.Revoke != nil
+	hook := b.tx.Watch.BorrowingHook
+	if hook != "" {
+		b.service.protocol.warnOnce(keepsTenant, fmt.Sprintf(keepsTenant, hook))
+	}
+	return hook == ""
 }
 
 // stayOpen ends the first request. If it succeeds, the branch belongs to an openPart.

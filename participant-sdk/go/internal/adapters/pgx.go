@@ -74,6 +74,7 @@ type pgxStore[
 // watchPool returns the context in which the transaction takes its connection.
 func watchPool(ctx context.Context) (context.Context, *Watch) {
 	watch := &Watch{SeesStatements: true}
+	ctx = context.WithValue(ctx, watchKey{}, watch)
 	return context.WithValue(ctx, PoolUserKey{}, PoolUser(func() error {
 		watch.SeesPool = true
 		return nil
@@ -140,6 +141,9 @@ func (s *pgxStore[Tx, Row, Tag, Rows, Batch, Results, Table, Source, Prepared, O
 		}).(Tx)
 	}
 	open := Transaction[Tx]{Handle: newHandle(ctx), TxAccess: access, CloseHandle: guard.closeHandle}
+	if s.pool.Type().String() != "*pgxpool.Pool" {
+		access.Watch.BorrowingHook = "a wrapper of the pool"
+	}
 	if access.Watch.SeesPool {
 		open.NewHandle = newHandle
 		open.Revoke = func(ctx context.Context) error { return s.revoke(ctx, guard, tx.Begin) }

@@ -144,7 +144,7 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 		return err
 	}
 	if t.watched != nil {
-		t.watch.SeesStatements, t.watch.SeesPool = true, true
+		t.watch.SeesStatements, t.watch.SeesPool, t.watch.BorrowingHook = true, true, t.watched.borrowingHook
 		t.watched.owner.Store(&t.watch)
 	}
 	if isBare && t.watched != nil && (t.isMySQL || t.canBeBare()) {

@@ -20,7 +20,9 @@ type Watcher func(ctx context.Context, statement string, values []any, peek Peek
 type Watch struct {
 	SeesStatements bool
 	SeesPool       bool // a use of the pool reaches the PoolUser of its context
-	watcher        atomic.Pointer[Watcher]
+	// BorrowingHook names code of the application that may have prepared the connection for this request.
+	BorrowingHook string
+	watcher       atomic.Pointer[Watcher]
 }
 
 func (w *Watch) Set(watcher Watcher) { w.watcher.Store(&watcher) }
@@ -55,13 +57,16 @@ func WatchPgx(config any) bool {
 	prepare := reflect.ValueOf(field.Interface())
 	beforeAcquire := shared.Field(reflect.ValueOf(config), "BeforeAcquire") // pgx ignores it beside PrepareConn
 	field.Set(reflect.MakeFunc(field.Type(), func(arguments []reflect.Value) []reflect.Value {
-		err := tellPoolUser(arguments[0].Interface().(context.Context))
+		ctx := arguments[0].Interface().(context.Context)
+		err := tellPoolUser(ctx)
 		results := []reflect.Value{reflect.ValueOf(true), reflect.ValueOf(&err).Elem()}
 		switch {
 		case err != nil:
 		case !prepare.IsNil():
+			noteHook(ctx, "PrepareConn")
 			return prepare.Call(arguments)
 		case beforeAcquire.IsValid() && !beforeAcquire.IsNil():
+			noteHook(ctx, "BeforeAcquire")
 			results[0] = beforeAcquire.Call(arguments)[0]
 		}
 		return results

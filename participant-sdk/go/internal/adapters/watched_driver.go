@@ -1,6 +1,7 @@
 package adapters
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -42,7 +43,11 @@ func (c namedConnector) Driver() driver.Driver { return c.driver }
 type WatchedConnector struct{ driver.Connector }
 
 func (c WatchedConnector) Connect(ctx context.Context) (driver.Conn, error) {
-	return watched(c.Connector.Connect(ctx))
+	conn, err := watched(c.Connector.Connect(ctx))
+	if own, isOpen := conn.(*watchedConn); isOpen {
+		own.borrowingHook = cmp.Or(own.borrowingHook, hookOfConnector(c.Connector))
+	}
+	return conn, err
 }
 
 func (c WatchedConnector) Driver() driver.Driver { return WatchedDriver{c.Connector.Driver()} }
@@ -64,7 +69,8 @@ type contextConn interface {
 
 type watchedConn struct {
 	contextConn
-	owner atomic.Pointer[Watch] // nil unless a store's transaction has the connection
+	borrowingHook string
+	owner         atomic.Pointer[Watch] // nil unless a store's transaction has the connection
 
 	keepsTx atomic.Bool // the library is closing a *sql.Tx whose transaction goes on
 	kept    driver.Tx   // that transaction, until the next BeginTx
@@ -88,7 +94,7 @@ func watched(conn driver.Conn, err error) (driver.Conn, error) {
 	if !isModern {
 		return nil, errors.Join(errOldDriver, conn.Close())
 	}
-	return &watchedConn{contextConn: modern}, nil
+	return &watchedConn{contextConn: modern, borrowingHook: hookOfConn(conn)}, nil
 }
 
 // Unwrap returns the driver's own connection, for sql.Conn.Raw.

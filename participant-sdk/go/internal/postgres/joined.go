@@ -135,6 +135,14 @@ func (s *session) Observe(ctx context.Context, statement inner.Statement, peek a
 	if err := remember(ctx, s.original, statement.Session, peek); err != nil {
 		return err
 	}
+	for _, name := range statement.Local { // a function may have changed it already
+		for _, earlier := range []scope{s.request, s.scope} {
+			_, isKnown := s.request.before[name]
+			if value, isUnclear := earlier.unclear[name]; isUnclear && !isKnown {
+				s.request.before[name] = value
+			}
+		}
+	}
 	for _, name := range statement.Session {
 		delete(s.before, name)
 		delete(s.request.before, name)
