@@ -31,9 +31,11 @@ import {
 import { ConcordatModule, Joins } from "concordat-sdk/nestjs";
 import { PgStore } from "concordat-sdk/pg";
 import { PrismaStore } from "concordat-sdk/prisma";
+import { SequelizeStore } from "concordat-sdk/sequelize";
 import { rehearseJoining } from "concordat-sdk/testing";
 import express from "express";
 import { Pool, type PoolClient } from "pg";
+import { Sequelize } from "sequelize";
 import { nobody, pool, recorder, rows, until, url, withEmptyDatabase, withOrders } from "./database.js";
 import { PrismaClient } from "./generated/client.js";
 import { databaseOf } from "./scene_handlers.js";
@@ -200,6 +202,58 @@ test("local settings of a store, a handle and an open reader end with their requ
       assert.deepEqual([await call(settings), await call(settings, "third"), await call(settings)], ["", "third", ""]);
     });
   }));
+
+test("a setting of the session that a store resets ends with its request", (t) =>
+  withOrders(async () => {
+    class TenantStore extends PgStore {
+      override transaction(work: (tx: PoolClient) => Promise<void>) {
+        return super.transaction(async (tx) => {
+          if (!tenants.getStore()) return work(tx);
+          await tx.query(`SET app.lodger = '${tenants.getStore()}'`);
+          await work(tx).finally(() => tx.query("RESET app.lodger"));
+        });
+      }
+    }
+    const own = new Pool({ connectionString: url }).on("acquire", () => {}); // as for metrics
+    t.after(() => own.end());
+    const { joining, call } = await replica(t, new TenantStore(own));
+    const tenant = async () => (await own.query("SELECT current_setting('app.lodger') AS name")).rows[0].name;
+    await transaction([joining], async () => {
+      assert.equal(await call(() => own.query(insert("a")).then(tenant), "first"), "first");
+      assert.deepEqual([await call(tenant), await call(tenant, "third"), await call(tenant)], ["", "third", ""]);
+    });
+  }));
+
+const enter = (client: any) => client.query(`SET app.guest = '${tenants.getStore()}'`);
+const wrapConnect = (own: any, connect = own.connect.bind(own)) =>
+  (own.connect = () => connect().then((client: unknown) => enter(client).then(() => client)));
+
+for (const [hook, make] of Object.entries<(own: Pool, t: TestContext) => Store<any>>({
+  "a listener for acquire": (own) => new PgStore(own.on("acquire", (client) => void enter(client))),
+  "a wrapper of connect(), before the store": (own) => (wrapConnect(own), new PgStore(own)),
+  "a wrapper of connect(), after the store"(own) {
+    const store = new PgStore(own);
+    wrapConnect(own);
+    return store;
+  },
+  "the hook afterPoolAcquire"(_, t) {
+    const sequelize = new Sequelize(url, { logging: false, hooks: { afterPoolAcquire: enter } as any });
+    t.after(() => sequelize.close());
+    return new SequelizeStore(sequelize);
+  },
+}))
+  test(`no request keeps the tenant that an earlier one got from ${hook}`, (t) =>
+    withOrders(async () => {
+      const [own, log] = [new Pool({ connectionString: url }), recorder()];
+      const store = make(own, t);
+      const { joining, call } = await replica(t, store, { log });
+      t.after(() => own.end());
+      const sql = "INSERT INTO orders VALUES (current_setting('app.guest') || random(), 1)";
+      const write = () => store.query(sql, [], currentTransaction(store));
+      const work = () => call(write, "north").then(() => call(write, "south"));
+      await assert.rejects(transaction([joining], work), /already-joined/);
+      assert.equal(log.lines.filter((line) => line.includes(hook.split(",")[0]!)).length, 1);
+    }));
 
 test("a store's SET LOCAL leaves an endpoint its isolation", (t) =>
   withOrders(async () => {

@@ -3,6 +3,7 @@ const { changedPool, corePool } = require("../mysql/mysql_connection.cjs");
 const { MYSQL, hookMysqlPool } = require("../mysql/mysql_driver.cjs");
 const { PG, hookPgPool, outliveConnections } = require("../postgres/pg_driver.cjs");
 const { markBlocks } = require("../shared/lending/blocks.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
@@ -44,6 +45,7 @@ class DrizzleStore extends DriverStore {
     this.#pool = pool;
     addTraits(this, {
       isAutocommit: (tx) => !tx.rollback && isPoolOrIdle(tx.session?.client),
+      borrowingHook: () => borrowingHook(pool),
       clientOf: ({ session: { client } }) => client.connection ?? client,
       openerOf: (name, _, lender) => (lender && name === "transaction" ? db.transaction.bind(db) : undefined),
     });

@@ -6,6 +6,7 @@ const { outsideBranch } = require("../shared/context.cjs");
 const { copyWith } = require("../shared/copies.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock, markBlocks } = require("../shared/lending/blocks.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { hookOf, hookReturn, hookTaking } = require("../shared/lending/pools.cjs");
 const { DriverStore, beginOnly } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
@@ -101,7 +102,11 @@ class KnexStore extends DriverStore {
     super(driverOf(knex), { hooks, lease: () => lease(knex), begin: (control) => begin(knex, control), queryIn });
     this.#knex = knex;
     if (hooks.inspect({ knex })) hookPool(knex).stores.set(this, true);
-    addTraits(this, { openerOf: (name, _, lender) => lender && openerOf(knex, name, lender) });
+    const native = corePool(knex.client.config?.connectionPool) ?? knex.client.config?.connectionPool;
+    addTraits(this, {
+      openerOf: (name, _, lender) => lender && openerOf(knex, name, lender),
+      borrowingHook: () => borrowingHook(knex.client, knex.client.pool, native),
+    });
     this.connections = knex.client.pool?.max ?? knex.client.config?.connectionPool?.options?.max;
   }
 

@@ -1,6 +1,7 @@
 // A store on mysql2.
 const { changedPool, corePool, leaseFrom, openBeside, queryValue } = require("../mysql/mysql_connection.cjs");
 const { MYSQL, hookMysqlPool } = require("../mysql/mysql_driver.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
@@ -31,7 +32,11 @@ class Mysql2Store extends DriverStore {
       queryIn: (tx, sql, values) => queryValue(tx.connection ?? tx, sql, values),
     });
     this.#pool = pool;
-    addTraits(this, { isAutocommit: isPoolOrIdle, clientOf: (tx) => tx.connection ?? tx });
+    addTraits(this, {
+      isAutocommit: isPoolOrIdle,
+      clientOf: (tx) => tx.connection ?? tx,
+      borrowingHook: () => borrowingHook(pool),
+    });
     this.connections = pool.config?.connectionLimit || undefined;
     if (hooks.inspect({ pool })) hookMysqlPool(pool).stores.set(this, true);
   }

@@ -1,5 +1,6 @@
 // A store on pg.
 const { PG, hookPgPool, leaseFrom, openBeside, outliveConnections, queryValue } = require("../postgres/pg_driver.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { loanOf } = require("../shared/lending/loan.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
@@ -34,7 +35,7 @@ class PgStore extends DriverStore {
       queryIn: queryValue,
     });
     this.#pool = pool;
-    addTraits(this, { isAutocommit: isPoolOrIdle });
+    addTraits(this, { isAutocommit: isPoolOrIdle, borrowingHook: () => borrowingHook(pool) });
     this.connections = pool.options.max;
     outliveConnections(pool);
     if (hooks.inspect({ pool })) hookPgPool(pool).stores.set(this, true);

@@ -7,6 +7,8 @@ const { PG, hookPgPool } = require("../postgres/pg_driver.cjs");
 const { AsyncLocalStorage } = require("../shared/builtins.cjs");
 const { currentContext } = require("../shared/context.cjs");
 const { copyWith } = require("../shared/copies.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
+const { addTraits } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 
 /** @import { DriverControl, Lease } from "../shared/stores/driver_store.cjs" */
@@ -79,6 +81,7 @@ class Opening {
     hookPoolOf(driver).stores.set(this.#store, true);
     if (needsLease) {
       const { client: pool, provider } = driver;
+      addTraits(this.#store, { borrowingHook: () => borrowingHook(pool) });
       const taken = provider === "mysql" ? pool.getConnection().then(leaseOf) : PG.leaseFrom(pool);
       const lease = await taken.catch((/** @type {unknown} */ error) => driver.onError(error));
       if (this.#isAbandoned) this.#control.reject(await lease.release(false));

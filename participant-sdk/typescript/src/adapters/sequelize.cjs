@@ -5,6 +5,7 @@ const { findContext } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { serverError } = require("../shared/failures.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { loanOf } = require("../shared/lending/loan.cjs");
 const { hookOf, hookReturn, hookTaking } = require("../shared/lending/pools.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
@@ -199,8 +200,12 @@ class SequelizeStore extends DriverStore {
       queryIn,
     });
     this.#sequelize = sequelize;
-    addTraits(this, { nul: "\\0" });
     const { connectionManager } = sequelize;
+    addTraits(this, {
+      nul: "\\0",
+      borrowingHook: () =>
+        sequelize.hasHook("afterPoolAcquire") ? "the hook afterPoolAcquire" : borrowingHook(connectionManager),
+    });
     const transaction = new sequelize.Sequelize.Transaction(sequelize, {});
     if (!hooks.inspect({ connectionManager, queryInterface: sequelize.getQueryInterface(), transaction })) return;
     hooks.probe(sequelize);

@@ -6,6 +6,7 @@ const { withRecovery } = require("../recovery/with_recovery.cjs");
 const { findContext, outsideBranch } = require("../shared/context.cjs");
 const { otherDatabase } = require("../shared/errors.cjs");
 const { inBlock } = require("../shared/lending/blocks.cjs");
+const { borrowingHook } = require("../shared/lending/borrowing.cjs");
 const { loanOf } = require("../shared/lending/loan.cjs");
 const { hookOf } = require("../shared/lending/pools.cjs");
 const { DriverStore } = require("../shared/stores/driver_store.cjs");
@@ -241,6 +242,7 @@ class TypeOrmStore extends DriverStore {
           ? !queryRunner.isTransactionActive &&
             (!queryRunner.databaseConnection || isPoolOrIdle(queryRunner.databaseConnection))
           : !findContext(({ store }) => store === this),
+      borrowingHook: () => borrowingHook(dataSource.driver, dataSource.driver.master ?? dataSource.driver.pool),
       clientOf: ({ queryRunner }) => queryRunner.databaseConnection,
     });
     this.#hasMigratedAlone = dataSource.isInitialized && (migrationsRun || synchronize) && !attended.has(dataSource);

@@ -1,6 +1,7 @@
 // Runs a part in a transaction of the store: the work, its step, further requests, the prepare, and the vote.
 const { Unavailable } = require("../shared/errors.cjs");
 const { summarize } = require("../shared/failures.cjs");
+const { traitsOf } = require("../shared/stores/traits.cjs");
 const { deferred, ignore } = require("../shared/waiting.cjs");
 const { OpenPart } = require("./open_part.cjs");
 const { Rejection } = require("./part.cjs");
@@ -9,6 +10,7 @@ const { signTicket } = require("./tickets.cjs");
 
 /** @import { Attempt, Plan } from "../participant/attempt.cjs" */
 /** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
+/** @import { Lender } from "../shared/lending/lender.cjs" */
 /** @import { Reply } from "../index.cjs" */
 /** @import { Owner } from "./owner.cjs" */
 /** @import { Part } from "./part.cjs" */
@@ -42,6 +44,7 @@ const callOf = ({ xid, participant, headers }) => ({
 
 class JoinedWork {
   #hasWarned = false;
+  #hasWarnedOfHook = false;
   #inPlace;
   #serve;
 
@@ -82,7 +85,7 @@ class JoinedWork {
     /** @type {AddStep} */
     const addStep = async (attempt, whileOpen) => {
       const { lender, participant } = part;
-      if (!lender || !attempt.calls?.keepsOthersOut) return void (await step.add(false));
+      if (!lender || !attempt.calls?.keepsOthersOut || this.#keepsTenant(lender)) return void (await step.add(false));
       const [secret] = await owner.secrets();
       const openness = await step.add(true);
       if (!openness) return;
@@ -101,6 +104,19 @@ class JoinedWork {
       .catch(ignore)
       .finally(ended.resolve);
     await Promise.race([completed, opened.promise]);
+  }
+
+  /** Tells whether a further request could run as the tenant of the first one, and warns. @param {Lender} lender */
+  #keepsTenant(lender) {
+    const { store, log } = this.protocol;
+    const hook = lender.hasLastingSetup ? "statements of the store" : traitsOf(store).borrowingHook?.();
+    if (hook && !this.#hasWarnedOfHook)
+      log.warn(
+        "concordat: a transaction can write here only once in spite of instanceUrl, because a further request would " +
+          `keep the tenant or role that the first one got from ${hook}. Set those in each transaction of the handler`,
+      );
+    this.#hasWarnedOfHook ||= hook !== undefined;
+    return hook !== undefined;
   }
 
   /** Aborts the transaction of an open part that is rolled back. @param {Step} step @param {OpenPart} open */

@@ -2,6 +2,7 @@
 const { promisify } = require("../shared/builtins.cjs");
 const { copyWith } = require("../shared/copies.cjs");
 const { isStalePlan, keepMessage, serverError } = require("../shared/failures.cjs");
+const { harmless } = require("../shared/lending/borrowing.cjs");
 const { Lender } = require("../shared/lending/lender.cjs");
 const { Control } = require("../shared/stores/driver_store.cjs");
 const { ignore, settlesWithin } = require("../shared/waiting.cjs");
@@ -35,9 +36,11 @@ function outliveConnections(pool) {
   if (watchedPools.has(pool)) return;
   watchedPools.add(pool);
   pool.on("error", ignore);
-  pool.on("acquire", (/** @type {any} */ client) => {
+  const listener = (/** @type {any} */ client) => {
     if (!client.listeners("error").includes(ignore)) client.on("error", ignore);
-  });
+  };
+  harmless.add(listener);
+  pool.on("acquire", listener);
 }
 
 /** @param {any} pool of pg @returns {Promise<Lease>} */

@@ -141,14 +141,14 @@ class PgReal {
     const known = this.#ofSession;
     if (!known) return;
     this.hasHiddenSetting ||= hidesSetting === true;
+    const changed = [...local, ...session]; // alone, the store or the pool may reset those of the session
     if (effect === "none" && !this.opened) {
-      for (const name of local) if (!known.has(name)) known.set(name, await this.#script(showSetting(name)));
+      for (const name of changed) if (!known.has(name)) known.set(name, await this.#script(showSetting(name)));
     } else {
       const { settings = [], unclear = [] } = (await this.catalog?.read(true)) ?? {};
-      const names = new Set([...local, ...settings, ...unclear].filter((name) => !known.has(name)));
+      const names = new Set([...changed, ...settings, ...unclear].filter((name) => !known.has(name)));
       for (const [name, value] of await this.#read([...names])) known.set(name, value);
     }
-    for (const name of session) known.delete(name);
   }
 
   /**

@@ -115,6 +115,11 @@ class Lender {
     await this.real.endRequest(milliseconds);
   }
 
+  /** The store may have changed the session in a way that the end of a request cannot undo. */
+  get hasLastingSetup() {
+    return this.#hasSetup && this.real.dialect === "mysql";
+  }
+
   /** The application has asked for the handle, so statements there are one transaction, and not bare. */
   keepHandle() {
     this.#keepsHandle = true;

@@ -1,5 +1,6 @@
 // Decides what a pool hands out: a loan of the work's connection, a connection under a watch, or its own.
 const { currentContext, findContext, outsideBranch } = require("../context.cjs");
+const { installHarmless } = require("./borrowing.cjs");
 const { lineOf } = require("./loan.cjs");
 const { WatchedLine, currentWatch, databaseOf } = require("./watch.cjs");
 
@@ -51,7 +52,7 @@ function hookOf(pool, driver, install) {
   if (known) return known;
   const hook = new PoolHook(driver);
   hooks.set(pool, hook);
-  install(hook);
+  installHarmless(pool, () => install(hook));
   return hook;
 }
 

@@ -19,6 +19,7 @@
  * @property {(name: string | symbol, tx: any, lender: Lender | undefined) => Opener | undefined} [openerOf]
  *   returns what ambient() calls in place of a method of the handle, such as the one for transactions. `lender`
  *   is set if the running code is directly in a function or a part
+ * @property {() => string | undefined} [borrowingHook] names code of the application that runs for each lease
  * @property {string} [nul] what the ORM sends to PostgreSQL for U+0000
  */
 
