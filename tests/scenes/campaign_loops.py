@@ -95,8 +95,7 @@ def trusting(made):
     options = ["-noprompt", "-file", made.authority, "-keystore", store, "-storepass", "password"]
     subprocess.run(["keytool", "-importcert", *options], check=True, capture_output=True, timeout=120)
     java = f"-Djavax.net.ssl.trustStore={store} -Djavax.net.ssl.trustStorePassword=password"
-    names = ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS")
-    return dict.fromkeys(names, made.authority) | {"JDK_JAVA_OPTIONS": java}
+    return {"SSL_CERT_FILE": made.authority, "NODE_EXTRA_CA_CERTS": made.authority, "JDK_JAVA_OPTIONS": java}
 
 
 def terminator(made, ports):

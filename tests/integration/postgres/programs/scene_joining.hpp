@@ -46,7 +46,8 @@ public:
                                      .groups = groups_in(settings),
                                      .instance_url = settings.value("instance_url", ""),
                                      .secret_file = settings.value("secret_file", "")};
-        const ClientOptions client{.coordinators = coordinators_in(settings)};
+        const ClientOptions client{.coordinators = coordinators_in(settings),
+                                   .token_file = settings.value("token_file", "")};
         joining_ = Joining::open(settings.at("participant"), client, resource, options).value();
         const std::lock_guard lock(stores_mutex_);
         stores_[settings.at("participant")] = this;

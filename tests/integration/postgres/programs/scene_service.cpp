@@ -206,7 +206,8 @@ public:
                        {.workers = 4,
                         .recovery = {.interval = milliseconds(300),
                                      .grace = milliseconds(300),
-                                     .coordinators = scenes::coordinators_in(settings)},
+                                     .coordinators = scenes::coordinators_in(settings),
+                                     .token_file = settings.value("token_file", "")},
                         .secret_file = settings.value("secret_file", ""),
                         .groups = settings.contains("groups") ? settings["groups"].size() : 1}),
           joined_(name.ends_with("-mariadb")

@@ -165,6 +165,9 @@ class SpringStore extends Store {
             optional.put("concordat.url", "");
             optional.put("concordat.instance-url", settings.instanceUrl());
         }
+        if (settings.tokenFile() != null) {
+            optional.put("concordat.token-file", settings.tokenFile().toString());
+        }
         if (settings.secretFile() != null) {
             optional.put("concordat.secret-file", settings.secretFile().toString());
         }
