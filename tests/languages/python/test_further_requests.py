@@ -28,6 +28,7 @@ from concordat_sdk import (
     schema_sql,
     wsgi,
 )
+from concordat_sdk._internal.open_parts import forwarding
 from concordat_sdk._internal.open_parts.owner import OpenPart
 from concordat_sdk._internal.open_parts.tickets import Ticket
 from concordat_sdk.asyncpg import AsyncpgStore
@@ -165,6 +166,29 @@ def test_a_part_prepares_if_the_pool_of_asyncpg_has_a_setup(url, database, secre
                 return len(prepared(database))
 
     assert (asyncio.run(main()), "`setup`" in caplog.text) == (1, True)
+
+
+def test_a_part_prepares_if_its_engine_has_a_listener_for_connections(url, database, secret, caplog):
+    engine = engine_of(url)
+    service = Participants(SQLAlchemyStore(engine), name="tenants", instance_url=HERE, secret_file=secret)
+    sa.event.listen(engine, "engine_connect", lambda _connection: None)
+
+    def work():
+        with engine.begin() as connection:
+            connection.exec_driver_sql(TAKE)
+
+    with JoinedRehearsal(service) as rehearsal:
+        client_of(service, work).post("/", headers=rehearsal.headers).raise_for_status()
+        assert (len(prepared(database)), "`engine_connect`" in caplog.text) == (1, True)
+    engine.dispose()
+
+
+def test_a_begin_listener_counts_as_a_hook_on_mysql():
+    engine = sa.create_engine("mysql+pymysql://", isolation_level="READ COMMITTED")  # it never connects
+    store = SQLAlchemyStore(engine.execution_options(isolation_level="SERIALIZABLE"))
+    assert store._borrowing_hook() is None
+    sa.event.listen(engine, "begin", lambda _connection: None)
+    assert store._borrowing_hook() == "a listener for `begin`"
 
 
 def test_handles_and_settings_end_with_their_request(url, database, secret):
@@ -327,10 +351,16 @@ def test_django_forwards_cookies_and_refuses_a_consumed_body(url, secret):
         assert b"wrap all other middleware" in middleware(consumed).content
 
 
-def test_wsgi_refuses_a_consumed_body(url, secret):
+def test_connection_cannot_remove_the_host():
+    headers = [("Host", "north.localhost"), ("X-Hop", "1"), ("Connection", "Host, X-Hop")]
+    assert forwarding._end_to_end(headers) == headers[:1]
+
+
+@pytest.mark.parametrize("rest", [b"", b"b"])
+def test_wsgi_refuses_a_consumed_body(url, secret, rest):
     service, started = orders_on(url, name="orders", secret_file=secret), []
     environ = {f"HTTP_{name.upper().replace('-', '_')}": one for name, one in ticket_for(service, HERE).items()}
-    environ |= {"REQUEST_METHOD": "POST", "PATH_INFO": "/", "CONTENT_LENGTH": "2", "wsgi.input": io.BytesIO()}
+    environ |= {"REQUEST_METHOD": "POST", "PATH_INFO": "/", "CONTENT_LENGTH": "2", "wsgi.input": io.BytesIO(rest)}
     [body] = wsgi.JoiningMiddleware(None, service, joins=["/"])(environ, lambda *sent: started.append(sent))
     assert b"wrap all other middleware" in body
 

@@ -207,9 +207,15 @@ class Engine:
         return self._engine.dialect.driver == "psycopg"
 
     def _borrowing_hook(self) -> str | None:
-        modules = (getattr(one, "__module__", "") for one in self._session_bind.engine.pool.dispatch.checkout)
-        only_counts = all(one.startswith("opentelemetry.") for one in modules)
-        return None if only_counts else "a listener for `checkout`"
+        engine = self._session_bind.engine
+        events = {"checkout": engine.pool.dispatch.checkout, "engine_connect": engine.dispatch.engine_connect}
+        if self.is_mysql():  # no rollback undoes its settings
+            events["begin"] = engine.dispatch.begin
+        harmless = ("opentelemetry.", "sqlalchemy.engine.default")
+        for name, listeners in events.items():
+            if not all(getattr(one, "__module__", "").startswith(harmless) for one in listeners):
+                return f"a listener for `{name}`"
+        return None
 
     def _has_begin_listener(self, session: Session) -> bool:
         """Tells whether the application may have made local settings in the session's new transaction."""

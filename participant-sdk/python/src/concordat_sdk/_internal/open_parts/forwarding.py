@@ -90,10 +90,10 @@ def _checked(request: Forwarded) -> tuple[Headers, bytes]:
 
 
 def _end_to_end(headers: Iterable[tuple[str, str]], *dropped: str) -> Headers:
-    """Without the transaction's headers a request would commit by itself, so `Connection` cannot remove them."""
+    """`Connection` cannot remove `Host`, which may choose a tenant, or the headers that make a request join."""
     headers = list(headers)
     named = [one.strip().lower() for name, value in headers if name.lower() == "connection" for one in value.split(",")]
-    unwanted = {*OF_ONE_HOP, *dropped, *(one for one in named if not one.startswith("concordat-"))}
+    unwanted = {*OF_ONE_HOP, *dropped, *(one for one in named if one != "host" and not one.startswith("concordat-"))}
     return [(name, value) for name, value in headers if name.lower() not in unwanted]
 
 
