@@ -33,7 +33,9 @@ import feign.Headers;
 import feign.RequestLine;
 
 import jakarta.servlet.Servlet;
+import jakarta.servlet.ServletInputStream;
 import jakarta.servlet.http.HttpServlet;
+import jakarta.servlet.http.HttpServletRequestWrapper;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -41,6 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.jdbc.datasource.DelegatingDataSource;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.mock.web.DelegatingServletInputStream;
 import org.springframework.mock.web.MockFilterChain;
 import org.springframework.mock.web.MockHttpServletRequest;
 import org.springframework.mock.web.MockHttpServletResponse;
@@ -49,7 +52,9 @@ import org.springframework.web.filter.ForwardedHeaderFilter;
 
 import store.Databases;
 
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.SequenceInputStream;
 import java.net.InetSocketAddress;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -371,6 +376,50 @@ class ReplicasTest {
         bankPool = withTenants(new JoiningDataSource(BANK));
         assertThat(debitTwice()).isEmpty();
         assertThat(seen).containsExactly("t0", "t1", "t2");
+    }
+
+    @Test
+    void aSchemaEndsWithItsRequest() throws Exception {
+        beforeDebit =
+                own -> {
+                    seen.add(Database.query(own, "SHOW search_path"));
+                    own.setSchema("public");
+                    return null;
+                };
+        assertThat(debitTwice()).isEmpty();
+        assertThat(seen).containsExactly("\"$user\", public", "\"$user\", public");
+    }
+
+    @Test
+    void aBodyThatAFilterReplaysIsNotForwarded() throws Exception {
+        Replica owner = replica(options -> options);
+        Endpoints other = replica(options -> options).endpoints;
+        MockHttpServletResponse response = new MockHttpServletResponse();
+        try (JoiningRehearsal rehearsal = new JoiningRehearsal(owner.bank)) {
+            String xid = rehearsal.begin();
+            MockHttpServletRequest request =
+                    new MockHttpServletRequest("POST", "/debit/bank") {
+                        @Override
+                        public long getContentLengthLong() {
+                            return -1;
+                        }
+                    };
+            request.addHeader("Concordat-Transaction", xid);
+            request.addHeader("Concordat-Open", ticketOf(send(Peer.HTTP, owner.url, xid, "-")));
+            request.addHeader("Transfer-Encoding", "chunked");
+            request.setContent(new byte[] {1, 2});
+            var start = new ByteArrayInputStream(request.getInputStream().readNBytes(1));
+            var whole = new SequenceInputStream(start, request.getInputStream());
+            var replaying =
+                    new HttpServletRequestWrapper(request) {
+                        @Override
+                        public ServletInputStream getInputStream() {
+                            return new DelegatingServletInputStream(whole);
+                        }
+                    };
+            JoiningFilter.outermost(other).doFilter(replaying, response, new MockFilterChain());
+        }
+        assertThat(response.getContentAsString()).contains("unavailable", "outermost");
     }
 
     @Test

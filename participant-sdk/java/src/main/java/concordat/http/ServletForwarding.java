@@ -15,8 +15,13 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /** A request in a servlet container that may belong to another replica. */
-record ServletForwarding(HttpServletRequest request, HttpServletResponse response)
+record ServletForwarding(
+        HttpServletRequest request, HttpServletRequest filtered, HttpServletResponse response)
         implements ForwardableExchange {
+    ServletForwarding(HttpServletRequest request, HttpServletResponse response) {
+        this(request, request, response);
+    }
+
     /** The owner runs the filters again, so their changes to the request must not travel. */
     ServletForwarding {
         while (request instanceof HttpServletRequestWrapper wrapper) {
@@ -66,7 +71,10 @@ record ServletForwarding(HttpServletRequest request, HttpServletResponse respons
         try {
             ServletInputStream body = request.getInputStream();
             boolean isAnnounced = bodyLength() > 0 || header("Transfer-Encoding") != null;
-            return isAnnounced && body.isFinished() ? null : body;
+            // A filter with a stream of its own may hold the beginning.
+            boolean isReplaced =
+                    bodyLength() != 0 && filtered != request && filtered.getInputStream() != body;
+            return isReplaced || (isAnnounced && body.isFinished()) ? null : body;
         } catch (IllegalStateException hasReader) {
             return null;
         }

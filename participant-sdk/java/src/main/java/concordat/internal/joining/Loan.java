@@ -1,5 +1,6 @@
 package concordat.internal.joining;
 
+import concordat.Joining;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
 import concordat.internal.participant.Database;
@@ -13,6 +14,8 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.function.Function;
 
 import javax.sql.DataSource;
@@ -33,6 +36,10 @@ final class Loan implements Lending.Lender {
     /** The innermost watched DataSource, so that the wrappers above it see each request. */
     private DataSource lender;
 
+    /** What undoes `setSchema` and `setCatalog`, as a pool does between requests. */
+    private final Map<String, Joining.Work<?, SQLException>> resets = new HashMap<>();
+
+    private Object changer; // the request that has called them
     private boolean isAdapted;
     private boolean isOffered;
     private volatile Object request; // null between requests
@@ -66,7 +73,12 @@ final class Loan implements Lending.Lender {
         if (!isOffered || (asked != pool && !Pools.areSame(asked, pool))) {
             return null;
         } else if (kept != null) {
-            return asked == lender ? handle() : source.get();
+            if (asked != lender) {
+                return source.get();
+            } else if (changer != request) {
+                restoreNames();
+            }
+            return handle();
         }
         lazy = newLazy == null ? null : newLazy.apply(source);
         Connection taken = lazy == null ? source.get() : lazy.proxy();
@@ -132,6 +144,35 @@ final class Loan implements Lending.Lender {
         }
     }
 
+    private void restoreNames() throws SQLException {
+        for (Joining.Work<?, SQLException> reset : resets.values()) {
+            reset.run(kept);
+        }
+        resets.clear();
+    }
+
+    private Joining.Work<?, SQLException> resetOf(String setter) throws SQLException {
+        boolean isCatalog = setter.equals("setCatalog");
+        if (!isCatalog && kept.getMetaData().getDatabaseProductName().equals("PostgreSQL")) {
+            // getSchema returns only one entry of the path.
+            Object path = Database.query(kept, "SHOW search_path");
+            return connection ->
+                    Database.query(
+                            connection,
+                            "SELECT pg_catalog.set_config('search_path', ?, false)",
+                            path);
+        }
+        String name = isCatalog ? kept.getCatalog() : kept.getSchema();
+        return connection -> {
+            if (isCatalog) {
+                connection.setCatalog(name);
+            } else {
+                connection.setSchema(name);
+            }
+            return null;
+        };
+    }
+
     private Connection handle() {
         return Proxies.of(kept, Connection.class, new Handle());
     }
@@ -161,6 +202,10 @@ final class Loan implements Lending.Lender {
                 return autoCommit;
             } else if (name.equals("isWrapperFor") && arguments[0] == Loan.class) {
                 return true;
+            } else if ((name.equals("setSchema") || name.equals("setCatalog"))
+                    && !resets.containsKey(name)) {
+                resets.put(name, resetOf(name));
+                changer = owner;
             }
             boolean isEnd = arguments == null && (name.equals("commit") || name.equals("rollback"));
             return isEnd ? null : Proxies.forward(target, method, arguments);
