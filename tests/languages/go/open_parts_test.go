@@ -331,7 +331,15 @@ func TestABodyThatWasReadIsNotForwarded(t *testing.T) {
 	})
 	requests := []string{"POST " + owner.URL + "/a", "POST " + other.URL + "/b"}
 	contains(t, owner.transact(t, requests...), "put Forward")
-	other.handler = service.Forward(other.handler)
+	forwarding := service.Forward(other.handler)
+	for _, next := range []http.Handler{joined, forwarding} {
+		other.handler = http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+			request.ContentLength = 1000 // as if its beginning were read
+			next.ServeHTTP(response, request)
+		})
+		contains(t, owner.transact(t, requests...), "put Forward")
+	}
+	other.handler = forwarding
 	must(t, owner.transact(t, requests...))
 	equal(t, placed(t, db), []string{"a 1", "b 1"})
 }

@@ -19,6 +19,7 @@ const (
 	connectTimeout = 2 * time.Second
 	ownerTimeout   = 10 * time.Minute
 	idleTimeout    = 4 * time.Second // below that of usual servers, because no request is repeated
+	maxCheckedBody = 64 << 20
 )
 
 var (
@@ -45,27 +46,30 @@ func newForwarder(serviceURL string, settings *tls.Config) *http.Transport {
 func (r *Replica) Wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
 		tickets, _ := ticketsOf(request.Header)
-		if _, owner, _ := r.route(request, tickets); owner != "" {
-			r.forward(response, request, owner)
-		} else {
+		if _, owner, _ := r.route(request, tickets); owner == "" {
 			next.ServeHTTP(response, request)
+		} else if request.ContentLength > 0 && checkBody(request) != nil {
+			writeProblem(response, errBodyIsRead)
+		} else {
+			r.forward(response, request, owner)
 		}
 	})
 }
 
-// checkBody keeps the owner from getting an empty body in the place of one that was read here.
+// checkBody keeps the owner from getting the rest of a body that was read here. Without a length,
+// it notices only a body that was read to its end.
 func checkBody(request *http.Request) error {
 	if request.ContentLength == 0 || request.Body == nil {
 		return nil
 	}
-	first := make([]byte, 1)
-	if _, err := io.ReadFull(request.Body, first); err != nil {
+	var first bytes.Buffer
+	if _, err := io.CopyN(&first, request.Body, min(max(request.ContentLength, 1), maxCheckedBody)); err != nil {
 		return errBodyIsRead
 	}
 	request.Body = struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(first), request.Body), request.Body}
+	}{io.MultiReader(&first, request.Body), request.Body}
 	return nil
 }
 
