@@ -3,16 +3,19 @@
 import contextlib
 import http.client
 import itertools
+import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import stage
+from accounts import account, assert_rolled_back, books, debit, is_free, look
 from comparison import Run
 from handlers import CHAINS, POSTGRES
+from language import FOLDER
 from owners import GROUP_SECRET, Chain, listed, running_owners, signed
 from partners import Peer, ProxiedNode, Request
-from stack import Cluster, call, wait_until
+from stack import Cluster, call, free_ports, wait_until
 from stage import new_id
 from stub import Stub
 from test_joining_callee import receipts, rejection, request
@@ -65,37 +68,6 @@ def owners(server_of, group, node, folder):
 def cast(request, owners):
     mark = request.node.get_closest_marker("sample")
     return stage.sample(owners, *mark.args) if mark else owners
-
-
-def account(store):
-    key = new_id()
-    store.sql(f"INSERT INTO account VALUES ('{key}', 100)")
-    return key
-
-
-def debit(key):
-    return ["sql", f"UPDATE account SET v = v - 10 WHERE k = '{key}'"]
-
-
-def look(key):
-    """A read whose result the scene can see."""
-    return ["sql", f"INSERT INTO fact SELECT k, concat(v) FROM account WHERE k = '{key}'"]
-
-
-def books(store, key):
-    """The balance, and what each `look` has seen."""
-    seen = sorted((int(one) for (one,) in store.sql(f"SELECT v FROM fact WHERE k = '{key}'")), reverse=True)
-    return store.sql(f"SELECT v FROM account WHERE k = '{key}'")[0][0], seen
-
-
-def is_free(store, key):
-    return bool(store.sql(f"SELECT k FROM account WHERE k = '{key}' FOR UPDATE SKIP LOCKED"))
-
-
-def assert_rolled_back(store, node, chain, key):
-    assert node.outcome(chain.xid) == "aborted"
-    wait_until(lambda: is_free(store, key), "the row is free")
-    assert (books(store, key), store.prepared()) == ((100, []), [])
 
 
 # --------------------------------------------------------------------------------------------------------- each store
@@ -359,6 +331,39 @@ def test_a_released_caller_gets_a_prepared_part(play, node, peer):
         answer = request(store, xid, debit(key), peer.reads(sent.append))
         assert (listed(answer.headers.get("concordat-open")), sent[0].headers.get("Concordat-Open")) == ([], None)
         assert (len(store.prepared()), node.commit(xid, receipts(answer))) == (1, "committed")
+
+
+@pytest.fixture
+def released(server_of, group, node, folder):
+    """A service with the Python library of 0.5.0, whatever stores are chosen."""
+    declared = json.loads((FOLDER / "python/scenes.json").read_text(encoding="utf-8"))
+    declared["stores"] = {"psycopg": declared["stores"]["psycopg"]}
+    store = stage.Store("python", "psycopg-0-5", {}, free_ports(1)[0], server_of("postgresql"), group)
+    store.dialect.create()
+    node.register(store.participant, store.url)
+    service = stage.scene_service(
+        "python", declared, [store], [node.url], folder / "0.5.log", variant="released-library"
+    )
+    service.start()
+    try:
+        service.wait_until_ready()
+        yield store
+    finally:
+        service.kill()
+
+
+@pytest.mark.sample("databases")
+def test_a_released_library_calls_and_is_called(cast, node, released):
+    for store in cast:  # in turn, because the released service has few places
+        key, old = account(store), account(released)
+        to_new, to_old = (
+            ["call", "POST", f"{one.url}/joined", [debit(row)]] for one, row in ((store, key), (released, old))
+        )
+        for caller, actions in ((released, [debit(old), to_new]), (store, [debit(key), to_old])):
+            told = caller.post("/transaction", do=actions).json
+            assert (told["result"], node.outcome(told["xid"])) == ("committed", "committed"), told
+        told = store.post("/transaction", do=[debit(key), to_old, to_old]).json
+        assert (node.outcome(told["xid"]), books(store, key)[0], books(released, old)[0]) == ("aborted", 80, 80)
 
 
 @pytest.mark.sample("databases")
