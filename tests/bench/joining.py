@@ -14,7 +14,7 @@ import time
 from functools import partial
 from pathlib import Path
 
-for part in ("harness", "scenes"):
+for part in ("harness", "scenes", "../scripts"):
     sys.path.insert(0, str(Path(__file__).resolve().parents[1] / part))
 
 from owners import GROUP_SECRET, secret_file
