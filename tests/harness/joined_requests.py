@@ -1,4 +1,4 @@
-"""The caller of endpoints whose parts stay open, and coordinators that have a secret for the participants `a` and `b`."""
+"""The caller of endpoints whose parts stay open, and coordinators with a secret for the participants `a` and `b`."""
 
 import contextlib
 import subprocess

@@ -399,7 +399,7 @@ def test_a_receipt_without_its_ticket_stands_for_one_request(play, node):
 # ------------------------------------------------------------------------------------------------------------ callers
 
 WRITE, READ_BY_POST, WRITE_BY_GET = ("POST", debit), ("POST", lambda _: ["sql", "SELECT 1"]), ("GET", debit)
-# The kinds of methods with `@GlobalTransactional` in public repositories, with the balance and the reads that they leave.
+# The kinds of methods with `@GlobalTransactional` in public repositories, and the balance and reads that they leave.
 METHODS = {
     "one write": ([WRITE], (90, [])),
     "reading post": ([READ_BY_POST, WRITE], (90, [])),

@@ -76,7 +76,7 @@ def test_what_clients_send_is_closed_and_all_else_can_grow():
     closed = schemas_of(requests) - schemas_of(of_participants)
     assert closed, "no request was recognised"
     for name, schema in DOCUMENT["components"]["schemas"].items():
-        if schema.get("type") == "object" and name != "Metadata":
+        if schema.get("type") == "object" and name not in ("Metadata", "PartCounts"):  # maps have no members
             assert schema.get("additionalProperties", True) is (name not in closed), name
 
 

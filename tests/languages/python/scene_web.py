@@ -86,7 +86,7 @@ def body_of(text, query):
 def http_client(name, is_async, strict):
     if name in ("sqlalchemy", "django"):
         session = requests.Session()
-        session.trust_env, session.verify = False, os.environ.get("SSL_CERT_FILE", True)
+        session.trust_env, session.verify = False, os.environ.get("SSL_CERT_FILE") or True
         return concordat_sdk.requests.instrument(session, strict=strict)
     return concordat_sdk.httpx.instrument((httpx.AsyncClient if is_async else httpx.Client)(**NO_TLS), strict=strict)
 
