@@ -234,7 +234,8 @@ class DatabasePart(Part):
         elif server := await self._attempt._open_part(entry.xid, self._name, entry.access):
             self._has_begun, self._inner = True, self._database._inner(server, work)
             self._inner.has_handle, server.may_stay_open = entry.is_caller, self._may_stay_open
-            if server.may_stay_open and self._database.store.optional("_has_begin_listener", self._attempt._tx):
+            has_locals = server.may_stay_open and not server.is_mysql
+            if has_locals and self._database.store.optional("_has_begin_listener", self._attempt._tx):
                 # What it has set would outlive this request. It runs again for each transaction of the work.
                 await server.restart(await server.level(), commits=False)
             if server.misses_write:
