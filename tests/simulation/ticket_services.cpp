@@ -199,7 +199,7 @@ void TicketServices::ask(Part& part, core::StepRequest request,
                        yes != nullptr ||
                        (no != nullptr && (no->code == core::RejectCode::registration_closed ||
                                           no->code == core::RejectCode::transaction_not_found));
-                   auto kept = yes == nullptr ? std::nullopt : std::optional{*yes};
+                   const auto kept = yes == nullptr ? std::nullopt : std::optional{*yes};
                    means_.timeline.after(is_final ? 0 : 100, [=, this, &part] {
                        at(part.first.service, part.owner, life,
                           [=] { hear(kept ? &*kept : nullptr, is_final); });
