@@ -40,6 +40,11 @@ class ServiceSchedule(MixedSchedule):
 
     may_have_lost_use = False
 
+    def needs_today(self, call):
+        """Python's scene service of 0.5.0 has an undo only on MySQL."""
+        is_python = self.subject.participant.startswith("python-")
+        return call.operation == "undo" and is_python and self.subject.kind == "postgresql"
+
     def send_released(self, operation, xid, branch, body):
         """On MySQL the use is part of the context, which the procedures of 0.5.0 replace for a later epoch."""
         if operation == "prepare" and body["epoch"] > self.branch.epoch and self.subject.kind != "postgresql":
