@@ -200,6 +200,12 @@ void SagaLedger::restored(const core::ReplicatedState& state) {
         saga.is_begun = record != nullptr;
         saga.was_restored = std::ranges::any_of(
             saga.steps, [](const Step& step) { return step.spec.step->is_plain(); });
+        for (Step& step : saga.steps) { // a service is silent until it registers here (H5)
+            const auto* service = state.find_participant(step.spec.participant);
+            if (service != nullptr && service->awaited) {
+                step.fails_since = timeline_.now();
+            }
+        }
         if (record == nullptr || !core::is_decided(record->state)) {
             saga.decision.reset();
         }
