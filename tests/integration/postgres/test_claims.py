@@ -33,9 +33,10 @@ def test_a_step_claims_only_a_new_branch_at_each_level(calls):
     calls.call("serve", "seal", "ended", 0)
     calls.connection.execute("INSERT INTO concordat_branch (xid, branch, reserved) VALUES ('reserved', 0, true)")
     for level in ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"):
-        with calls.connection.transaction(force_rollback=True):
-            calls.connection.execute(f"SET TRANSACTION ISOLATION LEVEL {level}")
-            assert [xid for xid in ("ended", "reserved", "new") if calls.call("claim", xid, 0, True)] == ["new"]
+        for xid in ("ended", "reserved", "new"):
+            with calls.connection.transaction(force_rollback=True):
+                calls.connection.execute(f"SET TRANSACTION ISOLATION LEVEL {level}")
+                assert bool(calls.call("claim", xid, 0, True)) == (xid == "new"), (level, xid)
 
 
 def test_without_a_claim_the_server_skips_the_work_of_its_pipeline(calls, database):

@@ -78,8 +78,9 @@ def test_an_old_snapshot_does_not_reserve_a_sealed_branch(calls, database):
 def test_a_reserved_branch_takes_no_other_work_and_has_no_outcome(calls):
     enter(calls)
     run(calls, "prepare")
-    with calls.connection.transaction():
-        assert calls.call("claim", "x", 0, True) is None
+    for in_one_phase in (True, False):
+        with calls.connection.transaction():
+            assert calls.call("claim", "x", 0, in_one_phase) is None
     assert calls.call("outcomes", '[{"xid": "x", "branch": 0}]') == "[]"
 
 

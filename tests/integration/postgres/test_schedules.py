@@ -171,7 +171,9 @@ def test_a_broken_guard_is_noticed(database, tmp_path, guard):
     subject = Functions(database, reserves=guard in OF_RESERVATIONS)
     up, down = CorrectedSql(tmp_path).edit(f"postgresql/{file}.sql", right, broken).generate()
     database.execute(up)
-    noticed = (Mismatch, psycopg.errors.UniqueViolation, psycopg.errors.InvalidTransactionState)
+    # A call during the work must be told "later" at once. Without a guard, it waits for the work's claim.
+    errors = psycopg.errors
+    noticed = (Mismatch, errors.UniqueViolation, errors.InvalidTransactionState, errors.LockNotAvailable)
     with pytest.raises(noticed):
         for seed in range(300):
             Schedule(subject, seed).run(races=False)
