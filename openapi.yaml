@@ -7,7 +7,9 @@ info:
   summary: Distributed transactions over HTTP.
   description: 'The coordinator''s API, and tagged participant the contract that participants serve. Every error is
     an RFC 9457 problem document that says what the request did. Any node takes any request: a follower forwards
-    it to the leader. HEAD works wherever GET does. Unknown members of a command body are errors.'
+    it to the leader. HEAD works wherever GET does. Unknown members of a command body are errors. With several
+    groups, a node forwards to the groups that a request concerns, and each answer names its group in the header
+    Concordat-Group. A request with that header concerns only the named group, unless it begins a transaction or uses locks.'
 servers:
 - url: http://127.0.0.1:8700
   description: A node started for development.
@@ -260,7 +262,7 @@ paths:
           type: string
       - name: search
         in: query
-        description: Only those whose xid begins so, or whose metadata has this value or key=value.
+        description: Only those whose xid begins so, or whose metadata has this value or key=value. It searches all groups.
         schema:
           type: string
       - name: outcome
@@ -3425,6 +3427,190 @@ paths:
           $ref: '#/components/responses/Unavailable'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
+  /v1/groups:
+    get:
+      operationId: listGroups
+      summary: Read this group's list of groups
+      tags:
+      - cluster
+      x-roles:
+      - client
+      - operator
+      - viewer
+      responses:
+        '200':
+          description: The list is empty while the group is alone.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/GroupList'
+              examples:
+                usual:
+                  value:
+                    id: 4f2a0d91347dbb98
+                    xid_number: 48024
+                    groups:
+                    - name: a
+                      id: 4f2a0d91347dbb98
+                      urls:
+                      - http://a1:8700
+                      remembers_from: 0
+                    - name: b
+                      id: 90c1e07a55d2f3b4
+                      urls:
+                      - http://b1:8700
+                      remembers_from: 2
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+    put:
+      operationId: storeGroups
+      summary: Store the list of groups in this group
+      description: '`concordat group add` sends this to the first group, and then to the others. The list must begin with
+        the names of the current one, and must contain this group''s id. It needs level 6.'
+      tags:
+      - cluster
+      x-roles:
+      - operator
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/GroupListRequest'
+            examples:
+              usual:
+                value:
+                  groups:
+                  - name: a
+                    id: 4f2a0d91347dbb98
+                    urls:
+                    - http://a1:8700
+                    remembers_from: 0
+                  - name: b
+                    id: 90c1e07a55d2f3b4
+                    urls:
+                    - http://b1:8700
+                    remembers_from: 2
+      responses:
+        '200':
+          description: Stored.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/GroupList'
+              examples:
+                usual:
+                  value:
+                    id: 4f2a0d91347dbb98
+                    xid_number: 48024
+                    groups:
+                    - name: a
+                      id: 4f2a0d91347dbb98
+                      urls:
+                      - http://a1:8700
+                      remembers_from: 0
+                    - name: b
+                      id: 90c1e07a55d2f3b4
+                      urls:
+                      - http://b1:8700
+                      remembers_from: 2
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '413':
+          $ref: '#/components/responses/PayloadTooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /v1/groups/lookup:
+    get:
+      operationId: lookUpTransaction
+      summary: Ask whether this group has a transaction
+      description: Nodes of other groups send this, with their caller's credentials. The read is linearizable.
+      tags:
+      - cluster
+      x-roles:
+      - client
+      - participant
+      - operator
+      - viewer
+      parameters:
+      - name: xids
+        in: query
+        description: Up to 8 xids, separated by commas.
+        schema:
+          type: string
+      - name: key
+        in: query
+        description: An idempotency key.
+        schema:
+          type: string
+      - name: home
+        in: query
+        description: This group is the home of these names, so its newest tombstones count too.
+        schema:
+          type: boolean
+      responses:
+        '200':
+          description: The strongest record under any of the names.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Lookup'
+              examples:
+                usual:
+                  value:
+                    found: transaction
+                    xid: order-17._b
+                    remembers_from: 2
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/Forbidden'
+        '405':
+          $ref: '#/components/responses/MethodNotAllowed'
+        '408':
+          $ref: '#/components/responses/RequestTimeout'
+        '431':
+          $ref: '#/components/responses/HeaderTooLarge'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /v1/restore-point:
     put:
       operationId: recordRestorePoint
@@ -3547,7 +3733,7 @@ paths:
       operationId: beginCut
       summary: Hold commits, so that snapshots of several databases agree
       description: The leader answers when no transaction is half committed at the participants. Take the snapshots,
-        then end the cut. A request waits up to 10 s for other cuts.
+        then end the cut. A request waits up to 10 s for other cuts. The cut holds every group of the list.
       tags:
       - cuts
       x-roles:
@@ -3656,7 +3842,8 @@ paths:
       operationId: saveCutState
       summary: The replicated state at a cut
       description: A file for `concordatd --restore`. The leader serves it for a minute after it has confirmed a cut
-        with `save`. Other nodes do not forward this request.
+        with `save`. Other nodes do not forward this request. With several groups, the id of a cut has a part for each,
+        separated by dots. Ask each group's leader with its part.
       tags:
       - cuts
       x-roles:
@@ -7327,8 +7514,8 @@ components:
     CheckCondition:
       type: string
       description: >-
-        One of no-facts, no-node-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
-        other-group, level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite,
+        One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
+        other-group, unlisted-groups, level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite,
         unsafe-table, no-spare-node, no-standby, standby-away, forgotten-branch, no-prepared-slots, prepared-slots,
         database-problem, waits, saga-needs-help, no-archive, archiver-fails, commit-blocks-cuts, no-restore-point,
         old-restore-point, not-in-restore-point, short-recheck, no-spot-checks, no-relay, old-events, parked-events,
@@ -7336,6 +7523,7 @@ components:
       x-known-values:
       - no-facts
       - no-node-facts
+      - no-group-facts
       - no-outbox-facts
       - lost-commits
       - alarms
@@ -7343,6 +7531,7 @@ components:
       - other-database
       - no-database-id
       - other-group
+      - unlisted-groups
       - level
       - not-strict
       - log-fsync
@@ -8176,6 +8365,77 @@ components:
           description: Why, for the audit trail.
           maxLength: 1024
       additionalProperties: false
+    ListedGroup:
+      type: object
+      required:
+      - name
+      - id
+      - urls
+      properties:
+        name:
+          type: string
+          pattern: ^[a-z0-9-]{1,16}$
+        id:
+          type: string
+          pattern: ^[0-9a-f]{16}$
+        urls:
+          type: array
+          minItems: 1
+          maxItems: 9
+          items:
+            type: string
+            maxLength: 300
+        remembers_from:
+          type: integer
+          minimum: 0
+          maximum: 64
+          description: All that the group remembers began under a list with at least so many groups.
+    GroupListRequest:
+      type: object
+      required:
+      - groups
+      properties:
+        groups:
+          type: array
+          minItems: 2
+          maxItems: 64
+          items:
+            $ref: '#/components/schemas/ListedGroup'
+      additionalProperties: false
+    GroupList:
+      type: object
+      required:
+      - xid_number
+      - groups
+      properties:
+        id:
+          type: string
+          description: This group's id. It is absent below level 6.
+        xid_number:
+          type: integer
+          description: The number in the xids that this group's leaders make. Groups of one list must differ in it.
+        groups:
+          type: array
+          items:
+            $ref: '#/components/schemas/ListedGroup'
+    Lookup:
+      type: object
+      required:
+      - found
+      - remembers_from
+      properties:
+        found:
+          type: string
+          description: One of nothing, claim, tombstone or transaction. Later versions may add values.
+          x-known-values:
+          - nothing
+          - claim
+          - tombstone
+          - transaction
+        xid:
+          $ref: '#/components/schemas/Xid'
+        remembers_from:
+          type: integer
     RestorePointRequest:
       type: object
       required:

@@ -55,16 +55,20 @@ namespace concordat::app {
         "list_waits",
         "resolve",
         "put_restore_point",
-        "get_restore_point"};
+        "get_restore_point",
+        "get_groups",
+        "put_groups",
+        "note_group",
+        "lookup"};
     return kinds[request.index()];
 }
 
 [[nodiscard]] inline std::string_view kind_of(const core::Reply& reply) {
     constexpr std::array<std::string_view, std::variant_size_v<core::Reply>> kinds{
-        "transaction", "page",    "inquiry",  "participants", "acknowledged",
-        "rejected",    "ballot",  "audit",    "session",      "claim",
-        "lock",        "locks",   "sessions", "done",         "summary",
-        "cut",         "recheck", "waits",    "resolution",   "restore_point"};
+        "transaction", "page",          "inquiry", "participants", "acknowledged", "rejected",
+        "ballot",      "audit",         "session", "claim",        "lock",         "locks",
+        "sessions",    "done",          "summary", "cut",          "recheck",      "waits",
+        "resolution",  "restore_point", "groups",  "lookup"};
     return kinds[reply.index()];
 }
 

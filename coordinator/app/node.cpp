@@ -335,6 +335,10 @@ http::ClusterView Node::cluster() const {
     return view;
 }
 
+std::shared_ptr<const core::GroupList> Node::groups() const {
+    return has_groups_ ? published()->groups : nullptr;
+}
+
 core::History Node::history() const {
     return published()->transactions.history;
 }
@@ -473,6 +477,8 @@ void Node::publish(const log::Status& status, const core::CoordinatorFigures& fi
     next->log = status;
     next->transactions = figures;
     next->serving = serving;
+    next->groups = state.registry().groups();
+    has_groups_ = next->groups != nullptr;
     std::vector<std::string> urls;
     std::ranges::transform(members_with_urls(next->cluster, unlisted_url_),
                            std::back_inserter(urls), &log::Member::api_url);

@@ -71,6 +71,7 @@ public:
     void forget(core::RequestToken token) override;
     [[nodiscard]] http::ClusterView cluster() const override;
     [[nodiscard]] core::History history() const override;
+    [[nodiscard]] std::shared_ptr<const core::GroupList> groups() const override;
     [[nodiscard]] std::optional<std::uint64_t> free_disk_bytes() const override;
     [[nodiscard]] std::string metrics() const override;
     bool transfer_leadership(std::optional<core::NodeId> to, std::string who, std::string why,
@@ -101,6 +102,7 @@ private:
         log::Status log;
         core::CoordinatorFigures transactions;
         bool serving = false;
+        std::shared_ptr<const core::GroupList> groups;
     };
     [[nodiscard]] std::shared_ptr<const Published> published() const;
     [[nodiscard]] std::string advise(const log::Status& status) const;
@@ -119,6 +121,7 @@ private:
     const Configuration configuration_;
     const std::function<void()> begin_anew_;
     std::atomic<bool> draining_{false};
+    std::atomic<bool> has_groups_{false}; ///< saves a lone group the lock for each request
     mutable std::mutex published_mutex_;
     std::condition_variable published_anew_;
     std::shared_ptr<const Published> published_;

@@ -147,9 +147,12 @@ void ReplicatedCoordinator::stop() {
 
 void ReplicatedCoordinator::apply(core::LogIndex index, std::vector<core::Command>&& commands) {
     const bool was_serving = core_.is_serving();
+    const bool lists_groups = std::ranges::any_of(commands, [](const core::Command& command) {
+        return std::holds_alternative<core::GroupList>(command);
+    });
     core_.tell_changes(outlet_.wants_changes());
     core_.apply(index, std::move(commands));
-    has_news_ = has_news_ || was_serving != core_.is_serving();
+    has_news_ = has_news_ || lists_groups || was_serving != core_.is_serving();
 }
 
 void ReplicatedCoordinator::restore(core::SnapshotContent&& content) {

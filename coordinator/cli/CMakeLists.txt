@@ -56,6 +56,10 @@ concordat_add_library(
             cuts/sagas_file.cpp
             cuts/snapshot.cpp
             cuts/wal_servers.cpp
+            groups/adding.cpp
+            groups/group_commands.cpp
+            groups/listed_groups.cpp
+            groups/registrations.cpp
             inbox/inbox_commands.cpp
             inbox/inbox_database.cpp
             inbox/inbox_on_mysql.cpp

@@ -39,6 +39,7 @@ void add_participant_recheck(CommandLine& line, CLI::App& group);  ///< of `part
 void add_participant_repaired(CommandLine& line, CLI::App& group); ///< of `participant`
 void add_cut_commands(CommandLine& line);
 void add_cluster_commands(CommandLine& line);
+void add_group_commands(CommandLine& line);
 void add_resize_command(CommandLine& line, CLI::App& group); ///< of `cluster`
 void add_member_removal(CommandLine& line, CLI::App& group); ///< of `member`
 void add_nodes_commands(CommandLine& line, CLI::App& group); ///< of `cluster`

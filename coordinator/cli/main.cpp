@@ -2,6 +2,7 @@
 // relays. Inbox and tables of participants have no server: it finds them in their database.
 
 #include "coordinator/cli/commands.hpp"
+#include "coordinator/cli/groups/listed_groups.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
 
 #include <fmt/format.h>
@@ -54,6 +55,8 @@ void add_global_options(CommandLine& line) {
         ->envname("CONCORDAT_CERTIFICATE");
     parser.add_option("--key", line.settings.tls.key_file, "PEM file with the certificate's key")
         ->envname("CONCORDAT_KEY");
+    parser.add_option("--group", line.settings.group,
+                      "Of several groups, work with this one alone, at its own nodes");
     parser.add_option("--timeout", line.settings.timeout_seconds, "Seconds for one request")
         ->check(CLI::Range(0.1, 3600.0));
     parser.add_flag("--curl", line.settings.curl, "Print the request as a curl command instead");
@@ -69,6 +72,7 @@ int run(int argc, char** argv) {
     concordat::cli::add_transaction_commands(line);
     concordat::cli::add_participant_commands(line);
     concordat::cli::add_cluster_commands(line);
+    concordat::cli::add_group_commands(line);
     concordat::cli::add_cut_commands(line);
     concordat::cli::add_audit_command(line);
     concordat::cli::add_lock_commands(line);
@@ -82,6 +86,13 @@ int run(int argc, char** argv) {
     concordat::cli::add_completion_command(line);
     if (const auto parsed = concordat::command_line::parse(parser, argc, argv); !parsed) {
         return parsed.error() == 0 ? 0 : static_cast<int>(ExitCode::usage);
+    }
+    if (!line.settings.group.empty()) {
+        auto settings = concordat::cli::settings_for(line.settings, line.settings.group);
+        if (!settings) {
+            return static_cast<int>(settings.error());
+        }
+        line.settings = std::move(*settings);
     }
     concordat::cli::Session session(line.settings);
     return static_cast<int>(line.action(session));

@@ -36,6 +36,9 @@ void print_curl(const Settings& settings, const ApiRequest& request) {
     for (const auto& [name, value] : request.headers) {
         fmt::print(" \\\n  -H {}", quoted_for_shell(name + ": " + value));
     }
+    if (!settings.group.empty()) {
+        fmt::print(" \\\n  -H {}", quoted_for_shell("Concordat-Group: " + settings.group));
+    }
     if (!settings.token_file.empty()) {
         // The token stays in its file.
         fmt::print(" \\\n  -H \"Authorization: Bearer $(cat {})\"",
@@ -139,6 +142,9 @@ Session::Impl::Result Session::Impl::exchange(const std::string& server,
         std::chrono::duration<double>(settings.timeout_seconds));
     for (const auto& [name, value] : request.headers) {
         out.headers.add(name, value);
+    }
+    if (!settings.group.empty() && !out.headers.contains("Concordat-Group")) {
+        out.headers.add("Concordat-Group", settings.group);
     }
     if (!bearer->empty()) {
         out.headers.add("Authorization", "Bearer " + *bearer);

@@ -29,8 +29,9 @@ struct Settings {
     std::string relay_token_file{};                           ///< the same for the relays
     transport::TlsFiles tls;                                  ///< for https servers
     double timeout_seconds = 70.0;
-    bool json = false; ///< -o json: answers as they are
-    bool curl = false; ///< print the request instead of sending it
+    bool json = false;   ///< -o json: answers as they are
+    bool curl = false;   ///< print the request instead of sending it
+    std::string group{}; ///< the requests concern only this group of the list
 };
 
 struct ApiRequest {

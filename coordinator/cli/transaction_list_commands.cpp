@@ -32,9 +32,10 @@ bool is_stale_list(const std::string& body) {
 
 /// The first server that has the leader's answer, else one that answers from its own state.
 std::expected<ApiAnswer, ExitCode> ask_for_list(Session& session, ListParameters parameters) {
-    // Cursors of lists in the order of xids begin with "c".
-    const bool has_chosen = parameters.contains("order") || (parameters.contains("cursor") &&
-                                                             parameters["cursor"].starts_with('c'));
+    // Cursors of lists in the order of xids begin with "c". Those of several groups have a "~"
+    // between.
+    const std::string cursor = parameters.contains("cursor") ? parameters["cursor"] : "";
+    const bool has_chosen = parameters.contains("order") || ("~" + cursor).contains("~c");
     if (!has_chosen) {
         parameters["order"] = "newest";
     }

@@ -6,6 +6,7 @@ concordat_add_library(
         assert.cpp
         command_declarations.cpp
         coordinator.cpp
+        group_registry.cpp
         history.cpp
         ids.cpp
         locks/done_names.cpp

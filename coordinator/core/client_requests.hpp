@@ -4,6 +4,7 @@
 
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/cut_requests.hpp"
+#include "coordinator/core/group_requests.hpp"
 #include "coordinator/core/locks/lock_requests.hpp"
 #include "coordinator/core/participant_health.hpp"
 #include "coordinator/core/recheck_requests.hpp"
@@ -49,8 +50,9 @@ struct BeginRequest {
     std::optional<Duration> wait_limit; ///< Prefer: wait=N; afterwards the answer is Pending
     /// It starts when it has them all, and holds them until its participants are done.
     std::vector<LockWish> locks{};
-    bool joined = false;  ///< see Begin
-    std::string caller{}; ///< the same
+    bool joined = false;    ///< see Begin
+    std::string caller{};   ///< the same
+    std::size_t groups = 0; ///< in the list by which it was routed
 };
 struct EnlistRequest {
     Xid xid;
@@ -263,7 +265,8 @@ using ClientRequest =
                  ListLocksRequest, ListSessionsRequest, DescribeSessionRequest, NoteDoneRequest,
                  WasDoneRequest, AnswerRequest, HookRequest, SummaryRequest, BeginCutRequest,
                  EndCutRequest, CutStateRequest, RecheckRequest, PauseRequest, RaiseLevelRequest,
-                 ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest>;
+                 ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest,
+                 GetGroupsRequest, PutGroupsRequest, NoteGroupRequest, LookupRequest>;
 
 // -------------------------------------------------------------------------------------- replies
 
@@ -366,6 +369,7 @@ enum class RejectCode : std::uint8_t {
     cut_broken,
     misdirected, ///< the record would be in another group
     database_mismatch,
+    other_list, ///< of groups than the request was routed by
     forbidden,
     outcome_unknown, ///< leadership was lost between append and apply; effect unknown
 };
@@ -456,9 +460,10 @@ struct BallotReply {
     std::optional<Outcome> outcome;
 };
 
-using Reply = std::variant<TransactionReply, TransactionPage, InquiryReply, ParticipantsReply,
-                           Acknowledged, Rejected, BallotReply, AuditPage, SessionReply, ClaimReply,
-                           LockReply, LockPage, SessionPage, DoneReply, SummaryReply, CutReply,
-                           RecheckReply, WaitsReply, ResolveReply, RestorePointReply>;
+using Reply =
+    std::variant<TransactionReply, TransactionPage, InquiryReply, ParticipantsReply, Acknowledged,
+                 Rejected, BallotReply, AuditPage, SessionReply, ClaimReply, LockReply, LockPage,
+                 SessionPage, DoneReply, SummaryReply, CutReply, RecheckReply, WaitsReply,
+                 ResolveReply, RestorePointReply, GroupsReply, LookupReply>;
 
 } // namespace concordat::core

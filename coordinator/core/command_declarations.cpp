@@ -89,6 +89,11 @@ std::size_t of(const RestorePoint::Database& database) {
     return sum(participants, system, timeline, lsn);
 }
 
+std::size_t of(const GroupList::Group& group) {
+    const auto& [name, id, urls, remembers_from] = group;
+    return sum(name, id, urls, remembers_from);
+}
+
 } // namespace entry_size
 
 std::size_t size_of(const Command& command) {

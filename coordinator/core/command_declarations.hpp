@@ -74,6 +74,7 @@ std::size_t of(const Begin& begin);
 std::size_t of(const CommittedBranch& commit);
 std::size_t of(const RecheckResult& result);
 std::size_t of(const RestorePoint::Database& database);
+std::size_t of(const GroupList::Group& group);
 
 template <class Value>
 std::size_t of(const std::optional<Value>& value) {
@@ -381,6 +382,17 @@ struct Declaration<RestorePoint> {
     static std::size_t size(const RestorePoint& command) {
         const auto& [point, databases, without, at] = command;
         return entry_size::sum(point, databases, without, at);
+    }
+};
+
+template <>
+struct Declaration<GroupList> {
+    static constexpr std::string_view name = "group_list";
+    static constexpr Subject subject = Subject::registry;
+    static constexpr Level level(const GroupList&) { return level_of_0_6; }
+    static std::size_t size(const GroupList& command) {
+        const auto& [groups, own, grew_at] = command;
+        return entry_size::sum(groups, own, grew_at);
     }
 };
 

@@ -275,6 +275,23 @@ struct RestorePoint {
     WallTime at{};
 };
 
+/// The groups that share the work, in the order in which they were added. It replaces the list
+/// before.
+struct GroupList {
+    struct Group {
+        std::string name;
+        GroupId id; ///< of its stamps
+        std::vector<std::string> urls{};
+        /// All that it remembers began under a list with at least so many groups. 0: some of it may
+        /// have begun without a list.
+        std::uint32_t remembers_from = 0;
+    };
+    std::vector<Group> groups; ///< at least two
+    std::uint32_t own = 0;
+    LogIndex grew_at{}; ///< where the last group came; the table sets it
+};
+inline constexpr std::size_t max_groups = 64;
+
 /// Quorum 3PC, the coordinator group as an acceptor: it will accept nothing below this ballot.
 struct Promise {
     Xid xid;
@@ -405,7 +422,7 @@ using Command =
     std::variant<Begin, Enlist, Precommit, Decide, End, LeaderEpoch, ReadBarrier, PutParticipant,
                  RemoveParticipant, OperatorAction, Promise, Accept, StepEnded, OpenSession,
                  EndSession, ClaimLocks, ReleaseClaim, LockedBegin, DescribeSession, NoteDone,
-                 StepBegun, RaiseLevel, NoteLosses, RestorePoint>;
+                 StepBegun, RaiseLevel, NoteLosses, RestorePoint, GroupList>;
 
 /// Command::index() of one that holds a Fact.
 template <class Fact, std::size_t index = 0>

@@ -29,6 +29,7 @@ Coordinator::Coordinator(const CoordinatorOptions& options)
       budget_(state_, options_),
       turn_(options_),
       registry_(turn_, state_),
+      groups_(turn_, state_),
       transactions_(turn_, registry_, state_, options_, capabilities_, budget_),
       locks_(turn_, registry_, state_, options_, capabilities_, budget_) {}
 
@@ -52,7 +53,8 @@ bool Coordinator::may_serve(const Request& request) const {
     if constexpr (is_one_of<Request, ListParticipantsRequest>) {
         return !request.with_health || turn_.is_serving();
     }
-    if (is_one_of<Request, GetRequest, ListRequest, ListAuditRequest, SummaryRequest>) {
+    if (is_one_of<Request, GetRequest, ListRequest, ListAuditRequest, SummaryRequest,
+                  LookupRequest>) {
         return true; // a follower answers from its own state
     }
     if (is_one_of<Request, AuditRequest>) {
@@ -63,6 +65,15 @@ bool Coordinator::may_serve(const Request& request) const {
 
 template <class Request>
 void Coordinator::serve(RequestToken token, Request&& request) {
+    if constexpr (is_one_of<Request, BeginRequest, EndCutRequest>) {
+        if (request.groups != groups_.count()) { // G2
+            turn_.reject(token,
+                         is_one_of<Request, BeginRequest> ? RejectCode::other_list
+                                                          : RejectCode::cut_broken,
+                         "a group is being added: try again");
+            return;
+        }
+    }
     if constexpr (is_one_of<Request, RemoveParticipantRequest>) {
         if (state_.find_participant(request.name) != nullptr &&
             transactions_.has_branch_of(request.name)) {
@@ -89,6 +100,10 @@ void Coordinator::serve(RequestToken token, Request&& request) {
         raise_level(token, std::move(request));
     } else if constexpr (is_one_of<Request, SummaryRequest>) {
         transactions_.serve(token, request, history_.latest_aborts());
+    } else if constexpr (is_one_of<Request, PutGroupsRequest>) {
+        groups_.serve(token, std::move(request), transactions_.is_idle());
+    } else if constexpr (requires { groups_.serve(token, std::move(request)); }) {
+        groups_.serve(token, std::move(request));
     } else if constexpr (requires { registry_.serve(token, std::move(request)); }) {
         registry_.serve(token, std::move(request));
     } else if constexpr (requires { locks_.serve(token, std::move(request)); }) {
@@ -154,6 +169,7 @@ void Coordinator::lost_leadership(std::optional<NodeId> leader) {
     if (has_led) {
         transactions_.end_leadership();
         registry_.end_leadership();
+        groups_.end_leadership();
         locks_.end_leadership();
         budget_.end_leadership();
         turn_.answer_all_who_wait();

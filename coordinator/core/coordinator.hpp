@@ -11,6 +11,7 @@
 //    ├─ ReplicatedState     what the log says, on every node: a table for each object
 //    ├─ Turn                the log's side: proposals, entries, who waits for which
 //    ├─ Registry            participants, audit trail
+//    ├─ GroupRegistry       the list of groups, and their lookups
 //    ├─ Transactions        two-phase and three-phase commit, sagas; cuts, rechecks
 //    └─ Locks               sessions, locks; transactions have theirs from the same table
 //
@@ -21,6 +22,7 @@
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/coordinator_figures.hpp"
 #include "coordinator/core/coordinator_options.hpp"
+#include "coordinator/core/group_registry.hpp"
 #include "coordinator/core/locks/locks.hpp"
 #include "coordinator/core/memory_budget.hpp"
 #include "coordinator/core/participant_calls.hpp"
@@ -122,6 +124,7 @@ private:
     MemoryBudget budget_;
     Turn turn_;
     Registry registry_;
+    GroupRegistry groups_;
     Transactions transactions_;
     Locks locks_;
     HistoryRecorder history_;

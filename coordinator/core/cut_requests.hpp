@@ -25,7 +25,8 @@ struct EndCutRequest {
     std::string cut;
     std::string caller{};
     bool by_operator =
-        false; ///< it may end another caller's cut, which is then broken for that one
+        false;              ///< it may end another caller's cut, which is then broken for that one
+    std::size_t groups = 0; ///< in the list by which it was routed
 };
 struct CutStateRequest {
     std::string cut;

@@ -43,7 +43,8 @@ struct LevelOfRequest {
               CloseSessionRequest, ReleaseRequest, FreeLockRequest, GetLockRequest,
               ListLocksRequest, ListSessionsRequest, WasDoneRequest, AnswerRequest, HookRequest,
               SummaryRequest, BeginCutRequest, EndCutRequest, CutStateRequest, RecheckRequest,
-              ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest>
+              ListWaitsRequest, ResolveRequest, PutRestorePointRequest, GetRestorePointRequest,
+              GetGroupsRequest, PutGroupsRequest, NoteGroupRequest, LookupRequest>
             Request>
     Level operator()(const Request&) const noexcept {
         return first_level;

@@ -32,7 +32,8 @@ inline constexpr Level level_of_0_4 = 4;
 /// id of a group, joined transactions, and paused participants.
 inline constexpr Level level_of_0_5 = 5;
 /// All that 0.6.0 adds: stamps, resolutions, the services that a restored group waits for, lost
-/// commits, restore points, callers of transactions, and refusals in the audit trail.
+/// commits, restore points, callers of transactions, refusals in the audit trail, and the list of
+/// groups.
 inline constexpr Level level_of_0_6 = 6;
 inline constexpr Level newest_level = level_of_0_6;
 

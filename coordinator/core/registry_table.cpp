@@ -50,6 +50,13 @@ Applied RegistryTable::take(LogIndex, RestorePoint&& point) {
     return {};
 }
 
+Applied RegistryTable::take(LogIndex index, GroupList&& list) {
+    const bool grows = !groups_ || groups_->groups.size() != list.groups.size();
+    list.grew_at = grows ? index : groups_->grew_at;
+    groups_ = std::make_shared<const GroupList>(std::move(list));
+    return {};
+}
+
 void RegistryTable::capture(SnapshotContent& content) const {
     content.participants.clear();
     for (const auto& [name, definition] : participants_) {
@@ -58,6 +65,7 @@ void RegistryTable::capture(SnapshotContent& content) const {
     content.audit.assign(audit_.begin(), audit_.end());
     content.losses = losses_.capture();
     content.restore_point = restore_point_;
+    content.groups = groups_;
 }
 
 void RegistryTable::restore(const SnapshotContent& content) {
@@ -69,6 +77,7 @@ void RegistryTable::restore(const SnapshotContent& content) {
     refusals_ = static_cast<std::size_t>(std::ranges::count_if(audit_, is_refusal));
     losses_.restore(content.losses);
     restore_point_ = content.restore_point;
+    groups_ = content.groups;
 }
 
 } // namespace concordat::core

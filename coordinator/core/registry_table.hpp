@@ -9,6 +9,7 @@
 
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -25,6 +26,7 @@ public:
     Applied take(LogIndex index, OperatorAction&& action);
     Applied take(LogIndex index, NoteLosses&& note);
     Applied take(LogIndex index, RestorePoint&& point);
+    Applied take(LogIndex index, GroupList&& list);
 
     void capture(SnapshotContent& content) const;
     void restore(const SnapshotContent& content);
@@ -39,6 +41,10 @@ public:
     [[nodiscard]] const std::optional<RestorePoint>& restore_point() const noexcept {
         return restore_point_;
     }
+    /// Null: the group is alone.
+    [[nodiscard]] const std::shared_ptr<const GroupList>& groups() const noexcept {
+        return groups_;
+    }
 
 private:
     std::size_t audit_entries_;
@@ -47,6 +53,7 @@ private:
     std::size_t refusals_ = 0;                              ///< in the audit trail
     LossTable losses_;
     std::optional<RestorePoint> restore_point_;
+    std::shared_ptr<const GroupList> groups_;
 };
 
 } // namespace concordat::core

@@ -153,6 +153,17 @@ void end_sessions(SnapshotContent& saved) {
     saved.sessions.push_back(session_of_lost_group());
 }
 
+/// The list may have grown since it was saved. So the group asks all others before it admits
+/// anything, and they answer only if they have the same list.
+std::shared_ptr<const GroupList> doubted(GroupList list) {
+    for (std::size_t i = 0; i < list.groups.size(); ++i) {
+        if (i != list.own) {
+            list.groups[i].remembers_from = 0;
+        }
+    }
+    return std::make_shared<const GroupList>(std::move(list));
+}
+
 } // namespace
 
 SnapshotContent as_restored(SnapshotContent saved, LogIndex index, Restore restore) {
@@ -169,6 +180,9 @@ SnapshotContent as_restored(SnapshotContent saved, LogIndex index, Restore resto
     saved.last_token = std::max(saved.last_token, index.value());
     saved.applied_index = index;
     saved.restored = true;
+    if (saved.groups) {
+        saved.groups = doubted(*saved.groups);
+    }
     if (!saved.stamp.empty()) {
         saved.restored_at = restore.at;
         for (auto& [name, definition] : saved.participants) {

@@ -46,6 +46,7 @@ struct SnapshotContent {
     // Only with a stamp:
     std::vector<NoteLosses> losses{};
     std::optional<RestorePoint> restore_point{};
+    std::shared_ptr<const GroupList> groups{};
     std::vector<LastCommits::Record> last_commits{};
     bool has_all_last_commits = false; ///< no commit was forgotten without them
 };

@@ -56,6 +56,17 @@ concordat_add_library(
             cluster/history_reply.cpp
             cuts/cut_routes.cpp
             cuts/restore_point_routes.cpp
+            groups/changes.cpp
+            groups/checks.cpp
+            groups/courier.cpp
+            groups/cuts.cpp
+            groups/group_routes.cpp
+            groups/homes.cpp
+            groups/lists.cpp
+            groups/rechecks.cpp
+            groups/routing.cpp
+            groups/search.cpp
+            groups/submissions.cpp
             locks/lock_replies.cpp
             locks/lock_requests.cpp
             locks/lock_routes.cpp

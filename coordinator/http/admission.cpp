@@ -11,11 +11,17 @@
 namespace concordat::http {
 namespace {
 
-bool is_members(const transport::PeerCertificate& certificate, const ClusterView& view) {
-    return std::ranges::any_of(view.nodes, [&certificate](const NodeView& node) {
-        const auto url = transport::parse_base_url(node.api_url);
+/// Of this group, or of another one in its list.
+bool is_members(const transport::PeerCertificate& certificate, const Gateway& gateway) {
+    const auto is_for = [&certificate](const std::string& api_url) {
+        const auto url = transport::parse_base_url(api_url);
         return url && certificate.is_for(url->origin.host);
-    });
+    };
+    const auto list = gateway.groups();
+    return std::ranges::any_of(gateway.cluster().nodes, is_for, &NodeView::api_url) ||
+           (list && std::ranges::any_of(list->groups, [&is_for](const auto& group) {
+                return std::ranges::any_of(group.urls, is_for);
+            }));
 }
 
 /// A member that passes a request on shows its own certificate, and names the caller's.
@@ -24,7 +30,7 @@ void take_callers_place(transport::Request& request, const Gateway& gateway) {
         return;
     }
     auto caller = caller_named_in(request);
-    if (caller && is_members(*request.peer_certificate, gateway.cluster())) {
+    if (caller && is_members(*request.peer_certificate, gateway)) {
         request.peer_identity = std::move(*caller);
     }
 }

@@ -2,6 +2,7 @@
 
 #include "coordinator/http/console/console_files.hpp"
 #include "coordinator/http/file_download.hpp"
+#include "coordinator/http/groups/routing.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "coordinator/http/request_headers.hpp"
 #include "participant-sdk/base/tracing/trace_headers.hpp"
@@ -85,15 +86,6 @@ bool tells_of_earlier_tries(const transport::Response& response) {
                        }));
 }
 
-/// With what the request alone knows.
-Problem completed(const Exchange& exchange, Problem problem) {
-    if (problem.xid.empty()) {
-        problem.xid = xid_of(exchange);
-    }
-    problem.counts_once = exchange.route == nullptr || may_be_repeated(exchange);
-    return problem;
-}
-
 /// Who waits for an outcome hears "not yet" when the time is over, or from a leader that is none
 /// any more.
 bool was_interrupted(const Exchange& exchange, const transport::Response& response) {
@@ -136,11 +128,20 @@ std::string url_of_any_other(const ClusterView& view, std::size_t turn) {
 
 } // namespace
 
+Problem completed(const Exchange& exchange, Problem problem) {
+    if (problem.xid.empty()) {
+        problem.xid = xid_of(exchange);
+    }
+    problem.counts_once = exchange.route == nullptr || may_be_repeated(exchange);
+    return problem;
+}
+
 Api::Api(Gateway& core_gateway, ApiOptions api_options, transport::IoThreads& io_threads)
     : gateway(core_gateway),
       options(std::move(api_options)),
       events(core_gateway, io_threads, options.max_event_streams, options.event_keep_alive),
       inspector(std::make_shared<check::Inspector>(core_gateway, io_threads, options)),
+      courier(io_threads, options),
       access_(std::make_shared<const AccessTable>(options.access)),
       threads_(io_threads),
       forwarder_(io_threads, options),
@@ -162,6 +163,7 @@ void Api::stop() {
     leader_wait_->stop();
     forward_watch_->stop();
     forwarder_.stop();
+    courier.stop();
 }
 
 void Api::handle(transport::Request&& request, transport::Responder responder) {
@@ -204,7 +206,13 @@ void Api::handle(transport::Request&& request, transport::Responder responder) {
         refuse(*exchange, std::move(complaints));
         return;
     }
-    exchange->route->handler(*this, exchange);
+    dispatch(exchange);
+}
+
+void Api::dispatch(const ExchangePtr& exchange) {
+    if (!groups::route(*this, exchange)) {
+        exchange->route->handler(*this, exchange);
+    }
 }
 
 void Api::replace_access(AccessTable callers) {
@@ -360,8 +368,7 @@ void Api::try_later(const ExchangePtr& exchange, Effect effect, transport::Respo
     const bool may_try =
         has_time && (effect == Effect::none || may_be_repeated(*exchange)) && waits_here();
     const auto again = [self = shared_from_this(), exchange] {
-        self->threads_.post(exchange->io_thread,
-                            [self, exchange] { exchange->route->handler(*self, exchange); });
+        self->threads_.post(exchange->io_thread, [self, exchange] { self->dispatch(exchange); });
     };
     if (!may_try || !leader_wait_->keep(again, exchange->tries++)) {
         answer(*exchange, std::move(refusal));
@@ -496,12 +503,16 @@ bool Api::ask_next_member(const ExchangePtr& exchange, std::size_t turn, std::si
 }
 
 void Api::answer(Exchange& exchange, transport::Response response) {
+    if (exchange.unsettled && !tells_of_earlier_tries(response)) {
+        response = std::move(*exchange.unsettled);
+    }
+    if (exchange.groups && !response.headers.contains(groups::group_header)) {
+        response.headers.add(groups::group_header,
+                             exchange.groups->groups[exchange.groups->own].name);
+    }
     if (exchange.on_answer) {
         exchange.on_answer(std::move(response));
         return;
-    }
-    if (exchange.unsettled && !tells_of_earlier_tries(response)) {
-        response = std::move(*exchange.unsettled);
     }
     // A change keeps its answer: a refusal would say that it had no effect.
     if (exchange.started <= access_replaced_.load() && exchange.route != nullptr &&

@@ -4,7 +4,8 @@
 //
 // What: matches the route, checks the caller's role, decodes strictly, asks the core through the
 // Gateway, renders the reply. A node that is not the leader forwards to the leader, one hop only;
-// while nobody leads, the node that the client asked keeps the request for a moment.
+// while nobody leads, the node that the client asked keeps the request for a moment. With several
+// groups, groups/routing.hpp first decides which of them the request concerns.
 // Why nothing is kept per client: every fact the API answers is in the replicated state, so any
 // node may take any request.
 //
@@ -20,6 +21,7 @@
 #include "coordinator/http/forward_watch.hpp"
 #include "coordinator/http/forwarder.hpp"
 #include "coordinator/http/gateway.hpp"
+#include "coordinator/http/groups/courier.hpp"
 #include "coordinator/http/leader_probe.hpp"
 #include "coordinator/http/leader_wait.hpp"
 #include "coordinator/http/overload.hpp"
@@ -62,6 +64,8 @@ struct Exchange {
     std::size_t members_asked = 0; ///< by a node that has left the group
     bool is_counted = false;       ///< among the transactions on their way
     bool may_answer_here = false;  ///< if the leader does not: see forward_if_possible()
+    std::shared_ptr<const core::GroupList> groups{}; ///< by which it is routed; null: one group
+    bool stays_here = false;                         ///< another node has routed it
     // What the renderer has to know about the request.
     bool opens = false;                     ///< interactive submission: 201 when not decided
     bool to_completion = false;             ///< wait_for: completion
@@ -73,6 +77,8 @@ struct Exchange {
     std::optional<transport::Response> unsettled;
     /// Takes the answer, on any thread, if the node itself has made the request.
     std::function<void(transport::Response)> on_answer;
+
+    [[nodiscard]] std::size_t group_count() const { return groups ? groups->groups.size() : 0; }
 };
 
 /// The kind of reply that a renderer takes.
@@ -84,6 +90,9 @@ Kind kind_rendered(transport::Response (*)(const Exchange&, const Kind&));
 /// Why a body cannot be read, before anybody tries.
 [[nodiscard]] std::optional<transport::Response> refusal_of_body(const Route& route,
                                                                  const transport::Request& request);
+
+/// The problem with what only the request knows.
+[[nodiscard]] Problem completed(const Exchange& exchange, Problem problem);
 
 class Api : public std::enable_shared_from_this<Api> {
 public:
@@ -106,6 +115,8 @@ public:
 
     // For the handlers of the routes.
 
+    /// Calls the handler of the route, unless the request concerns other groups.
+    void dispatch(const ExchangePtr& exchange);
     /// Hands the request to the core and answers with what `render` makes of the reply, a function
     /// of the one kind of reply that this request has: `(const Kind&)` or `(const Exchange&, const
     /// Kind&)`; of all kinds when Kind is core::Reply. Refusals are answered here; when another
@@ -139,6 +150,7 @@ public:
     RequestMetrics metrics;
     EventStreams events;
     const std::shared_ptr<check::Inspector> inspector;
+    groups::Courier courier;
 
 private:
     using Renderer = transport::Response (*)(const Exchange&, const core::Reply&);

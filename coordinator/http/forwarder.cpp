@@ -14,6 +14,7 @@ namespace {
 // What the field says.
 constexpr std::string_view from_former_member = "former member";
 constexpr std::string_view for_caller = "member; caller=";
+constexpr std::string_view for_caller_of_group = "group; caller=";
 
 transport::ClientOptions client_options(const ApiOptions& options) {
     transport::ClientOptions out;
@@ -90,7 +91,7 @@ std::optional<Effect> leaderless(const transport::TransportError& error) {
 
 Sender sender_of(const transport::Request& request) {
     const auto sender = request.headers.find(forwarded_header);
-    if (!sender) {
+    if (!sender || sender->starts_with(for_caller_of_group)) {
         return Sender::client;
     }
     return *sender == from_former_member ? Sender::former_member : Sender::member;
@@ -102,9 +103,9 @@ bool changes_nothing(const transport::Request& request) {
 }
 
 std::optional<std::string> caller_named_in(const transport::Request& request) {
-    const auto sender = request.headers.find(forwarded_header);
-    return sender && sender->starts_with(for_caller)
-               ? transport::percent_decode(sender->substr(for_caller.size()))
+    const std::string_view sender = request.headers.find(forwarded_header).value_or("");
+    return sender.starts_with(for_caller) || sender.starts_with(for_caller_of_group)
+               ? transport::percent_decode(sender.substr(sender.find('=') + 1))
                : std::nullopt;
 }
 
@@ -143,9 +144,10 @@ void Forwarder::send(const transport::Request& request, const Place& place, Send
         }
     }
     out.headers.add(forwarded_header,
-                    self == Sender::member
-                        ? std::string{for_caller} + transport::percent_encode(request.peer_identity)
-                        : std::string{from_former_member});
+                    self == Sender::former_member
+                        ? std::string{from_former_member}
+                        : std::string{self == Sender::member ? for_caller : for_caller_of_group} +
+                              transport::percent_encode(request.peer_identity));
     out.body = request.body;
     out.timeout = timeout;
     const bool reads = request.method == "GET";

@@ -30,7 +30,8 @@ namespace concordat::http {
 
 inline constexpr const char* forwarded_header = "Concordat-Forwarded";
 
-enum class Sender : std::uint8_t { client, former_member, member };
+enum class Sender : std::uint8_t { client, former_member, member, other_group };
+/// A node of another group counts as a client, because it does not know who leads here.
 [[nodiscard]] Sender sender_of(const transport::Request& request);
 /// An inquiry does not: what nobody knows it aborts.
 [[nodiscard]] bool changes_nothing(const transport::Request& request);

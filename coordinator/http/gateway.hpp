@@ -11,6 +11,7 @@
 #include <expected>
 #include <fstream>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -79,6 +80,8 @@ public:
     virtual void forget(core::RequestToken token) = 0;
     [[nodiscard]] virtual ClusterView cluster() const = 0;
     [[nodiscard]] virtual core::History history() const = 0;
+    /// Null: the group is alone. It may be older than the core's.
+    [[nodiscard]] virtual std::shared_ptr<const core::GroupList> groups() const { return nullptr; }
     /// On the disk of the data directory; nothing: not known.
     [[nodiscard]] virtual std::optional<std::uint64_t> free_disk_bytes() const {
         return std::nullopt;

@@ -119,6 +119,7 @@ ProblemCode code_of(core::RejectCode code) noexcept {
     case core::RejectCode::no_leader:
         return no_leader;
     case core::RejectCode::older_member:
+    case core::RejectCode::other_list:
         return not_ready;
     case core::RejectCode::already_exists:
         return already_exists;

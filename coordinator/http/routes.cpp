@@ -49,9 +49,9 @@ bool matches(std::string_view pattern, std::string_view path, std::string_view& 
 std::span<const Route> routes() noexcept {
     static const std::vector<Route> table = [] {
         std::vector<Route> all;
-        for (const auto part :
-             {transaction_routes(), lock_routes(), registry_routes(), cluster_routes(),
-              cut_routes(), wait_routes(), restore_point_routes(), check_routes()}) {
+        for (const auto part : {transaction_routes(), lock_routes(), registry_routes(),
+                                cluster_routes(), cut_routes(), wait_routes(),
+                                restore_point_routes(), check_routes(), group_routes()}) {
             all.insert(all.end(), part.begin(), part.end());
         }
         return all;

@@ -51,6 +51,7 @@ struct Route {
 [[nodiscard]] std::span<const Route> cut_routes() noexcept;           ///< cuts/
 [[nodiscard]] std::span<const Route> restore_point_routes() noexcept; ///< cuts/
 [[nodiscard]] std::span<const Route> check_routes() noexcept;         ///< check/
+[[nodiscard]] std::span<const Route> group_routes() noexcept;         ///< groups/
 /// All of them.
 [[nodiscard]] std::span<const Route> routes() noexcept;
 

@@ -17,7 +17,7 @@ const movedTo = "moved_to_group"
 
 // Groups spreads transactions over several groups of coordinators. Any goroutine may use it.
 //
-// A key, such as a tenant, chooses the group. An empty key stands for the xid. A repetition must have the same key.
+// A key, such as a tenant, chooses the group. An empty key stands for the xid.
 type Groups struct {
 	list    groupList
 	clients map[string]*Client

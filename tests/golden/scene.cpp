@@ -221,7 +221,8 @@ std::string text_of(const Command& command) {
             } else if constexpr (std::is_same_v<Fact, RaiseLevel>) {
                 return "RaiseLevel";
             } else if constexpr (std::is_same_v<Fact, NoteLosses> ||
-                                 std::is_same_v<Fact, RestorePoint>) {
+                                 std::is_same_v<Fact, RestorePoint> ||
+                                 std::is_same_v<Fact, GroupList>) {
                 return std::string(Declaration<Fact>::name);
             } else if constexpr (std::is_same_v<Fact, StepBegun>) {
                 return "StepBegun " + fact.xid.value() + " " + std::to_string(fact.step);

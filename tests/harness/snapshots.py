@@ -23,7 +23,9 @@ def database_options(urls: dict[str, str]) -> list[str]:
 
 
 @contextmanager
-def cut_snapshots(servers: Sequence[str], urls: dict[str, str], *options: str) -> Iterator[Snapshots]:
+def cut_snapshots(
+    servers: Sequence[str], urls: dict[str, str], *options: str, attempts: int = 60
+) -> Iterator[Snapshots]:
     """The snapshots of one cut, which last until the block ends. `urls` has the databases by participant."""
     variables = " ".join(f"$CONCORDAT_SNAPSHOT_{name.upper().replace('-', '_')}" for name in urls)
     command = [
@@ -32,7 +34,8 @@ def cut_snapshots(servers: Sequence[str], urls: dict[str, str], *options: str) -
         ",".join(servers),
         *options,
         "snapshot",
-        *PATIENT,
+        *PATIENT[:-1],
+        str(attempts),
         *database_options(urls),
     ]
     command += ["--", "sh", "-c", f"echo $CONCORDAT_CUT_SAGAS_FILE {variables}; read end"]

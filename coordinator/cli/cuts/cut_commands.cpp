@@ -50,6 +50,10 @@ CutResult<Databases> connect_for_cut(const Settings& settings, const CutArgument
                                           "--curl cannot show a command that works in databases",
                                           "See the requests in docs/guides/cuts.md"});
     }
+    if (!settings.group.empty()) {
+        return std::unexpected(
+            CutFailure{ExitCode::usage, "a cut must hold every group", "Leave --group out"});
+    }
     return Databases::connect(arguments.databases, settings.timeout_seconds);
 }
 

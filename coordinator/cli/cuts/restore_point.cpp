@@ -1,6 +1,7 @@
 #include "coordinator/cli/cuts/restore_point.hpp"
 
 #include "coordinator/cli/documents.hpp"
+#include "coordinator/cli/groups/listed_groups.hpp"
 #include "coordinator/cli/json_members.hpp"
 #include "coordinator/cli/written_file.hpp"
 #include "coordinator/log/backup_file.hpp"
@@ -17,6 +18,8 @@
 #include <cstring>
 #include <ctime>
 #include <filesystem>
+#include <map>
+#include <ranges>
 #include <set>
 
 namespace concordat::cli {
@@ -118,8 +121,8 @@ std::vector<std::string> state_sources(Session& session) {
 }
 
 /// Only the leader has the state of a cut, and the other nodes do not forward the request.
-CutResult<std::string> fetch_cut_state(Session& session, const Cut& cut) {
-    const ApiRequest request{.target = "/v1/cuts/" + transport::percent_encode(cut.id) + "/state"};
+CutResult<std::string> fetch_cut_state(Session& session, std::string_view cut) {
+    const ApiRequest request{.target = "/v1/cuts/" + transport::percent_encode(cut) + "/state"};
     std::string cause;
     for (const std::string& server : state_sources(session)) {
         auto answer = session.ask(server, request);
@@ -138,6 +141,34 @@ CutResult<std::string> fetch_cut_state(Session& session, const Cut& cut) {
                    .is_transient = true});
 }
 
+/// By their files.
+using CutStates = std::map<std::string, std::string>;
+
+/// The id of a cut of several groups has a part for each.
+CutResult<CutStates> fetch_cut_states(Session& session, const Cut& cut, const std::string& file) {
+    std::vector<std::string_view> parts;
+    for (const auto part : std::views::split(cut.id, '.')) {
+        parts.emplace_back(part);
+    }
+    const auto view = parts.size() > 1 ? read_groups(session) : GroupsView{};
+    if (parts.size() > 1 && (!view || view->groups.size() < parts.size())) {
+        return std::unexpected(CutFailure{ExitCode::unhealthy,
+                                          "the groups of the cut are not known",
+                                          "See concordat group list", true});
+    }
+    CutStates states;
+    for (std::size_t group = 0; group < parts.size(); ++group) {
+        Session own(parts.size() > 1 ? settings_for(session.settings(), view->groups[group])
+                                     : session.settings());
+        auto state = fetch_cut_state(own, parts[group]);
+        if (!state) {
+            return std::unexpected(state.error());
+        }
+        states[group == 0 ? file : file + "." + view->groups[group].name] = std::move(*state);
+    }
+    return states;
+}
+
 CutResult<> store_point(const std::string& file, const std::string& state) {
     if (auto checked = check_state_file(file); !checked) { // again, after the wait for the archives
         return checked;
@@ -151,9 +182,23 @@ CutResult<> store_point(const std::string& file, const std::string& state) {
     return {};
 }
 
-/// Recovery stops at the first mark of a name, and broken cuts leave marks behind.
+/// The first group's file comes last, so it exists only if all others do.
+CutResult<> store_points(CutStates& states, const log::RestorePoint& point) {
+    for (auto next = states.rbegin(); next != states.rend(); ++next) {
+        auto stored = store_point(next->first, log::with_point(std::move(next->second), point));
+        if (!stored) {
+            std::for_each(states.rbegin(), next,
+                          [](const auto& state) { ::unlink(state.first.c_str()); });
+            return stored;
+        }
+    }
+    return {};
+}
+
+/// Recovery stops at the first mark of a name, and broken cuts leave marks behind. The first
+/// group's part of the id never repeats.
 std::string full_point_name(const RestorePointOptions& point, const Cut& cut) {
-    return point.name + "-" + cut.id;
+    return point.name + "-" + cut.id.substr(0, cut.id.find('.'));
 }
 
 std::string utc_text(std::time_t time) {
@@ -187,11 +232,11 @@ void record_point(Session& session, const log::RestorePoint& point) {
     }
 }
 
-void print_point(const log::RestorePoint& point, const Cut& cut, const std::string& file,
+void print_point(const log::RestorePoint& point, const Cut& cut, const CutStates& states,
                  const PointScope& scope, bool json) {
     Json document{{"restore_point", point.name},
                   {"at", point.time},
-                  {"state", file},
+                  {"state", states.begin()->first},
                   {"held_ms", cut.held_ms},
                   {"sagas", cut.sagas},
                   {"databases", databases_of(point)},
@@ -201,6 +246,11 @@ void print_point(const log::RestorePoint& point, const Cut& cut, const std::stri
         for (const std::string& participant : mark.participants) {
             document["wal_files"][participant] = mark.wal_file;
         }
+    }
+    for (const std::string& file : states | std::views::keys | std::views::drop(1)) {
+        document["other_states"].push_back(file);
+        fmt::print(stderr, "concordat: {} has the state of group {}\n", file,
+                   file.substr(file.rfind('.') + 1));
     }
     for (const std::string& line : log::describe(point)) {
         fmt::print(stderr, "concordat: {}\n", line);
@@ -239,13 +289,13 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
         marked_at = std::time(nullptr);
         return servers->mark(full_point_name(point, open));
     };
-    std::string state;
+    CutStates states;
     const auto fetch = [&](const Cut& confirmed) -> CutResult<> {
-        auto fetched = fetch_cut_state(session, confirmed);
+        auto fetched = fetch_cut_states(session, confirmed, point.state_file);
         if (!fetched) {
             return std::unexpected(fetched.error());
         }
-        state = std::move(*fetched);
+        states = std::move(*fetched);
         return {};
     };
     options.save = true;
@@ -260,12 +310,11 @@ CutResult<> create_restore_point(Session& session, Databases& databases, CutOpti
                                  .time = utc_text(marked_at),
                                  .marks = servers->marks(),
                                  .without = scope->without};
-    if (auto stored = store_point(point.state_file, log::with_point(std::move(state), made));
-        !stored) {
+    if (auto stored = store_points(states, made); !stored) {
         return stored;
     }
     record_point(session, made);
-    print_point(made, *cut, point.state_file, *scope, session.settings().json);
+    print_point(made, *cut, states, *scope, session.settings().json);
     return {};
 }
 

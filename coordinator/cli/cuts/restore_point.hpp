@@ -3,6 +3,9 @@
 // `concordat restore-point`: marks one cut in the WAL of every database, and saves the group's
 // state of that cut (docs/operating/restore.md).
 //
+// With several groups, the state of each but the first goes to a further file, with its name
+// behind.
+//
 // Unlike a snapshot, a restore point includes prepared branches. A transaction that a restored
 // group does not know is therefore finished after the recovery, and needs no check here.
 //

@@ -103,6 +103,7 @@ std::size_t place_of(const FinishedNames::Entries& places, std::uint64_t name) n
 void FinishedNames::remember(Kind kind, std::string_view name, const Digest& digest,
                              const Ending& ending) {
     if (most_ == 0) {
+        dropped_ += size_;
         restore({}); // the limit may have been higher
         return;
     }
@@ -115,6 +116,7 @@ void FinishedNames::remember(Kind kind, std::string_view name, const Digest& dig
     size_ += page.names;
     while (size_ - pages_.front().names >= most_) {
         size_ -= pages_.front().names;
+        dropped_ += pages_.front().names;
         pages_.pop_front();
     }
 }

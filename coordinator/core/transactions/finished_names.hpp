@@ -59,6 +59,8 @@ public:
     [[nodiscard]] std::optional<Found> find(Kind kind, std::string_view name,
                                             const Digest& digest = {}) const;
     [[nodiscard]] std::size_t size() const noexcept { return size_; }
+    /// Since this object was made.
+    [[nodiscard]] std::uint64_t dropped() const noexcept { return dropped_; }
     /// Older names may have been dropped.
     [[nodiscard]] bool is_full() const noexcept { return size_ >= most_; }
     /// When the transaction of the oldest name ended.
@@ -88,6 +90,7 @@ private:
     std::size_t most_;
     std::deque<Page> pages_; ///< the last one is being filled, all others never change
     std::size_t size_ = 0;
+    std::uint64_t dropped_ = 0;
 };
 
 } // namespace concordat::core

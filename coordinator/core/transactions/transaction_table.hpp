@@ -153,6 +153,7 @@ public:
     [[nodiscard]] std::optional<FinishedNames::Found>
     find_name(FinishedNames::Kind kind, std::string_view name, const Digest& digest = {}) const;
     [[nodiscard]] const FinishedNames& names() const noexcept { return names_; }
+    [[nodiscard]] const FinishedNames& plain_names() const noexcept { return plain_names_; }
     /// Why transactions were aborted whose records are forgotten.
     [[nodiscard]] const ForgottenAborts& forgotten_aborts() const noexcept { return aborts_; }
     [[nodiscard]] const LastCommits& last_commits() const noexcept { return last_commits_; }

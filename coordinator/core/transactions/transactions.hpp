@@ -102,6 +102,7 @@ public:
     [[nodiscard]] ParticipantsHealth health();
     [[nodiscard]] RecheckWindow recheck_window() const { return rechecks_.window(); }
     [[nodiscard]] WaitCensus& census() noexcept { return census_; }
+    [[nodiscard]] bool is_idle() const noexcept { return live_.count() == 0; }
     /// An unfinished one.
     [[nodiscard]] bool has_branch_of(const ParticipantName& participant) const;
     void configure(const ParticipantName& participant, const ParticipantDefinition& definition) {

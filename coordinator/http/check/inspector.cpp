@@ -61,6 +61,9 @@ public:
                 .cluster = inspector_->gateway_.cluster()} {}
 
     void begin() {
+        if (const auto list = inspector_->gateway_.groups()) {
+            seen_.groups = list->groups.size();
+        }
         ++open_;
         ask_core<core::ParticipantsReply>(core::ListParticipantsRequest{.with_health = true},
                                           [this](core::ParticipantsReply& reply) {

@@ -34,6 +34,7 @@ enum class Condition : std::uint8_t {
     // The check lacks facts.
     no_facts,
     no_node_facts,
+    no_group_facts,
     no_outbox_facts,
     // One outcome.
     lost_commits,
@@ -42,6 +43,7 @@ enum class Condition : std::uint8_t {
     other_database,
     no_database_id,
     other_group,
+    unlisted_groups,
     level,
     not_strict,
     // Survives a crash.
@@ -97,8 +99,9 @@ inline constexpr Spellings<8> spellings<http::check::Guarantee>{
     "one-outcome",     "survives-crash",   "survives-failover", "nothing-in-doubt",
     "can-be-restored", "losses-are-found", "events-arrive",     "only-known-callers"};
 template <>
-inline constexpr Spellings<43> spellings<http::check::Condition>{"no-facts",
+inline constexpr Spellings<45> spellings<http::check::Condition>{"no-facts",
                                                                  "no-node-facts",
+                                                                 "no-group-facts",
                                                                  "no-outbox-facts",
                                                                  "lost-commits",
                                                                  "alarms",
@@ -106,6 +109,7 @@ inline constexpr Spellings<43> spellings<http::check::Condition>{"no-facts",
                                                                  "other-database",
                                                                  "no-database-id",
                                                                  "other-group",
+                                                                 "unlisted-groups",
                                                                  "level",
                                                                  "not-strict",
                                                                  "log-fsync",

@@ -35,6 +35,7 @@ struct Service {
 struct Observations {
     core::WallTime at;
     ClusterView cluster;
+    std::size_t groups = 1; ///< in the list
     std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
     core::ParticipantsReply registry{};
     std::vector<Service> services{}; ///< without plain services

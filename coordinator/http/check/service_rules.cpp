@@ -36,6 +36,13 @@ public:
                   "transaction",
                   "Set the option strict of its library");
         }
+        if (service_.facts->groups > seen_.groups) {
+            fails(Guarantee::one_outcome, Condition::unlisted_groups,
+                  fmt::format("the service works for {} groups, and this group knows of {}. A "
+                              "repeated request can run twice, and a cut can show half of one",
+                              service_.facts->groups, seen_.groups),
+                  "Run concordat group add for each of the other groups");
+        }
         if (!service_.facts->database) {
             lacks_facts(service_.facts->database.error());
             return;
@@ -236,7 +243,7 @@ private:
                 seen_.old_transactions.at(branch.xid);
             const std::string& xid = branch.xid.value();
             if (!known) {
-                const bool may_be_of_other_group = service_.facts->groups > 1;
+                const bool may_be_of_other_group = service_.facts->groups > 1 || seen_.groups > 1;
                 report_.add(
                     Guarantee::nothing_in_doubt,
                     {Condition::forgotten_branch,

@@ -72,6 +72,9 @@ private:
         inner->request = exchange_->request; // with the caller's credentials
         inner->request.target = std::move(target);
         inner->request.headers.remove("Prefer");
+        if (const auto& list = exchange_->groups) { // the leader must not search the other groups
+            inner->request.headers.set(groups::group_header, list->groups[list->own].name);
+        }
         RouteMatch match = match_route("GET", inner->request.path());
         inner->route = match.route;
         inner->parameter = std::move(match.parameter);

@@ -77,7 +77,8 @@ void handle_begin_cut(Api& api, const ExchangePtr& exchange) {
 void handle_end_cut(Api& api, const ExchangePtr& exchange) {
     api.ask<render_confirmed_cut>(
         exchange, core::EndCutRequest{exchange->parameter, exchange->caller.listed_name(),
-                                      holds(exchange->caller.roles, Role::operations)});
+                                      holds(exchange->caller.roles, Role::operations),
+                                      exchange->group_count()});
 }
 
 void handle_cut_state(Api& api, const ExchangePtr& exchange) {

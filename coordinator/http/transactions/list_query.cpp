@@ -18,37 +18,6 @@ bool has_shape(std::string_view text, std::string_view shape) {
     });
 }
 
-/// RFC 3339: "2026-01-31T08:00:00Z", also with a fraction of a second or with an offset.
-std::optional<core::WallTime> parse_time(std::string_view text) {
-    using namespace std::chrono;
-    constexpr std::string_view shape = "0000-00-00T00:00:00";
-    if (!has_shape(text.substr(0, shape.size()), shape)) {
-        return std::nullopt;
-    }
-    const auto number = [&text](std::size_t at, std::size_t digits = 2) {
-        return parse_number<int>(text.substr(at, digits)).value_or(0);
-    };
-    const year_month_day date = year{number(0, 4)} / number(5) / number(8);
-    if (!date.ok() || number(11) > 23 || number(14) > 59 || number(17) > 60) {
-        return std::nullopt;
-    }
-    core::WallTime time =
-        sys_days{date} + hours{number(11)} + minutes{number(14)} + seconds{number(17)};
-    text.remove_prefix(shape.size());
-    if (text.starts_with('.')) {
-        text.remove_prefix(1);
-        for (int unit = 100; has_shape(text.substr(0, 1), "0"); unit /= 10) {
-            time += milliseconds{unit * number(0, 1)};
-            text.remove_prefix(1);
-        }
-    }
-    if (has_shape(text, "+00:00") || has_shape(text, "-00:00")) {
-        const minutes offset = hours{number(1)} + minutes{number(4)};
-        return text.front() == '+' ? time - offset : time + offset;
-    }
-    return text == "Z" ? std::optional{time} : std::nullopt;
-}
-
 /// "u" or "f" for unfinished or finished, the time in milliseconds, ".", the xid in hex.
 std::optional<core::ListPosition> read_position(std::string_view cursor) {
     const std::size_t dot = cursor.find('.');
@@ -137,6 +106,36 @@ std::string filter_parameter(core::ListRequest& request, std::string_view name,
 }
 
 } // namespace
+
+std::optional<core::WallTime> parse_time(std::string_view text) {
+    using namespace std::chrono;
+    constexpr std::string_view shape = "0000-00-00T00:00:00";
+    if (!has_shape(text.substr(0, shape.size()), shape)) {
+        return std::nullopt;
+    }
+    const auto number = [&text](std::size_t at, std::size_t digits = 2) {
+        return parse_number<int>(text.substr(at, digits)).value_or(0);
+    };
+    const year_month_day date = year{number(0, 4)} / number(5) / number(8);
+    if (!date.ok() || number(11) > 23 || number(14) > 59 || number(17) > 60) {
+        return std::nullopt;
+    }
+    core::WallTime time =
+        sys_days{date} + hours{number(11)} + minutes{number(14)} + seconds{number(17)};
+    text.remove_prefix(shape.size());
+    if (text.starts_with('.')) {
+        text.remove_prefix(1);
+        for (int unit = 100; has_shape(text.substr(0, 1), "0"); unit /= 10) {
+            time += milliseconds{unit * number(0, 1)};
+            text.remove_prefix(1);
+        }
+    }
+    if (has_shape(text, "+00:00") || has_shape(text, "-00:00")) {
+        const minutes offset = hours{number(1)} + minutes{number(4)};
+        return text.front() == '+' ? time - offset : time + offset;
+    }
+    return text == "Z" ? std::optional{time} : std::nullopt;
+}
 
 void parse_list_query(std::string_view query, core::ListRequest& request,
                       std::vector<Complaint>& complaints) {

@@ -17,6 +17,9 @@ namespace concordat::http {
 void parse_list_query(std::string_view query, core::ListRequest& request,
                       std::vector<Complaint>& complaints);
 
+/// RFC 3339: "2026-01-31T08:00:00Z", also with a fraction of a second or with an offset.
+[[nodiscard]] std::optional<core::WallTime> parse_time(std::string_view text);
+
 /// The opaque cursor of a list in the order of xids and back; nothing when it was not made here.
 [[nodiscard]] std::string make_cursor(std::string_view last_xid);
 [[nodiscard]] std::optional<std::string> read_cursor(std::string_view cursor);

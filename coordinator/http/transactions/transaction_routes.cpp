@@ -1,4 +1,5 @@
 #include "coordinator/http/api.hpp"
+#include "coordinator/http/groups/submissions.hpp"
 #include "coordinator/http/locks/lock_requests.hpp"
 #include "coordinator/http/plain/bodies.hpp"
 #include "coordinator/http/plain/requests.hpp"
@@ -139,6 +140,10 @@ void begin(Api& api, const ExchangePtr& exchange, std::optional<core::Xid> xid) 
     exchange->awaits_outcome = request.wait_for != core::WaitFor::begun;
     exchange->wait = wait_of(api, preferences);
     request.wait_limit = exchange->wait;
+    if (exchange->groups && !groups::admits(api, exchange, request)) {
+        return;
+    }
+    request.groups = exchange->group_count();
     api.ask<render_begun>(exchange, std::move(request));
 }
 

@@ -127,6 +127,7 @@ struct CommandWriter {
     void operator()(const core::RestorePoint& point) const {
         put(point, *out.mutable_restore_point());
     }
+    void operator()(const core::GroupList& list) const { put(list, *out.mutable_group_list()); }
 };
 
 /// Empties `out`. The commands of every transaction keep the buffers of their texts for the next
@@ -221,6 +222,8 @@ core::Command extract(wire::Command& command, Checked& check) {
         return get(command.note_losses());
     case wire::Command::kRestorePoint:
         return get(command.restore_point());
+    case wire::Command::kGroupList:
+        return get(command.group_list(), check);
     case wire::Command::KIND_NOT_SET:
         break;
     }

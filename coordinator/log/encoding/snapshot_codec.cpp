@@ -251,11 +251,16 @@ private:
     bool field_for_restores(int number, const std::string& bytes) {
         wire::NoteLosses losses;
         wire::RestorePoint point;
+        wire::GroupList groups;
         switch (number) {
         case wire::Snapshot::kLossesFieldNumber:
             return parse(losses, bytes, [&] { content_.losses.push_back(get(losses)); });
         case wire::Snapshot::kRestorePointFieldNumber:
             return parse(point, bytes, [&] { content_.restore_point = get(point); });
+        case wire::Snapshot::kGroupsFieldNumber:
+            return parse(groups, bytes, [&] {
+                content_.groups = std::make_shared<const core::GroupList>(get(groups, check_));
+            });
         case wire::Snapshot::kLastCommitsFieldNumber:
             return parse(transaction_, bytes, [this] {
                 content_.last_commits.push_back(
@@ -329,6 +334,10 @@ void put_for_restores(const core::SnapshotContent& content, wire::Snapshot& part
     }
     if (content.restore_point) {
         put(*content.restore_point, *part.mutable_restore_point());
+        hand_over();
+    }
+    if (content.groups) {
+        put(*content.groups, *part.mutable_groups());
         hand_over();
     }
     for (const auto& record : content.last_commits) {

@@ -360,6 +360,32 @@ core::RestorePoint get(const wire::RestorePoint& point) {
     return result;
 }
 
+void put(const core::GroupList& list, wire::GroupList& out) {
+    for (const core::GroupList::Group& group : list.groups) {
+        wire::GroupList::Group& one = *out.add_groups();
+        one.set_name(group.name);
+        one.set_id(group.id.value());
+        one.mutable_urls()->Add(group.urls.begin(), group.urls.end());
+        one.set_remembers_from(group.remembers_from);
+    }
+    out.set_own(list.own);
+    out.set_grew_at(list.grew_at.value());
+}
+
+core::GroupList get(const wire::GroupList& list, Checked& check) {
+    core::GroupList result{{}, list.own(), core::LogIndex{list.grew_at()}};
+    for (const wire::GroupList::Group& one : list.groups()) {
+        result.groups.push_back({one.name(),
+                                 core::GroupId{one.id()},
+                                 {one.urls().begin(), one.urls().end()},
+                                 one.remembers_from()});
+    }
+    if (result.own >= result.groups.size() || result.groups.size() > core::max_groups) {
+        check.fail("a list of groups");
+    }
+    return result;
+}
+
 core::RetentionLimits get(const wire::RetentionLimits& limits) {
     return {.finished_transactions = limits.finished_transactions(),
             .remembered_names = limits.remembered_names(),

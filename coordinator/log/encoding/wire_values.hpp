@@ -63,6 +63,8 @@ void put(const core::NoteLosses& note, wire::NoteLosses& out);
 void put(const core::RestorePoint& point, wire::RestorePoint& out);
 [[nodiscard]] core::NoteLosses get(const wire::NoteLosses& note);
 [[nodiscard]] core::RestorePoint get(const wire::RestorePoint& point);
+void put(const core::GroupList& list, wire::GroupList& out);
+[[nodiscard]] core::GroupList get(const wire::GroupList& list, Checked& check);
 [[nodiscard]] core::RetentionLimits get(const wire::RetentionLimits& limits);
 [[nodiscard]] core::StepBegun get(const wire::StepBegun& begun, Checked& check);
 [[nodiscard]] core::StepEnded get(const wire::StepEnded& ended, Checked& check);

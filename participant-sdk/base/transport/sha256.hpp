@@ -4,6 +4,8 @@
 //
 // Threading: values. Errors: none; without memory the process ends.
 
+#include <array>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -26,5 +28,8 @@ private:
 };
 
 [[nodiscard]] std::string sha256(std::string_view bytes);
+/// The same as words, which compare as the bytes do. It is for many short texts.
+using Sha256Words = std::array<std::uint32_t, 8>;
+[[nodiscard]] Sha256Words sha256_words(std::string_view bytes) noexcept;
 
 } // namespace concordat::transport

@@ -5,8 +5,7 @@
 //   auto groups = concordat::Groups::open({{"a", {"http://a1:8700"}}, {"b", {"http://b1:8700"}}});
 //   auto done = (*groups)->submit({.branches = {{"orders", R"({"sku":"a"})"}}});
 //
-// A key, such as a tenant, chooses the group. An empty key stands for the xid. A repetition must
-// have the same key.
+// A key, such as a tenant, chooses the group. An empty key stands for the xid.
 //
 // Threading: every member from any thread; calls block. Errors: ClientError, with its effect.
 

@@ -83,7 +83,7 @@ core::RestorePoint sample_restore_point() {
 }
 
 std::vector<core::Command> one_of_each_kind() {
-    static_assert(std::variant_size_v<core::Command> == 24, "add the new kind of command here");
+    static_assert(std::variant_size_v<core::Command> == 25, "add the new kind of command here");
     return {
         sample_begin(),
         core::Enlist{core::Xid{"x"}, {core::ParticipantName{"p"}, bytes_of("1"), {}}, {}},
@@ -112,7 +112,9 @@ std::vector<core::Command> one_of_each_kind() {
         core::RaiseLevel{{core::GroupId{3}, core::RunId{4}},
                          core::WallTime{std::chrono::milliseconds{9}}},
         sample_losses(),
-        sample_restore_point()};
+        sample_restore_point(),
+        core::GroupList{
+            {{"a", core::GroupId{1}}, {"b", core::GroupId{2}, {"http://b1", "http://b2"}, 2}}, 1}};
 }
 
 TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
@@ -157,6 +159,10 @@ TEST(CommandCodec, gives_every_kind_of_command_back_unchanged) {
     EXPECT_EQ(std::tuple(begun.step, begun.undo, begun.run, begun.stage,
                          begun.at.time_since_epoch().count()),
               std::tuple(63, true, 511, core::CallStage::accepted, 8));
+    const auto& list = std::get<core::GroupList>(decoded->at(25));
+    const core::GroupList::Group& own = list.groups.at(list.own);
+    EXPECT_EQ(std::tuple(own.name, own.id.value(), own.urls.at(1), own.remembers_from),
+              std::tuple("b", 2U, "http://b2", 2U));
     const auto& losses = std::get<core::NoteLosses>(decoded->at(23));
     EXPECT_EQ(std::tuple(losses.clears, losses.dropped.size(), losses.repaired.size()),
               std::tuple(true, 1U, 2U));

@@ -11,7 +11,7 @@ export interface Group {
 }
 
 export interface RouteOptions {
-  /** Chooses the group in place of the xid, for example a tenant. A repetition must have the same key. */
+  /** Chooses the group in place of the xid, for example a tenant. */
   key?: string | undefined;
 }
 

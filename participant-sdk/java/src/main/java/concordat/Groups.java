@@ -18,7 +18,7 @@ import java.util.function.UnaryOperator;
 
 /**
  * Spreads transactions over several groups of coordinators. A key, such as a tenant, chooses the
- * group in place of the xid. A repetition must have the same key. Thread-safe.
+ * group in place of the xid. Thread-safe.
  */
 public final class Groups {
     private static final String MOVED_TO = "moved_to_group";

@@ -1,0 +1,70 @@
+#include "coordinator/cli/groups/listed_groups.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace concordat::cli {
+
+GroupsView groups_in(const std::string& body) {
+    const Json document = parse(body).value_or(Json::object());
+    GroupsView view{cell(document, "id"), number_in(document, "xid_number")};
+    for (const Json& one : items(document, "groups")) {
+        ListedGroup group{cell(one, "name"), cell(one, "id"), {}, number_in(one, "remembers_from")};
+        for (const Json& url : items(one, "urls")) {
+            if (url.is_string()) {
+                group.urls.push_back(url.get<std::string>());
+            }
+        }
+        view.groups.push_back(std::move(group));
+    }
+    return view;
+}
+
+std::expected<GroupsView, ExitCode> read_groups(Session& session) {
+    const auto answer = session.send({.target = "/v1/groups"});
+    if (!answer) {
+        if (answer.error() == ExitCode::not_found) {
+            fmt::print(stderr, "concordat: a list of groups needs nodes of 0.6.0 or later\n");
+        }
+        return std::unexpected(answer.error());
+    }
+    if (!parse(answer->body).value_or(Json::object()).contains("groups")) {
+        fmt::print(stderr, "concordat: {}: the answer is not that of a node\n", answer->server);
+        return std::unexpected(ExitCode::unhealthy);
+    }
+    return groups_in(answer->body);
+}
+
+Json json_of(const ListedGroup& group) {
+    return {{"name", group.name},
+            {"id", group.id},
+            {"urls", group.urls},
+            {"remembers_from", group.remembers_from}};
+}
+
+Settings settings_for(Settings settings, const ListedGroup& group) {
+    settings.servers = group.urls;
+    settings.group = group.name;
+    return settings;
+}
+
+std::expected<Settings, ExitCode> settings_for(const Settings& settings, const std::string& name) {
+    Settings anywhere = settings;
+    anywhere.group.clear();
+    anywhere.curl = false;
+    Session session(std::move(anywhere));
+    const auto view = read_groups(session);
+    if (!view) {
+        return std::unexpected(view.error());
+    }
+    const auto group = std::ranges::find(view->groups, name, &ListedGroup::name);
+    if (group == view->groups.end()) {
+        fmt::print(stderr, "concordat: --group names no group of concordat group list\n");
+        return std::unexpected(ExitCode::not_found);
+    }
+    return settings_for(settings, *group);
+}
+
+} // namespace concordat::cli

@@ -1,0 +1,92 @@
+#include "coordinator/http/api.hpp"
+#include "coordinator/http/groups/all_groups.hpp"
+#include "coordinator/http/groups/homes.hpp"
+#include "coordinator/http/plain/bodies.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace concordat::http::groups {
+namespace {
+
+bool is_confirmed(const transport::Response& answer) {
+    return answer.status < 300;
+}
+
+/// Other groups have carried the request out.
+transport::Response as_half_done(transport::Response problem) {
+    auto document = nlohmann::ordered_json::parse(problem.body, nullptr, false);
+    if (document.is_object()) {
+        document["effect"] = "unknown";
+        problem.body = document.dump();
+    }
+    return problem;
+}
+
+} // namespace
+
+bool passes_refusal_on(Api& api, const ExchangePtr& exchange,
+                       std::vector<transport::Response>& answers, std::string_view harmless) {
+    const bool is_begun = std::ranges::any_of(answers, is_confirmed);
+    const auto refusal = std::ranges::find_if(answers, [harmless](const auto& answer) {
+        const auto problem = read_problem(answer);
+        return !is_confirmed(answer) && !(problem && problem->code == harmless);
+    });
+    if (refusal == answers.end()) {
+        if (!is_begun) {
+            api.answer(*exchange, std::move(answers[exchange->groups->own]));
+        }
+        return !is_begun;
+    }
+    const auto group = static_cast<std::size_t>(refusal - answers.begin());
+    transport::Response problem = blamed(std::move(*refusal), exchange->groups->groups[group].name);
+    api.answer(*exchange, is_begun && !changes_nothing(exchange->request)
+                              ? as_half_done(std::move(problem))
+                              : std::move(problem));
+    return true;
+}
+
+bool change_all(Api& api, const ExchangePtr& exchange) {
+    // What a repetition meets in the groups that have confirmed the first try.
+    const std::string_view harmless =
+        kind_of(exchange->request.method == "DELETE" ? ProblemCode::participant_not_found
+                                                     : ProblemCode::already_exists)
+            .name;
+    api.courier.send_all(
+        api, exchange, copies_of(*exchange),
+        [self = api.shared_from_this(), exchange, harmless](auto answers) {
+            if (!passes_refusal_on(*self, exchange, answers, harmless)) {
+                self->answer(*exchange, std::move(*std::ranges::find_if(answers, is_confirmed)));
+            }
+        });
+    return true;
+}
+
+bool pass_hook(Api& api, const ExchangePtr& exchange) {
+    transport::Request& request = exchange->request;
+    if (auto json =
+            plain::json_of_hook(request.body, request.headers.find("Content-Type").value_or(""))) {
+        request.body = std::move(*json);
+        request.headers.set("Content-Type", "application/json");
+    }
+    if (const auto named = spelling_of(*exchange->groups, exchange->parameter).named) {
+        api.courier.relay(api, exchange, *named, request);
+        return true;
+    }
+    api.courier.send_all(api, exchange, copies_of(*exchange),
+                         [self = api.shared_from_this(), exchange](auto answers) {
+                             if (const auto done = std::ranges::find_if(answers, is_confirmed);
+                                 done != answers.end()) {
+                                 self->answer(*exchange, std::move(*done));
+                             } else {
+                                 passes_refusal_on(
+                                     *self, exchange, answers,
+                                     kind_of(ProblemCode::transaction_not_found).name);
+                             }
+                         });
+    return true;
+}
+
+} // namespace concordat::http::groups

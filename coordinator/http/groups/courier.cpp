@@ -1,0 +1,179 @@
+#include "coordinator/http/groups/courier.hpp"
+
+#include "coordinator/http/api.hpp"
+#include "coordinator/http/groups/homes.hpp"
+#include "coordinator/http/request_headers.hpp"
+#include "participant-sdk/base/tracing/trace_headers.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace concordat::http::groups {
+namespace {
+
+constexpr std::string_view list_parameter = "; list=";
+constexpr std::string_view route_parameter = "; route";
+
+/// A group may wait for its own leader first. A read may name its wait in the query instead.
+std::chrono::milliseconds patience_for(const transport::Request& request,
+                                       const ApiOptions& options) {
+    std::vector<Complaint> ignored;
+    const auto preferred = parse_prefer(request.headers, ignored).wait;
+    const core::Duration wait = preferred && !request.query().contains("wait=")
+                                    ? std::min<core::Duration>(*preferred, options.max_wait)
+                                    : options.max_wait;
+    return std::chrono::ceil<std::chrono::milliseconds>(wait) + options.forward_margin;
+}
+
+void serve_here(Api& api, const Exchange& outer, transport::Request request, Answered answered) {
+    auto inner = std::make_shared<Exchange>();
+    inner->request = std::move(request);
+    RouteMatch match = match_route(inner->request.method, inner->request.path());
+    if (match.route == nullptr) {
+        answered(render_missing(match));
+        return;
+    }
+    inner->route = match.route;
+    inner->parameter = std::move(match.parameter);
+    inner->caller = outer.caller;
+    inner->io_thread = outer.io_thread;
+    inner->started = std::chrono::steady_clock::now();
+    inner->on_answer = std::move(answered);
+    api.dispatch(inner);
+}
+
+} // namespace
+
+struct Courier::Errand {
+    std::shared_ptr<Api> api; ///< owns the courier
+    ExchangePtr exchange;
+    std::size_t group = 0;
+    transport::Request request;
+    Answered answered;
+    std::size_t tries = 0;
+};
+
+Address parse_address(std::string_view field) {
+    Address address{.group = field, .list = {}, .is_routed = field.ends_with(route_parameter)};
+    field.remove_suffix(address.is_routed ? route_parameter.size() : 0);
+    if (const std::size_t at = field.find(list_parameter); at != std::string_view::npos) {
+        address.group = field.substr(0, at);
+        address.list = field.substr(at + list_parameter.size());
+    }
+    return address;
+}
+
+void Courier::send(Api& api, const ExchangePtr& exchange, std::size_t group,
+                   transport::Request request, Delivery delivery, Answered answered) {
+    const GroupList& list = *exchange->groups;
+    request.headers.set(
+        group_header, list.groups[group].name + std::string(list_parameter) + fingerprint_of(list) +
+                          std::string(delivery == Delivery::routed ? route_parameter : ""));
+    Answered later = [self = api.shared_from_this(), thread = exchange->io_thread,
+                      answered = std::move(answered)](transport::Response response) {
+        self->threads().post(thread, [answered, kept = std::move(response)]() mutable {
+            answered(std::move(kept));
+        });
+    };
+    if (group == list.own) {
+        serve_here(api, *exchange, std::move(request), std::move(later));
+    } else {
+        try_node(std::make_shared<Errand>(
+            Errand{api.shared_from_this(), exchange, group, std::move(request), std::move(later)}));
+    }
+}
+
+void Courier::try_node(const std::shared_ptr<Errand>& errand) {
+    const GroupList::Group& group = errand->exchange->groups->groups[errand->group];
+    const std::size_t turn = turns_.at(errand->group);
+    const std::string& url = group.urls[turn % group.urls.size()];
+    forwarder_.send(
+        errand->request, {url}, Sender::other_group, {},
+        patience_for(errand->request, errand->api->options),
+        [this, errand, &group, &url, turn](Forwarder::Answer answer) {
+            const auto problem = read_problem(answer.response);
+            const bool is_from_group = problem ? answer.is_from_a_node && !answer.leaderless
+                                               : answer.response.headers.contains(group_header);
+            if (is_from_group) {
+                errand->answered(std::move(answer.response));
+                return;
+            }
+            std::size_t failed = turn; // or another request has found out
+            turns_.at(errand->group).compare_exchange_strong(failed, turn + 1);
+            const bool is_harmless =
+                changes_nothing(errand->request) || (problem && problem->effect == Effect::none);
+            if (is_harmless && ++errand->tries < group.urls.size()) {
+                try_node(errand);
+                return;
+            }
+            errand->answered(render(completed(
+                *errand->exchange,
+                {.code = is_harmless ? ProblemCode::not_ready : ProblemCode::outcome_unknown,
+                 .detail = "no leader of group " + group.name + " answers at " + url +
+                           (problem ? "" : ": the answer is not that of a node")})));
+        });
+}
+
+void Courier::relay(Api& api, const ExchangePtr& exchange, std::size_t group,
+                    transport::Request request, Delivery delivery) {
+    send(api, exchange, group, std::move(request), delivery,
+         [self = api.shared_from_this(), exchange](transport::Response response) {
+             self->answer(*exchange, std::move(response));
+         });
+}
+
+void Courier::send_all(Api& api, const ExchangePtr& exchange,
+                       std::vector<transport::Request> requests, AllAnswered answered,
+                       std::size_t first) {
+    struct Gathered {
+        std::vector<transport::Response> answers;
+        std::size_t missing = 0;
+        AllAnswered answered;
+    };
+    const auto gathered =
+        std::make_shared<Gathered>(std::vector<transport::Response>(requests.size()),
+                                   requests.size() - first, std::move(answered));
+    for (std::size_t group = first; group < requests.size(); ++group) {
+        send(api, exchange, group, std::move(requests[group]), Delivery::here,
+             [gathered, group](transport::Response response) {
+                 gathered->answers[group] = std::move(response);
+                 if (--gathered->missing == 0) {
+                     gathered->answered(std::move(gathered->answers));
+                 }
+             });
+    }
+}
+
+transport::Request request_for(const Exchange& exchange, std::string method, std::string target,
+                               std::string body) {
+    const transport::Request& from = exchange.request;
+    transport::Request request{std::move(method), std::move(target),   {},
+                               std::move(body),   from.remote_address, from.peer_identity};
+    for (const std::string_view name :
+         {std::string_view("Authorization"), std::string_view(tracing::parent_header)}) {
+        if (const auto value = from.headers.find(name)) {
+            request.headers.add(name, *value);
+        }
+    }
+    return request;
+}
+
+std::vector<transport::Request> copies_of(const Exchange& exchange) {
+    std::vector<transport::Request> copies(exchange.groups->groups.size(), exchange.request);
+    return copies;
+}
+
+transport::Response blamed(transport::Response problem, std::string_view group) {
+    auto document = nlohmann::ordered_json::parse(problem.body, nullptr, false);
+    if (document.is_object()) {
+        const auto& text = document[document.contains("detail") ? "detail" : "title"];
+        document["detail"] = "group " + std::string(group) + ": " +
+                             (text.is_string() ? text.get<std::string>() : text.dump());
+        problem.body = document.dump();
+    }
+    return problem;
+}
+
+} // namespace concordat::http::groups

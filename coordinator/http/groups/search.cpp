@@ -1,0 +1,141 @@
+#include "coordinator/http/groups/search.hpp"
+
+#include "coordinator/http/api.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <bitset>
+#include <utility>
+
+namespace concordat::http::groups {
+namespace {
+
+std::optional<core::LookupReply> read_lookup(const transport::Response& answer) {
+    core::LookupReply reply;
+    std::optional<core::Known> found;
+    wire::JsonReader reader(answer.body);
+    reader.lenient_object([&](std::string_view name) {
+        if (name == "found") {
+            found = vocabulary::word_from<core::Known>(reader.string().value_or(""));
+        } else if (name == "xid") {
+            reply.xid = core::parse_xid(reader.string().value_or("")).value_or(core::Xid{});
+        } else if (name == "remembers_from") {
+            reply.remembers_from =
+                static_cast<std::uint32_t>(reader.integer(0, core::max_groups).value_or(0));
+        } else {
+            reader.raw();
+        }
+    });
+    if (answer.status != 200 || !reader.finish() || !found) {
+        return std::nullopt;
+    }
+    reply.found = *found;
+    return reply;
+}
+
+class Search : public std::enable_shared_from_this<Search> {
+public:
+    Search(Api& api, ExchangePtr exchange, Wanted wanted, std::function<void(const Found&)> done)
+        : api_(api.shared_from_this()),
+          exchange_(std::move(exchange)),
+          list_(exchange_->groups),
+          wanted_(std::move(wanted)),
+          done_(std::move(done)) {}
+
+    void ask_next() {
+        const auto next = std::ranges::find_if(
+            wanted_.groups, [this](std::size_t group) { return !asked_.test(group); });
+        if (found_.as == core::Known::transaction || (next == wanted_.groups.end() && !failure_)) {
+            done_(found_);
+        } else if (next == wanted_.groups.end()) {
+            api_->answer(*exchange_, std::move(*failure_));
+        } else {
+            asked_.set(*next);
+            api_->courier.send(
+                *api_, exchange_, *next, lookup_at(*next), Delivery::here,
+                [self = shared_from_this(), group = *next](transport::Response answer) {
+                    self->take(group, std::move(answer));
+                    self->ask_next();
+                });
+        }
+    }
+
+private:
+    [[nodiscard]] transport::Request lookup_at(std::size_t group) const {
+        const std::string name =
+            wanted_.xid
+                ? fmt::format("xids={}", fmt::join(xids_at(*list_, group, *wanted_.xid), ","))
+                : "key=" + transport::percent_encode(wanted_.idempotency_key);
+        transport::Request request =
+            request_for(*exchange_, "GET",
+                        fmt::format("/v1/groups/lookup?{}&home={}", name, group == wanted_.home));
+        request.headers.add("Prefer", "wait=0");
+        return request;
+    }
+
+    void take(std::size_t group, transport::Response answer) {
+        const GroupList::Group& asked = list_->groups[group];
+        const auto reply = read_lookup(answer);
+        if (!reply) {
+            failure_ =
+                read_problem(answer)
+                    ? blamed(std::move(answer), asked.name)
+                    : render({.code = ProblemCode::not_ready,
+                              .detail = "group " + asked.name + " gives no answer to a lookup"});
+            return;
+        }
+        if (reply->remembers_from > asked.remembers_from) {
+            api_->gateway.submit(core::NoteGroupRequest{asked.id, reply->remembers_from},
+                                 [](const core::Reply&) {});
+        }
+        if (reply->found > found_.as) {
+            found_ = {reply->found, group, reply->xid.value()};
+        }
+    }
+
+    const std::shared_ptr<Api> api_;
+    const ExchangePtr exchange_;
+    const std::shared_ptr<const GroupList> list_;
+    const Wanted wanted_;
+    const std::function<void(const Found&)> done_;
+    std::bitset<core::max_groups> asked_;
+    Found found_;
+    std::optional<transport::Response> failure_;
+};
+
+} // namespace
+
+void search(Api& api, const ExchangePtr& exchange, Wanted wanted,
+            std::function<void(const Found&)> done) {
+    std::make_shared<Search>(api, exchange, std::move(wanted), std::move(done))->ask_next();
+}
+
+Wanted wanted_anywhere(const GroupList& list, Spelling xid) {
+    Wanted wanted{.groups = {}, .home = Homes(list, xid.stem).current()};
+    const auto made = core::parse_server_xid(core::Xid{xid.plain});
+    for (std::size_t group = 0; group < list.groups.size(); ++group) {
+        if (made ? made->group == core::group_number(list.groups[group].id) : xid.named == group) {
+            wanted.groups.push_back(group);
+        }
+    }
+    wanted.groups.push_back(wanted.home);
+    for (std::size_t group = 0; group < list.groups.size(); ++group) {
+        wanted.groups.push_back(group);
+    }
+    wanted.xid = std::move(xid);
+    return wanted;
+}
+
+transport::Request with_xid(const Exchange& exchange, const std::string& xid) {
+    transport::Request request = exchange.request;
+    if (const std::size_t start = exchange.route->pattern.find('{');
+        !xid.empty() && start != std::string_view::npos) {
+        request.target.replace(start, request.target.find_first_of("/?", start) - start, xid);
+    }
+    return request;
+}
+
+} // namespace concordat::http::groups

@@ -1,0 +1,50 @@
+#pragma once
+
+// Asks groups, one after the other, whether they have a transaction (GET /v1/groups/lookup).
+//
+// Threading: on the io thread of the exchange.
+
+#include "coordinator/core/group_requests.hpp"
+#include "coordinator/http/groups/homes.hpp"
+#include "coordinator/http/routes.hpp"
+#include "participant-sdk/include/concordat/vocabulary.hpp"
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+template <>
+inline constexpr concordat::vocabulary::Spellings<4>
+    concordat::vocabulary::spellings<concordat::core::Known>{"nothing", "claim", "tombstone",
+                                                             "transaction"};
+
+namespace concordat::http::groups {
+
+struct Wanted {
+    std::vector<std::size_t> groups; ///< in this order; each is asked once
+    std::size_t home = 0;
+    std::optional<Spelling> xid{}; ///< or else
+    std::string idempotency_key{};
+};
+
+/// The strongest answer. It is no failure, even if a silent group was asked before.
+struct Found {
+    core::Known as = core::Known::nothing;
+    std::size_t group = 0;
+    std::string xid{}; ///< empty for a key
+};
+
+/// Ends at the first group that has the transaction. If none has it and one is silent, it refuses
+/// the exchange, and does not call `done`.
+void search(Api& api, const ExchangePtr& exchange, Wanted wanted,
+            std::function<void(const Found&)> done);
+
+/// The groups that are likely to have the xid, and then all others.
+[[nodiscard]] Wanted wanted_anywhere(const GroupList& list, Spelling xid);
+
+/// The exchange's request, about this xid. An empty one changes nothing.
+[[nodiscard]] transport::Request with_xid(const Exchange& exchange, const std::string& xid);
+
+} // namespace concordat::http::groups
