@@ -5,7 +5,7 @@
 #
 # Any Debian 12 or 13 does as the base of the build.
 ARG BASE=debian:12-slim
-ARG VERSION=0.5.0
+ARG VERSION=0.6.0
 
 FROM ${BASE} AS build
 WORKDIR /source

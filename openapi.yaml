@@ -3,7 +3,7 @@
 openapi: 3.1.0
 info:
   title: Concordat
-  version: 0.5.0
+  version: 0.6.0
   summary: Distributed transactions over HTTP.
   description: 'The coordinator''s API, and tagged participant the contract that participants serve. Every error is
     an RFC 9457 problem document that says what the request did. Any node takes any request: a follower forwards
@@ -3994,7 +3994,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.5.0
+                    version: 0.6.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4199,7 +4199,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.5.0
+                    version: 0.6.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4339,7 +4339,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.5.0
+                    version: 0.6.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4429,7 +4429,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: false
-                    version: 0.5.0
+                    version: 0.6.0
                     level: 1
                     nodes:
                     - id: 1
@@ -4653,7 +4653,7 @@ paths:
                     snapshot_index: 900
                     replayed: true
                     draining: true
-                    version: 0.5.0
+                    version: 0.6.0
                     level: 1
                     nodes:
                     - id: 1
