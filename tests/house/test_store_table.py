@@ -22,24 +22,27 @@ def stores():
             yield TITLES[path.parent.name], store
 
 
+def database_of(store):
+    return DATABASES[store["database"]]["title"] if "database" in store else "PostgreSQL"
+
+
 def rows_of_stores():
-    yield "| language | PostgreSQL | " + " | ".join(one["title"] for one in DATABASES.values()) + " |"
-    yield "|---" * (len(DATABASES) + 2) + "|"
-    for language in TITLES.values():
-        own = [store for title, store in stores() if title == language]
-        cells = ["; ".join(one["title"] for one in own if one.get("database") == name) for name in (None, *DATABASES)]
-        yield f"| {language} | {' | '.join(cells)} |"
+    yield "| language | store | tested on | its own features |"
+    yield "|---|---|---|---|"
+    rows = defaultdict(list)
+    for language, store in stores():
+        features = tuple(name for name, scene in FEATURES.items() if scene not in store.get("without", {}))
+        rows[language, store["title"], features].append(database_of(store))
+    for (language, title, features), databases in rows.items():
+        tested = "all three" if len(set(databases)) > len(DATABASES) else ", ".join(dict.fromkeys(databases))
+        yield f"| {language} | {title} | {tested} | {summary(features)} |"
 
 
-def rows_of_features():
-    yield "| the store's own features | stores |"
-    yield "|---|---|"
-    groups = defaultdict(list)
-    for _, store in stores():
-        if features := [name for name, scene in FEATURES.items() if scene not in store.get("without", {})]:
-            groups[", ".join(features)].append(store["title"])
-    for features, titles in groups.items():
-        yield f"| {features} | {'; '.join(dict.fromkeys(titles))} |"
+def summary(features):
+    hooks = [name.removesuffix(" hooks") for name in features if name.endswith(" hooks")]
+    others = [name for name in features if not name.endswith(" hooks")]
+    named = "all" if len(hooks) == sum(name.endswith(" hooks") for name in FEATURES) else " and ".join(hooks)
+    return ", ".join([f"{named} hooks", *others] if hooks else others)
 
 
 def rows_of_exceptions():
@@ -48,7 +51,7 @@ def rows_of_exceptions():
     groups = defaultdict(list, {one["title"]: list(one["without"]) for one in DATABASES.values() if one["without"]})
     places = defaultdict(dict)
     for language, store in stores():
-        database = DATABASES[store["database"]]["title"] if "database" in store else "PostgreSQL"
+        database = database_of(store)
         for scene, reason in store.get("without", {}).items():
             if scene not in FEATURES.values():
                 places[language, reason][database] = None
@@ -60,7 +63,7 @@ def rows_of_exceptions():
 
 
 def tables():
-    return "\n\n".join("\n".join(rows()) for rows in (rows_of_stores, rows_of_features, rows_of_exceptions)) + "\n"
+    return "\n\n".join("\n".join(rows()) for rows in (rows_of_stores, rows_of_exceptions)) + "\n"
 
 
 def test_the_manual_has_the_tables_of_the_scenes():

@@ -10,6 +10,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
+from guide_snippets import results
 from language import Language
 from postgres import PostgresCluster
 from stack import SOURCE, Cluster, Program, call, free_ports, wait_until
@@ -90,9 +91,11 @@ def test_a_purchase_changes_all_databases_or_none(
         wait_until(lambda: not any(map(postgres.prepared_transactions, databases.values())), "all branches have ended")
         return answer.status, answer.text.strip()
 
-    assert buy("first", 2) == (200, "paid 60")
-    assert buy("second", 2) == (409, "not enough money")
-    assert buy("third", 4) == (409, "not enough stock")
+    for reference, (quantity, *printed) in zip(("first", "second", "third"), results("migrating"), strict=True):
+        status, text = buy(reference, int(quantity))
+        [(lamps,)] = postgres.execute(databases["stock"], "SELECT quantity FROM stock")
+        [(balance,)] = postgres.execute(databases["account"], "SELECT balance FROM accounts_account")
+        assert [f"{status} {text}", str(lamps), str(balance)] == printed
     assert buy("first", 1) == (409, "the order exists already, or is incomplete")
     assert postgres.execute(databases["order"], "SELECT reference, quantity, price FROM orders") == [("first", 2, 60)]
     assert postgres.execute(databases["stock"], "SELECT quantity FROM stock") == [(3,)]

@@ -8,9 +8,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import manual
 import pytest
 from fake_participant import FakeParticipant, answer
-from guide_snippets import snippets
+from guide_snippets import results, snippets
 from plain_service import PlainService
 from stack import Cluster, build_directory, call, register_participant, wait_until
 
@@ -47,6 +48,43 @@ def test_transactions_commit(group: Cluster, page: str) -> None:
         assert send(group, block)["outcome"] == "committed"
 
 
+def test_the_first_transaction_has_the_printed_answer(group: Cluster) -> None:
+    printed = json.loads(snippets("transactions", "json")[0])
+    assert printed.items() <= send(group, snippets("transactions", "http")[0]).items()
+
+
+def test_the_steps_of_the_first_saga_end_as_printed(group: Cluster) -> None:
+    def ends_as_printed(refuses: str, *printed: str) -> None:
+        request = snippets("sagas", "http")[0].replace("trip-17", f"trip-{refuses}")
+        send(group, request.replace(f'"{refuses}"', '"refusing"'))
+
+        def phases() -> tuple[str, ...]:
+            saga = call("GET", f"{group.urls[0]}/v1/transactions/trip-{refuses}").json
+            return saga["outcome"], *(step["phase"] for step in saga["branches"])
+
+        wait_until(lambda: phases() == printed, "the saga ends as printed", PATIENCE, lambda: str(phases()))
+
+    with FakeParticipant() as refusing:
+        refusing.script("commit-one-phase", answer(409, outcome="aborted", reason="no credit"))
+        register_participant(group, "refusing", refusing.url)
+        for row in results("sagas"):
+            ends_as_printed(*row)
+
+
+def test_a_lock_passes_to_the_next_process(group: Cluster) -> None:
+    _, path, text = snippets("locks", "http")[0].replace("invoices", "passed").split(maxsplit=2)
+    url, order = group.urls[0], json.loads(text)
+    first = call("POST", url + path, order | {"claim": "first-claim"})
+    order |= {"owner": "billing-3", "claim": "second-claim"}
+    waiting = call("POST", url + path, order, headers={"Prefer": "wait=0"})
+    call("DELETE", f"{url}/v1/claims/first-claim?session={first.json['session']}")
+    again = {"session": waiting.json["session"], "claim": order["claim"], "locks": order["locks"]}
+    second = call("POST", url + path, again, timeout=PATIENCE)
+    assert [str(one.status) for one in (first, waiting, second)] == [status for _, status, _ in results("locks")]
+    oldest, none, newest = (one.json["locks"][0].get("token") for one in (first, waiting, second))
+    assert none is None and newest > oldest
+
+
 def test_locks_are_granted(group: Cluster) -> None:
     lock, semaphore, transaction = (send(group, block) for block in snippets("locks", "http"))
     call("DELETE", f"{group.urls[0]}/v1/claims/{lock['claim']}?session={lock['session']}")
@@ -65,9 +103,10 @@ def test_the_job_runs_once_a_day(group: Cluster, tmp_path: Path) -> None:
 def test_the_secret_is_an_hmac_of_the_name(group: Cluster, tmp_path: Path) -> None:
     secret = b"sixteen-characters-or-more"
     (tmp_path / "group-secret").write_bytes(secret)
-    (command,) = snippets("participants", "sh")
-    shell(group, command, tmp_path)
-    assert (tmp_path / "orders-secret").read_text().strip() == hmac.new(secret, b"orders", "sha256").hexdigest()
+    for words in ("participant secret", "openssl"):
+        shell(group, manual.block("docs/guides/participants.md", words), tmp_path)
+        assert (tmp_path / "orders-secret").read_text().strip() == hmac.new(secret, b"orders", "sha256").hexdigest()
+        (tmp_path / "orders-secret").unlink()
 
 
 def test_the_plain_service_refunds_its_charge(group: Cluster, tmp_path: Path) -> None:
@@ -80,5 +119,7 @@ def test_the_plain_service_refunds_its_charge(group: Cluster, tmp_path: Path) ->
         shell(group, command.replace("http://127.0.0.1:9001", cards.url), tmp_path)
         assert send(group, saga)["outcome"] == "aborted"
         wait_until(lambda: cards.calls[-1].target == "/v1/refunds", "the charge is refunded", PATIENCE)
-        bodies = {seen.target: json.loads(seen.body) for seen in cards.calls}
-    assert bodies == {"/v1/charges": {"amount": 900}, "/v1/refunds": {"charge": "ch_1"}}
+        calls = dict.fromkeys(
+            f"{seen.method} {seen.target} {json.dumps(json.loads(seen.body))}" for seen in cards.calls
+        )
+    assert list(calls) == snippets("plain-services", "text")[0].splitlines()

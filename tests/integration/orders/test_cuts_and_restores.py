@@ -170,9 +170,10 @@ def test_dumps_and_reports_show_the_cut_and_nothing_later(bank, shell, tmp_path)
     commit(bank, "2pc")
     bank.wait_until_settled()
     spoil = 'psql -Xqc "UPDATE stock SET quantity = quantity + 1" "$INVENTORY"\n'
-    (tmp_path / "report").write_text(spoil + block(CUTS, "psql"))
+    report = block(CUTS, "psql").replace("NORTH", "ORDERS").replace("SOUTH", "INVENTORY")
+    (tmp_path / "report").write_text(spoil + report.replace("sum(balance) FROM account", "sum(quantity) FROM stock"))
     dump = block(CUTS, "pg_dump").replace("pg_dump", "sh report; pg_dump", 1)
-    assert int(shell(dump).stdout) == ROWS * UNITS + 1
+    assert list(map(int, shell(dump).stdout.split())) == [ROWS * UNITS - 1, ROWS * UNITS + 1]
     server = bank.servers["payments"]
     for name, change in (("orders", -1), ("inventory", 1)):
         server.create_database(name)

@@ -2,8 +2,10 @@
 
 from pathlib import Path
 
+import manual
 import pytest
-from stack import SOURCE, Cluster, Program, call, free_ports, metric, program, wait_until
+from guide_snippets import results, transfer
+from stack import Cluster, Program, call, free_ports, metric, program, wait_until
 
 
 @pytest.fixture
@@ -30,20 +32,19 @@ def banks(databases, tmp_path):
 
 def test_the_page_shows_the_program():
     source = (Path(__file__).parent / "programs/joined_bank.cpp").read_text(encoding="utf-8")
-    blocks = (SOURCE / "docs/sdk/cpp.md").read_text(encoding="utf-8").split("```")
-    (caller,) = (block.removeprefix("cpp") for block in blocks if "joining.transaction(" in block)
-    assert " ".join(caller.split()) in " ".join(source.split())
+    assert source in manual.blocks("docs/sdk/cpp.md", "cpp")
 
 
 def test_a_transfer_is_in_both_books_or_in_none(banks):
-    def send(amount, to="ada", path="/transfer"):
-        answer = call("POST", banks[0].url + path, {"from": "ada", "to": to, "amount": amount}, 90)
+    def balances():
         wait_until(lambda: not any(bank.database.prepared() for bank in banks), "the branches end")
-        return answer.status, *(bank.database.execute("SELECT balance FROM account")[0][0] for bank in banks)
+        return [bank.database.execute("SELECT balance FROM account")[0][0] for bank in banks]
 
-    assert send(30) == (200, 70, 130)
-    assert send(71) == (409, 70, 130)
-    assert send(1, to="nobody") == (409, 70, 130)
+    def send(amount, path="/transfer"):
+        return call("POST", banks[0].url + path, {"from": "ada", "to": "ada", "amount": amount}, 90).status, *balances()
+
+    for to, amount, *printed in results("joining"):
+        assert [transfer(banks[0].url, to, amount), *map(str, balances())] == printed
     assert send(5, path="/credit") == (200, 75, 130)
     # A handler cannot run twice, so neither a changed table nor a closed connection may fail it.
     banks[1].database.execute("ALTER TABLE account ALTER balance TYPE numeric")

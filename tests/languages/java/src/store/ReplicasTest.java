@@ -56,7 +56,8 @@ class ReplicasTest {
 
         Replica(DevNode node, String name) throws Exception {
             String guide = Files.readString(Path.of("docs/guides/migrating.md"));
-            TestPropertyValues.of(guide.split("```(properties)?\n")[1].lines())
+            String properties = guide.split("```properties\n")[1].split("```")[0];
+            TestPropertyValues.of(properties.lines())
                     .and(
                             "spring.application.name=order",
                             "spring.cloud.client.ip-address=127.0.0.1",
