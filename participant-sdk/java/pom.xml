@@ -244,4 +244,35 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile> <!-- for scripts/reference and scripts/release: jars with the sources and the Javadoc -->
+      <id>documented</id>
+      <activation><property><name>sdk.documented</name></property></activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.3.1</version>
+            <executions><execution><goals><goal>jar-no-fork</goal></goals></execution></executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <version>3.11.2</version>
+            <configuration>
+              <doctitle>Concordat for Java ${project.version}</doctitle>
+              <windowtitle>Concordat for Java</windowtitle>
+              <excludePackageNames>concordat.internal:concordat.internal.*</excludePackageNames>
+              <doclint>all,-missing</doclint>
+              <detectOfflineLinks>false</detectOfflineLinks>
+              <bottom/>
+              <notimestamp>true</notimestamp>
+              <quiet>true</quiet>
+            </configuration>
+            <executions><execution><goals><goal>jar</goal></goals></execution></executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

@@ -86,6 +86,14 @@ install_helm() {
     link helm-3.19 helm=bin/helm
 }
 
+# For scripts/reference. Doxygen comes from Debian, Javadoc from Maven, and `go doc` with Go.
+install_reference_tools() {
+    install_once pdoc-16.0.0 from_pypi pdoc==16.0.0
+    install_once typedoc-0.28.20 from_npm 'typedoc@0.28.20 typescript@5.9.3 @types/node@20.19.0'
+    ln -sfn "$cache/pdoc-16.0.0" "$root/build/tools/pdoc"
+    ln -sfn "$cache/typedoc-0.28.20/node_modules" "$root/build/tools/typedoc"
+}
+
 install_once() { # name source package
     locked "$cache/$1" install_unless_complete "$cache/$1" "$2" "$3"
 }
@@ -105,6 +113,12 @@ from_conda_forge() { # folder package
 from_go_module() { download go env PATH="$links:$PATH" GOBIN="$1/bin" go install "$2"; } # folder package
 
 from_pypi() { pip_install "$root/build/venv" --target "$1" "$2"; } # folder package
+
+from_npm() { # folder packages
+    local wanted
+    read -ra wanted <<<"$2"
+    download npm env PATH="$links:$PATH" npm install --prefix "$1" --ignore-scripts --no-audit --no-fund --loglevel=error "${wanted[@]}"
+}
 
 link() { # folder command=file...
     local entry

@@ -34,7 +34,10 @@ export class Conflict extends Refused {
 }
 /** Thrown by a function to roll its work back and be called again, until the transaction's timeout. */
 export class TryLater extends Error {
-  /** @param milliseconds how long the coordinator waits. Default: 1000 */
+  /**
+   * @param milliseconds how long the coordinator waits. Default: 1000
+   * @param reason a text for operators
+   */
   constructor(milliseconds?: number, reason?: string);
   readonly milliseconds: number;
 }
@@ -548,6 +551,7 @@ export class Client {
   abort(xid: string): Promise<Status | undefined>;
 }
 
+/** The base class of the errors that say how a transaction has ended, or that its outcome is unknown. */
 export class TransactionError extends Error {
   constructor(xid: string, reason: string);
   readonly xid: string;

@@ -29,7 +29,10 @@ class Conflict(Refused):
 
 
 class TryLater(Exception):
-    """Raise it to roll the work back. The coordinator repeats the call after `seconds`, a number or a timedelta."""
+    """Raise it to roll the work back. The coordinator repeats the call after `seconds`, a number or a timedelta.
+
+    Operators can read `reason`. Unlike in `Refused`, it is the second argument: `TryLater(reason="busy")`.
+    """
 
     def __init__(self, seconds: float | timedelta = 1, reason: str = "the service puts the work off") -> None:
         self.seconds = seconds.total_seconds() if isinstance(seconds, timedelta) else float(seconds)
