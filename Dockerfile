@@ -3,7 +3,7 @@
 #   docker build --tag concordat .                               concordatd, concordat and concordat-relay
 #   docker build --tag concordat-examples --target examples .    the order, inventory and shipping services, and concordat
 #
-# Any Debian 12 or 13 does as the base of the build.
+# Any Debian 12 or 13 does as the base of the build. scripts/release replaces the two build stages by its own files.
 ARG BASE=debian:12-slim
 ARG VERSION=0.6.0
 
@@ -11,15 +11,15 @@ FROM ${BASE} AS build
 WORKDIR /source
 COPY scripts/setup scripts/setup
 COPY scripts/install scripts/install
-RUN scripts/setup programs packaging
+RUN scripts/setup archive packaging
 COPY . .
 RUN cmake --preset release -DCONCORDAT_BUILD_TESTS=OFF \
-    && cmake --build build/release --parallel "$(scripts/compile-jobs)" --target concordatd concordat concordat-relay \
-    && scripts/image-files build/release /image
+    && cmake --build build/release --parallel "$(scripts/compile-jobs)" --target concordatd concordat concordat-relay concordat_launcher \
+    && python3 -B scripts/package_image.py build/release /image
 
 FROM build AS build-examples
 RUN cmake --build build/release --parallel "$(scripts/compile-jobs)" --target order_service inventory_service shipping_service \
-    && scripts/image-files --examples build/release /examples
+    && python3 -B scripts/package_image.py --examples build/release /examples
 
 FROM scratch AS examples
 ARG VERSION

@@ -27,6 +27,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
+import versions
 from package_archives import write_wheel_file
 
 SOURCE = Path(__file__).resolve().parent.parent
@@ -128,8 +129,9 @@ def notices(packages: Iterable[Package]) -> Tree:
     return tree
 
 
-def collect(build: Path, version: str) -> Tree:
-    programs = [build / "bin" / name for name in PROGRAMS]
+def collect(build: Path, names: Iterable[str] = PROGRAMS) -> tuple[Tree, list[Package]]:
+    """Returns the tree of these programs, and the packages that its libraries come from."""
+    programs = [build / "bin" / name for name in names]
     system = loaded_by(programs)[0]["libc.so.6"].resolve().parent
     later = {name: system / name for name in LOADED_LATER}
     libraries, loader = loaded_by([*programs, *later.values()])
@@ -142,12 +144,18 @@ def collect(build: Path, version: str) -> Tree:
         tree[f"bin/{program.name}"] = launcher
         tree[f"libexec/{program.name}"] = stripped(program)
         tree[f"libexec/loader/{program.name}"] = loader.read_bytes()
+    tree["share/libraries.cdx.json"] = bill_of_materials(versions.current(), packages)
+    return tree | notices(packages), packages
+
+
+def samples() -> Tree:
+    """Returns the sample settings and the systemd units."""
+    tree = {}
     tree["share/concordatd.yaml"] = (SOURCE / "docs/reference/concordatd.yaml").read_bytes()
     tree["share/relay.yaml"] = (SOURCE / "cmake/package/concordat-relay/relay.yaml").read_bytes()
     for unit in SOURCE.glob("cmake/package/*/*.service"):
         tree[f"share/{unit.name}"] = unit.read_bytes().replace(b"=/usr/bin/concordat", b"=/opt/concordat/bin/concordat")
-    tree["share/libraries.cdx.json"] = bill_of_materials(version, packages)
-    return dict(sorted((tree | notices(packages)).items()))
+    return tree
 
 
 def write_archive(archive: Path, top: str, tree: Mapping[str, bytes]) -> None:
@@ -186,8 +194,8 @@ def write_wheel(folder: Path, version: str, tree: Mapping[str, bytes]) -> None:
 def main() -> None:
     match sys.argv[1:]:
         case [build, folder]:
-            version = re.findall(r"^    VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text("utf-8"), re.MULTILINE)[0]
-            tree = collect(Path(build), version)
+            version = versions.current()
+            tree = dict(sorted((collect(Path(build))[0] | samples()).items()))
             top = f"concordat-{version}"
             write_archive(Path(folder, f"{top}-linux-{platform.machine()}.tar.gz"), top, tree)
             write_wheel(Path(folder), version, tree)

@@ -23,7 +23,8 @@ def written(tmp_path_factory, *options: str) -> Iterator[Path]:
     folder = tmp_path_factory.mktemp("image")
     for parent in (folder, *folder.parents[:2]):
         parent.chmod(0o755)  # the user of the image must reach it
-    subprocess.run([*ROOT, SOURCE / "scripts/image-files", *options, BUILD, folder], check=True, timeout=100)
+    script = SOURCE / "scripts/package_image.py"
+    subprocess.run([*ROOT, "python3", "-B", script, *options, BUILD, folder], check=True, timeout=100)
     yield folder
     subprocess.run([*ROOT, "rm", "-r", folder], check=True)
 
@@ -68,14 +69,35 @@ def test_the_examples_find_their_libraries_and_come_without_a_node(examples):
 
 
 def test_image_is_small(image):
-    """37 MB with the libraries of Debian 12, 44 with those of 13."""
-    assert sum(path.stat().st_size for path in image.rglob("*") if path.is_file()) < 46 * 2**20
+    """45 MB on Debian 12, and 3 MB of notices."""
+
+    def size(folder: Path) -> int:
+        sizes = {path.stat().st_ino: path.stat().st_size for path in folder.rglob("*") if path.is_file()}
+        return sum(sizes.values())  # links count once
+
+    notices = size(image / "opt/concordat/share/notices")
+    assert size(image) - notices < 46 * 2**20 and notices < 4 * 2**20
 
 
 def test_the_plugin_for_the_login_at_mysql_is_where_its_library_looks(image):
     (plugin,) = image.rglob("caching_sha2_password.so")
     (library,) = image.rglob("libmariadb.so.3")
-    assert f"/{plugin.parent.relative_to(image)}".encode() in library.read_bytes()
+    assert plugin.parent == library.parent / "libmariadb3/plugin"  # test_archive.py logs in with this layout
+
+
+@pytest.mark.parametrize("name", ["image", "examples"])
+def test_each_library_has_a_package_record_and_a_notice(request, name):
+    """Scanners read the records, and choose the advisories by os-release."""
+    folder = request.getfixturevalue(name)
+    records = {path.name: path.read_text(encoding="utf-8") for path in (folder / "var/lib/dpkg/status.d").iterdir()}
+    listed = subprocess.check_output(["dpkg-query", "--listfiles", *records], text=True)
+    libraries = {path.name for path in folder.rglob("*.so*")}
+    assert "libssl.so.3" in libraries and libraries <= {Path(line).name for line in listed.splitlines()}
+    assert "ca-certificates" in records
+    for package, record in records.items():
+        assert record.startswith(f"Package: {package}\n") and "\nVersion: " in record
+        assert b"copyright" in (folder / "usr/share/doc" / package / "copyright").read_bytes().lower()
+    assert "\nID=debian\n" in (folder / "etc/os-release").read_text(encoding="utf-8")
 
 
 def test_authorities_are_where_openssl_looks(image):
