@@ -6,6 +6,13 @@
 #
 # cmake/package/NAME has what only the package NAME holds.
 
+# The file `copyright` has the owner's choices: docs/internals/releasing.md.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS cmake/package/copyright)
+file(STRINGS cmake/package/copyright concordat_contact ENCODING UTF-8 REGEX "^Upstream-Contact: ")
+string(REPLACE "Upstream-Contact: " "" concordat_contact "${concordat_contact}")
+file(STRINGS cmake/package/copyright concordat_homepage ENCODING UTF-8 REGEX "^Source: ")
+string(REPLACE "Source: " "" concordat_homepage "${concordat_homepage}")
+
 function(concordat_package_documents package component)
     set(folder "${CMAKE_INSTALL_DATADIR}/doc/${package}")
     install(FILES "${PROJECT_SOURCE_DIR}/cmake/package/copyright" DESTINATION "${folder}" COMPONENT ${component})
@@ -20,6 +27,7 @@ function(concordat_package_documents package component)
             set(source \"${PROJECT_SOURCE_DIR}\")
             set(binary \"${PROJECT_BINARY_DIR}\")
             set(version ${PROJECT_VERSION})
+            set(contact \"${concordat_contact}\")
             set(documents \"${folder}\")
             set(manual \"${CMAKE_INSTALL_MANDIR}\")
             include(\"${PROJECT_SOURCE_DIR}/cmake/package/documents.cmake\")"
@@ -62,7 +70,8 @@ set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME concordat)
 set(CPACK_PACKAGE_VENDOR "The Concordat maintainers")
-set(CPACK_PACKAGE_CONTACT "The Concordat maintainers <maintainers@concordat.invalid>")
+set(CPACK_PACKAGE_CONTACT "${concordat_contact}")
+set(CPACK_DEBIAN_PACKAGE_HOMEPAGE "${concordat_homepage}")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "${PROJECT_DESCRIPTION}")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_PACKAGE_DIRECTORY "${PROJECT_BINARY_DIR}/packages")

@@ -78,6 +78,9 @@ def write_wheel(library: Path, folder: Path) -> None:
         f"Requires-Python: {project['requires-python']}\n"
         f"Import-Name: {module}\n"
     )
+    if "license" in project:
+        metadata += f"License-Expression: {project['license']}\n"
+    metadata += "".join(f"Project-URL: {label}, {url}\n" for label, url in project.get("urls", {}).items())
     for extra, requirements in project["optional-dependencies"].items():
         metadata += f"Provides-Extra: {extra}\n"
         metadata += "".join(f'Requires-Dist: {one} ; extra == "{extra}"\n' for one in requirements)

@@ -2,7 +2,7 @@
 #
 #   package    concordatd
 #   programs   files, each with an entry in manual/ that names its section and what it is
-#   source, binary, version, documents, manual
+#   source, binary, version, contact, documents, manual
 
 function(install_compressed file folder name)
     set(compressed "${binary}/packages/${package}/${name}.gz")
@@ -19,7 +19,7 @@ file(CONFIGURE OUTPUT "${binary}/packages/${package}/changelog" @ONLY CONTENT [[
 
   * Made from the source tree; what is new stands in NEWS.gz.
 
- -- The Concordat maintainers <maintainers@concordat.invalid>  @now@
+ -- @contact@  @now@
 ]])
 install_compressed("${binary}/packages/${package}/changelog" "${documents}" changelog)
 

@@ -128,6 +128,7 @@ _PARTS = (
     ),
     _part("packages", shell("tests/package/on_bare_debian")),
     _part("archive", _tests("package/campaign_archive.py")),
+    _part("release", _tests("package/campaign_release.py")),
     _part("console", shell("build/venv/bin/python tests/bench/console.py")),
     _part("bare", shell("tests/package/readme_on_bare_debian bookworm bookworm+tools trixie"), build=None),
     _part(

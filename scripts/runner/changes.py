@@ -56,6 +56,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "migrations/": ("postgres", "languages", "scenes", "relay", "upgrades", "inbox", "consumers"),
     **dict.fromkeys(("scripts/story/", "scripts/demo", "scripts/container", ".devcontainer/"), ("demo",)),
     "scripts/package": ("languages", "package"),
+    **dict.fromkeys(("scripts/release", "scripts/reference", "scripts/versions.py"), ("package",)),
     **dict.fromkeys(("scripts/format", "scripts/git_files.py"), ("format", "formatters")),
     "tests/harness/processor_time.py": ("costs", "models"),
     "tests/fault/conftest.py": ("faults", "crash-points", "linearizability"),

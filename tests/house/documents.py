@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 
+import versions
 import yaml
 from cpp_scanner import without_comments
 from openapi_spec_validator import OpenAPIV31SpecValidator
@@ -54,12 +55,7 @@ def changelog_has_unreleased_section(tree: SourceTree) -> list[Violation]:
 
 def version_is_the_same_everywhere(tree: SourceTree) -> list[Violation]:
     """Program, chart, image and contract are released together."""
-    version = re.search(r"^    VERSION (\S+)", tree.text("CMakeLists.txt") or "", re.MULTILINE)
-    places = {"Dockerfile": r"^ARG VERSION=(\S+)", "helm/concordat/Chart.yaml": r"^version: (\S+)", OPENAPI: r"^  version: (\S+)",
-              "participant-sdk/python/pyproject.toml": r'^version = "([^"]+)"', "package.json": r'^  "version": "([^"]+)"'}
-    found = {path: re.search(pattern, tree.text(path) or "", re.MULTILINE) for path, pattern in places.items()}
-    return [Violation(path, 1, "names another version than CMakeLists.txt")
-            for path, match in found.items() if not (version and match and match[1] == version[1])]
+    return [Violation(path, 1, "names another version than CMakeLists.txt") for path in versions.differing(tree.text)]
 
 
 def links_lead_somewhere(tree: SourceTree) -> list[Violation]:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 CPP_SUFFIXES = (".cpp", ".hpp", ".h", ".cc")
 TEXT_SUFFIXES = CPP_SUFFIXES + (
-    ".py", ".java", ".sh", ".md", ".yaml", ".yml", ".json", ".toml", ".txt", ".cmake", ".proto", ".sql", ".pml", ".tpl", ".service", ".js", ".mjs", ".mts", ".cjs", ".cts", ".ts", ".go", ".html", ".css", ".svg", "")
+    ".py", ".java", ".sh", ".md", ".yaml", ".yml", ".json", ".toml", ".txt", ".cmake", ".proto", ".sql", ".pml", ".tpl", ".service", ".js", ".mjs", ".mts", ".cjs", ".cts", ".ts", ".go", ".html", ".css", ".svg", ".xml", ".mod", "")
 
 
 COMPILED = "\x7fELF"  # how a program begins
