@@ -72,8 +72,6 @@ Obligations Consensus::start(Milliseconds now, PersistedState state) {
     raft_snapshot_metadata metadata{};
     raft_event event{};
     event.type = RAFT_START;
-    event.start.term = hard_state_.term;
-    event.start.voted_for = hard_state_.voted_for;
     if (state.snapshot) {
         CONCORDAT_ASSERT(is_valid_metadata(*state.snapshot));
         snapshot_ = *state.snapshot;
@@ -103,12 +101,16 @@ Obligations Consensus::start(Milliseconds now, PersistedState state) {
     event.start.n_entries = static_cast<unsigned>(entries.size());
     // The core elects an only voter at its start, unless it does not find itself among the members.
     engine_->core.id = leads_at_once ? options_.id : nobody;
-    const int code = engine_->step(event, now_);
+    const int code = [&] {
+        const LateTerm term(engine_->core, hard_state_);
+        return engine_->step(event, now_);
+    }();
     engine_->core.id = options_.id;
     if (code != 0) {
         fail("start", code, out); // the core has freed the batch
         return out;
     }
+    CONCORDAT_ASSERT(engine_->core.current_term == hard_state_.term);
     raft_free(token);
     committed_before_ = std::min(state.committed, last_index());
     collect({}, out);

@@ -98,6 +98,33 @@ struct Consensus::Engine {
     [[nodiscard]] bool has(unsigned flag) const { return (update.flags & flag) != 0; }
 };
 
+/// The core describes its log at its start, in a buffer of 64 bytes. The indexes of a restored
+/// group and the terms of an only voter overflow that. Without a term it writes only "no state". So
+/// it starts without one, and gets it when it traces those words, which is before it may elect
+/// itself.
+class LateTerm {
+public:
+    LateTerm(raft& core, HardState state) : core_(core), state_(state) { core_.tracer = &tracer_; }
+    ~LateTerm() { core_.tracer = nullptr; }
+    LateTerm(const LateTerm&) = delete;
+    LateTerm& operator=(const LateTerm&) = delete;
+
+private:
+    static void hear(raft_tracer* tracer, int type, const void* info) {
+        if (type == RAFT_TRACER_DIAGNOSTIC &&
+            std::string_view(static_cast<const raft_tracer_info*>(info)->diagnostic.message)
+                .ends_with("no state")) {
+            const auto& self = *static_cast<const LateTerm*>(tracer->impl);
+            self.core_.current_term = self.state_.term;
+            self.core_.voted_for = self.state_.voted_for;
+        }
+    }
+
+    raft& core_;
+    HardState state_;
+    raft_tracer tracer_{.impl = this, .version = 2, .emit = hear};
+};
+
 /// Rule 14. While it lives, the core takes itself for a voter.
 class TemporaryVoter {
 public:

@@ -193,6 +193,24 @@ TEST(ConsensusTrap, trap_9_an_only_voter_leads_in_a_new_term_in_each_life) {
     }
 }
 
+TEST(ConsensusTrap, a_log_with_long_indexes_and_terms_starts) {
+    constexpr Index restored = 1'841'762'304'000'000;
+    constexpr Term term = 123'456'789;
+    for (const auto& members : {three_members(), std::vector<VotingMember>{{1, "a:1"}}}) {
+        PersistedState state{
+            {term, 1},
+            SnapshotMetadata{restored, term, restored, encode_configuration(members)},
+            {}};
+        for (Index index = restored + 1; index <= restored + 1'000; ++index) {
+            state.entries.push_back(command(index, term));
+        }
+        Rig rig{state};
+        const bool is_alone = members.size() == 1;
+        EXPECT_EQ(rig.engine().role(), is_alone ? Role::leader : Role::follower);
+        EXPECT_EQ(rig.engine().hard_state(), (HardState{is_alone ? term + 1 : term, 1}));
+    }
+}
+
 TEST(ConsensusTrap, trap_9_who_becomes_the_only_voter_leads_in_a_new_term) {
     Rig rig{bootstrap_state({{1, "a:1"}, {2, "b:1"}})};
     const std::string alone = encode_configuration({{1, "a:1"}});
