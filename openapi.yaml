@@ -9,7 +9,7 @@ info:
     an RFC 9457 problem document that says what the request did. Any node takes any request: a follower forwards
     it to the leader. HEAD works wherever GET does. Unknown members of a command body are errors. With several
     groups, a node forwards to the groups that a request concerns, and each answer names its group in the header
-    Concordat-Group. A request with that header concerns only the named group, unless it begins a transaction or uses locks.'
+    Concordat-Group. A request with that header concerns only the named group, unless it begins a transaction, uses locks or is a cut.'
 servers:
 - url: http://127.0.0.1:8700
   description: A node started for development.

@@ -93,6 +93,7 @@ int run(int argc, char** argv) {
             return static_cast<int>(settings.error());
         }
         line.settings = std::move(*settings);
+        fmt::print(stderr, "concordat: this concerns only group {}\n", line.settings.group);
     }
     concordat::cli::Session session(line.settings);
     return static_cast<int>(line.action(session));

@@ -161,6 +161,7 @@ Session::Impl::Result Session::Impl::exchange(const std::string& server,
     ApiAnswer answer;
     answer.status = result->status;
     answer.etag = result->headers.find("ETag").value_or("");
+    answer.group = result->headers.find("Concordat-Group").value_or("");
     answer.body = std::move(result->body);
     answer.server = server;
     return answer;

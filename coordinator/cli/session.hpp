@@ -47,6 +47,7 @@ struct ApiAnswer {
     std::string body;
     std::string etag;
     std::string server;
+    std::string group{}; ///< that has answered, if there are several
 };
 
 class Session {

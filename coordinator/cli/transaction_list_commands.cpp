@@ -68,6 +68,11 @@ ExitCode list_transactions(Session& session, const ListParameters& parameters) {
         return answer.error();
     }
     print_transactions(answer->body, session.settings().json);
+    if (!answer->group.empty() && !parameters.contains("search") &&
+        session.settings().group.empty()) {
+        fmt::print(stderr, "concordat: these are of group {}. A SEARCH covers all groups\n",
+                   answer->group);
+    }
     if (!is_stale_list(answer->body) || parameters.contains("consistency")) {
         return ExitCode::ok;
     }

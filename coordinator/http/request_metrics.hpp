@@ -28,7 +28,7 @@ public:
     /// concordat_requests_refused_total.
     [[nodiscard]] std::string text() const;
 
-    static constexpr std::size_t max_routes = 64;
+    static constexpr std::size_t max_routes = 80;
     static constexpr std::array statuses{200, 201, 202, 204, 304, 400, 401, 403, 404, 405,
                                          408, 409, 410, 413, 415, 422, 431, 500, 503, 504};
 

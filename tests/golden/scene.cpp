@@ -45,6 +45,7 @@ const char* name_of(RejectCode code) {
                                             "cut_broken",
                                             "misdirected",
                                             "database_mismatch",
+                                            "other_list",
                                             "forbidden",
                                             "outcome_unknown"};
     static_assert(std::size(names) == static_cast<std::size_t>(RejectCode::outcome_unknown) + 1);

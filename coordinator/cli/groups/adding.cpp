@@ -21,8 +21,8 @@ std::unexpected<ExitCode> refuse_to_add(const std::string& why) {
 }
 
 std::string needs_level(const std::string& name) {
-    return fmt::format("group {} needs level 6: run concordat cluster raise-level there. Nodes "
-                       "with --dev cannot join other groups",
+    return fmt::format("group {} runs with --dev, or is below level 6. Start it without --dev, or "
+                       "run concordat cluster raise-level there",
                        name);
 }
 
@@ -39,6 +39,10 @@ public:
         for (const auto step : {&Adding::read_list, &Adding::place_group, &Adding::check_groups,
                                 &Adding::copy_missing}) {
             if (const AddStep done = (this->*step)(); !done) {
+                if (moves_ && step == &Adding::check_groups &&
+                    done.error() == ExitCode::unreachable) {
+                    return move_in_part();
+                }
                 fmt::print(stderr, "concordat: the list of groups is unchanged\n");
                 return done;
             }
@@ -127,7 +131,8 @@ private:
             }
         }
         const auto twin = std::ranges::find(list_, view->id, &ListedGroup::id);
-        if (twin != list_.end() && twin->name != wanted_.name) {
+        const std::string twin_name = twin == list_.end() ? "" : twin->name;
+        if (!twin_name.empty() && twin_name != wanted_.name) {
             return refuse_to_add(fmt::format("the URL leads to group {}, or to one that was "
                                              "restored from its backup. A new group starts empty",
                                              twin->name));
@@ -143,9 +148,53 @@ private:
         } else if (place->id != view->id) {
             *place = {wanted_.name, view->id};
         }
+        moves_ = twin_name == wanted_.name && place->urls != wanted_.urls;
+        if (moves_ && has_copy_at(place->urls)) {
+            return refuse_to_add(fmt::format("another copy of group {} still runs at its listed "
+                                             "URLs. Stop it, or isolate this one",
+                                             wanted_.name));
+        }
         place->urls = wanted_.urls;
         added_ = static_cast<std::size_t>(place - list_.begin());
         return {};
+    }
+
+    /// A restored group has the id of its original, but another stamp.
+    [[nodiscard]] bool has_copy_at(const std::vector<std::string>& urls) {
+        const auto stamp_at = [this](const std::vector<std::string>& nodes) {
+            Settings settings = session_.settings();
+            settings.servers = nodes;
+            settings.group.clear();
+            Session session(std::move(settings));
+            const auto cluster = ask_for_cluster(session);
+            return cluster ? cell(parse(cluster->body).value_or(Json::object()), "stamp") : "";
+        };
+        const std::string listed = stamp_at(urls);
+        const std::string wanted = stamp_at(wanted_.urls);
+        return listed != wanted && listed.starts_with(wanted.substr(0, wanted.find('-') + 1)) &&
+               !wanted.empty();
+    }
+
+    /// Several groups may have moved at once, so those that answer get the new URLs.
+    AddStep move_in_part() {
+        for (const ListedGroup& group : list_) {
+            Session session(settings_for(session_.settings(), group));
+            if (const auto answer = ask_any(session, storing_request()); !answer) {
+                fmt::print(stderr,
+                           "concordat: group {0} lacks the new URLs. If it has moved too, run "
+                           "concordat group add {0} URL. Otherwise repeat this command\n",
+                           group.name);
+            }
+        }
+        return std::unexpected(ExitCode::unhealthy);
+    }
+
+    [[nodiscard]] ApiRequest storing_request() const {
+        Json body{{"groups", Json::array()}};
+        for (const ListedGroup& listed : list_) {
+            body["groups"].push_back(json_of(listed));
+        }
+        return {.method = "PUT", .target = "/v1/groups", .body = body.dump()};
     }
 
     AddStep check_groups() {
@@ -206,6 +255,14 @@ private:
                 return std::unexpected(read.error());
             }
             copied_.insert(read->begin(), read->end());
+            for (const auto& [name, participant] : *read) {
+                if (views_[group].groups.empty() && !is_same_service(copied_[name], participant)) {
+                    return refuse_to_add(fmt::format(
+                        "the participant {} is another service in group {} than in the others. "
+                        "Set or remove it there",
+                        name, list_[group].name));
+                }
+            }
             own.push_back(std::move(*read));
         }
         for (std::size_t group = 0; group < list_.size(); ++group) {
@@ -248,13 +305,8 @@ private:
             order.insert(group == added_ ? order.begin() + 1 : order.end(), group);
         }
         for (const std::size_t group : order) {
-            Json body{{"groups", Json::array()}};
-            for (const ListedGroup& listed : list_) {
-                body["groups"].push_back(json_of(listed));
-            }
             Session session(settings_at(group));
-            const auto answer =
-                session.send({.method = "PUT", .target = "/v1/groups", .body = body.dump()});
+            const auto answer = session.send(storing_request());
             if (!answer) {
                 return std::unexpected(answer.error());
             }
@@ -289,6 +341,7 @@ private:
     std::vector<ListedGroup> list_;
     std::vector<GroupsView> views_; ///< what each of them says
     std::size_t added_ = 0;
+    bool moves_ = false; ///< it is listed, with other URLs
     Registrations copied_;
 };
 

@@ -34,7 +34,9 @@ std::string trouble_of(Session& session, const GroupsView& own, ListedGroup& gro
         ask_any(session, {.target = "/v1/groups",
                           .headers = {{group_field, group.name}, {"Prefer", "wait=0"}}});
     if (!answer) {
-        return answer.error();
+        const std::string_view prefix = "ready for work: "; // the cause is not the asked node's
+        const std::size_t cause = answer.error().find(prefix);
+        return answer.error().substr(cause == std::string::npos ? 0 : cause + prefix.size());
     }
     const GroupsView theirs = groups_in(answer->body);
     const auto itself = std::ranges::find(theirs.groups, group.id, &ListedGroup::id);

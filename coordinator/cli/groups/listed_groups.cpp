@@ -26,7 +26,7 @@ std::expected<GroupsView, ExitCode> read_groups(Session& session) {
     const auto answer = session.send({.target = "/v1/groups"});
     if (!answer) {
         if (answer.error() == ExitCode::not_found) {
-            fmt::print(stderr, "concordat: a list of groups needs nodes of 0.6.0 or later\n");
+            fmt::print(stderr, "concordat: that is not the base URL of a node of 0.6.0 or later\n");
         }
         return std::unexpected(answer.error());
     }

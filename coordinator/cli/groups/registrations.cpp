@@ -48,6 +48,13 @@ std::expected<Registrations, ExitCode> read_registrations(Session& group) {
     return all;
 }
 
+bool is_same_service(const Json& left, const Json& right) {
+    const auto agree = [&](const char* name) { return cell(left, name) == cell(right, name); };
+    return left.contains("database") && right.contains("database")
+               ? agree("database")
+               : agree("base_url") && agree("plain");
+}
+
 std::expected<void, ExitCode> copy_registration(Session& group, const Json& participant) {
     constexpr std::array members{"base_url", "tls_name", "call_timeout", "max_concurrent_calls",
                                  "metadata", "plain",    "database"};

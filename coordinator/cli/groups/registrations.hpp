@@ -18,6 +18,8 @@ namespace concordat::cli {
 using Registrations = std::map<std::string, Json>;
 
 [[nodiscard]] std::expected<Registrations, ExitCode> read_registrations(Session& group);
+/// By its database if both have one, and else by its URL and functions.
+[[nodiscard]] bool is_same_service(const Json& left, const Json& right);
 /// Registers the participant as another group has it, with its database and its pause.
 [[nodiscard]] std::expected<void, ExitCode> copy_registration(Session& group,
                                                               const Json& participant);

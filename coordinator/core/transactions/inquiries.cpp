@@ -4,7 +4,7 @@
 //   the stamp of another group, or an awaited service    421
 //   known, unless it is aborted under another stamp      its outcome, or "undecided"
 //   aborted with a proof, and no recent restore          aborted
-//   no stamp, and there are several groups               404
+//   a branch without a stamp, and several groups         404
 //   the current stamp, and no recent restore             aborted, after a tombstone
 //   otherwise                                            404, until no peer has an outcome
 
@@ -176,8 +176,10 @@ bool Transactions::leaves_to_peers(RequestToken token, const InquiryRequest& req
     const bool may_be_committed =
         !request.peers_are_undecided || turn_.now() < in_office_since_ + options_.lost_calls_last;
     const bool is_restored = state_.may_lack_history(turn_.wall());
-    // Without a stamp, the branch may belong to another group of the list.
-    const bool may_be_anothers = request.stamp.empty() && state_.registry().groups();
+    // Without a stamp, a branch may belong to another group of the list. Other inquiries are routed
+    // by their xid, but the xid of a key names no group.
+    const bool may_be_anothers = request.stamp.empty() && state_.registry().groups() &&
+                                 (!is_own || !split_key_xid(request.xid).request.empty());
     if (!may_be_anothers && ((is_own && !is_restored) || !may_be_committed)) {
         return false;
     }

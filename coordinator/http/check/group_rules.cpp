@@ -255,6 +255,15 @@ Report judge(const Observations& seen, const Options& options) {
         judge_node(id, facts, report);
     }
     judge_members(seen.cluster, report);
+    for (const std::string& group : seen.groups_with_other_lists) {
+        report.add(Guarantee::one_outcome,
+                   {Condition::unlisted_groups,
+                    Verdict::fails,
+                    {"group " + group},
+                    "it has another list of groups. Without any list it runs the other groups' "
+                    "requests again",
+                    "Repeat the last concordat group add, at a node with the longest list"});
+    }
     judge_losses(seen, options, report);
     judge_waits(seen, report);
     std::size_t participants = 0;

@@ -1,6 +1,7 @@
 #include "coordinator/http/check/inspector.hpp"
 
 #include "coordinator/http/check/rules.hpp"
+#include "coordinator/http/groups/courier.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <map>
@@ -62,7 +63,7 @@ public:
 
     void begin() {
         if (const auto list = inspector_->gateway_.groups()) {
-            seen_.groups = list->groups.size();
+            ask_groups(*list);
         }
         ++open_;
         ask_core<core::ParticipantsReply>(core::ListParticipantsRequest{.with_health = true},
@@ -157,6 +158,30 @@ private:
                                               [this, id = node.id](const auto& answer) {
                                                   seen_.nodes[id] = read_node_facts(answer);
                                               }));
+            }
+        }
+    }
+
+    /// A node refuses any request that is routed by another list, even one without credentials.
+    void ask_groups(const core::GroupList& list) {
+        seen_.groups = list.groups.size();
+        for (const core::GroupList::Group& group : list.groups) {
+            for (const std::string& node : group.urls) {
+                const auto url = transport::parse_base_url(node);
+                if (!url || &group == &list.groups[list.own]) {
+                    continue;
+                }
+                auto request = request_for_facts(url->base_path + "/livez");
+                request.headers.add(groups::group_header, groups::address_of(list, group.name));
+                inspector_->members_.send(
+                    url->origin, std::move(request),
+                    open_question<transport::Client::Result>(
+                        [this, name = group.name](const auto& answer) {
+                            const auto problem = answer ? read_problem(*answer) : std::nullopt;
+                            if (problem && problem->code == kind_of(ProblemCode::not_ready).name) {
+                                seen_.groups_with_other_lists.insert(name);
+                            }
+                        }));
             }
         }
     }

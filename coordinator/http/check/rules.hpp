@@ -36,6 +36,7 @@ struct Observations {
     core::WallTime at;
     ClusterView cluster;
     std::size_t groups = 1; ///< in the list
+    std::set<std::string> groups_with_other_lists{};
     std::map<core::NodeId, std::expected<NodeFacts, Silence>> nodes{};
     core::ParticipantsReply registry{};
     std::vector<Service> services{}; ///< without plain services

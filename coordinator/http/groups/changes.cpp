@@ -20,6 +20,8 @@ transport::Response as_half_done(transport::Response problem) {
     auto document = nlohmann::ordered_json::parse(problem.body, nullptr, false);
     if (document.is_object()) {
         document["effect"] = "unknown";
+        document["detail"] = document.value("detail", "") +
+                             ". Other groups have carried the request out, so repeat it";
         problem.body = document.dump();
     }
     return problem;

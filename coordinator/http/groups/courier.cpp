@@ -65,12 +65,16 @@ Address parse_address(std::string_view field) {
     return address;
 }
 
+std::string address_of(const GroupList& list, std::string_view group) {
+    return std::string(group).append(list_parameter).append(fingerprint_of(list));
+}
+
 void Courier::send(Api& api, const ExchangePtr& exchange, std::size_t group,
                    transport::Request request, Delivery delivery, Answered answered) {
     const GroupList& list = *exchange->groups;
-    request.headers.set(
-        group_header, list.groups[group].name + std::string(list_parameter) + fingerprint_of(list) +
-                          std::string(delivery == Delivery::routed ? route_parameter : ""));
+    request.headers.set(group_header,
+                        address_of(list, list.groups[group].name)
+                            .append(delivery == Delivery::routed ? route_parameter : ""));
     Answered later = [self = api.shared_from_this(), thread = exchange->io_thread,
                       answered = std::move(answered)](transport::Response response) {
         self->threads().post(thread, [answered, kept = std::move(response)]() mutable {

@@ -32,6 +32,7 @@ struct Address {
     bool is_routed = false;
 };
 [[nodiscard]] Address parse_address(std::string_view field);
+[[nodiscard]] std::string address_of(const core::GroupList& list, std::string_view group);
 
 enum class Delivery : std::uint8_t {
     here,   ///< the group serves the request as it is

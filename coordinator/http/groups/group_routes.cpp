@@ -165,7 +165,10 @@ void handle_lookup(Api& api, const ExchangePtr& exchange) {
                        [&request](const std::string& name, const std::string& value) {
                            return lookup_parameter(request, name, value);
                        });
-    if (complaints.empty()) {
+    if (!request.idempotency_key.empty() && !have_common(writers, exchange->caller.roles)) {
+        api.refuse(*exchange, {.code = ProblemCode::forbidden,
+                               .detail = "only callers that may submit can look a key up"});
+    } else if (complaints.empty()) {
         api.ask<render_lookup>(exchange, std::move(request));
     } else {
         api.refuse(*exchange, std::move(complaints));

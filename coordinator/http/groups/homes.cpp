@@ -113,7 +113,7 @@ std::vector<std::string> xids_at(const GroupList& list, std::size_t group, const
             xids.push_back(std::move(one));
         }
     };
-    if (xid.named.value_or(0) == group) {
+    if (xid.named.value_or(0) == group || list.groups[group].remembers_from == 0) {
         add(xid.given);
     }
     add(placed(list, group, xid.stem));

@@ -22,6 +22,7 @@ namespace {
 struct Listed {
     std::string_view text; ///< as the group has written it, so that results keep their numbers
     core::ListPosition position;
+    bool is_claim = false; ///< it would look like the abort of the request that it stands for
 };
 
 struct Page {
@@ -38,9 +39,16 @@ struct Totals {
 
 Listed read_listed(std::string_view text) {
     Listed out{text, {}};
+    bool is_empty = false;
     wire::JsonReader reader(text);
     reader.lenient_object([&](std::string_view name) {
-        if (name == "xid") {
+        if (name == "branches") {
+            is_empty = reader.raw() == "[]";
+        } else if (name == "metadata") {
+            const std::string_view metadata = reader.raw().value_or("");
+            out.is_claim = is_empty && (metadata.starts_with(R"({"moved_to_group":)") ||
+                                        metadata.starts_with(R"({"stands_for":)"));
+        } else if (name == "xid") {
             out.position.xid = reader.string().value_or("");
         } else if (name == "finished_at" || (name == "created_at" && !out.position.is_finished)) {
             out.position.at = parse_time(reader.string().value_or("")).value_or(core::WallTime{});
@@ -96,7 +104,9 @@ std::vector<std::string_view> take_items(std::vector<Page>& pages,
             break;
         }
         const Listed& item = next->items.front();
-        items.push_back(item.text);
+        if (!item.is_claim) {
+            items.push_back(item.text);
+        }
         cursors[static_cast<std::size_t>(next - pages.begin())] =
             request.newest_first ? make_cursor(item.position) : make_cursor(item.position.xid);
         next->items.pop_front();

@@ -4,6 +4,7 @@
 #include "coordinator/http/groups/all_groups.hpp"
 #include "coordinator/http/groups/search.hpp"
 #include "coordinator/http/transactions/transaction_requests.hpp"
+#include "participant-sdk/base/wire/participant_contract.hpp"
 
 #include <algorithm>
 #include <array>
@@ -12,11 +13,19 @@
 namespace concordat::http::groups {
 namespace {
 
+/// It has neither stamp nor branch, so it is about joined work that has not voted (H2). Its service
+/// may not know the group.
+bool is_about_unvoted_work(const Exchange& exchange) {
+    return exchange.route->pattern.starts_with("/v1/inquiry/") &&
+           !stamp_in(exchange.request.path()) &&
+           !exchange.request.headers.contains(wire::branch_header);
+}
+
 /// Operators also decide branches that no group knows.
 bool decides_unknown_xids(const Exchange& exchange) {
     const std::string_view route = exchange.route->pattern;
     if (!route.ends_with("/abort")) {
-        return route.ends_with("/resolve");
+        return route.ends_with("/resolve") || is_about_unvoted_work(exchange);
     }
     const auto body = decode_abort(exchange.request.body);
     return body && body->by_operator;
@@ -25,8 +34,12 @@ bool decides_unknown_xids(const Exchange& exchange) {
 void search_all_groups(Api& api, const ExchangePtr& exchange) {
     const GroupList& list = *exchange->groups;
     Spelling xid = spelling_of(list, exchange->parameter);
-    const std::size_t owner = xid.named.value_or(list.own);
-    search(api, exchange, wanted_anywhere(list, std::move(xid)),
+    const std::size_t owner =
+        group_named_by(list, xid).value_or(is_about_unvoted_work(*exchange) ? 0 : list.own);
+    Wanted wanted = wanted_anywhere(list, std::move(xid));
+    // A lost BEGIN leaves a branch, whose request may have committed elsewhere under another xid.
+    wanted.is_exact = is_about_unvoted_work(*exchange);
+    search(api, exchange, std::move(wanted),
            [self = api.shared_from_this(), exchange, owner](const Found& found) {
                if (found.as > core::Known::claim) {
                    self->courier.relay(*self, exchange, found.group,
@@ -105,7 +118,8 @@ bool refuses_other_list(Api& api, const ExchangePtr& exchange, const Address& ad
                                   ? "the URL of group " + std::string(address.group) +
                                         " leads to group " + list->groups[list->own].name
                                   : "the groups have different lists. If this lasts, repeat the "
-                                    "last concordat group add"});
+                                    "last concordat group add. If a group has lost its disks, "
+                                    "restore it first"});
     }
     return true;
 }
@@ -131,7 +145,7 @@ bool route(Api& api, const ExchangePtr& exchange) {
     exchange->groups = api.gateway.groups();
     const auto field = exchange->request.headers.find(group_header);
     const Route& route = *exchange->route;
-    if ((!exchange->groups && !field) || route.takes_stamp) {
+    if ((!exchange->groups && !field) || (route.takes_stamp && !is_about_unvoted_work(*exchange))) {
         return false;
     }
     const Address address = parse_address(field.value_or(""));
@@ -146,10 +160,12 @@ bool route(Api& api, const ExchangePtr& exchange) {
         return exchange->groups &&
                goes_to_named_group(api, exchange, exchange->groups->groups.front().name);
     }
-    if (field) {
+    // No part of a cut is of any use.
+    const bool is_whole = route.pattern.starts_with("/v1/cuts") && route.method != "GET";
+    if (field && !(exchange->groups && is_whole)) {
         return goes_to_named_group(api, exchange, address.group);
     }
-    if (route.pattern.starts_with("/v1/transactions/")) {
+    if (route.pattern.starts_with("/v1/transactions/") || route.takes_stamp) {
         return find_transaction(api, exchange);
     }
     return std::ranges::any_of(spread_routes, [&](const Spread& spread) {

@@ -9,7 +9,7 @@
 //   a search, a restore point         all groups: all_groups.hpp
 //   anything else                     this group, or the one that Concordat-Group names
 //
-// Inquiries and ballots are never routed: only the group that a branch names may answer them.
+// Inquiries and ballots of a branch are never routed: only the group that it names may answer them.
 //
 // Threading: on the io thread of the exchange.
 

@@ -65,10 +65,12 @@ public:
 
 private:
     [[nodiscard]] transport::Request lookup_at(std::size_t group) const {
-        const std::string name =
-            wanted_.xid
-                ? fmt::format("xids={}", fmt::join(xids_at(*list_, group, *wanted_.xid), ","))
-                : "key=" + transport::percent_encode(wanted_.idempotency_key);
+        std::string name = "key=" + transport::percent_encode(wanted_.idempotency_key);
+        if (const auto& xid = wanted_.xid) {
+            name = fmt::format("xids={}", fmt::join(wanted_.is_exact ? std::vector{xid->given}
+                                                                     : xids_at(*list_, group, *xid),
+                                                    ","));
+        }
         transport::Request request =
             request_for(*exchange_, "GET",
                         fmt::format("/v1/groups/lookup?{}&home={}", name, group == wanted_.home));
@@ -113,13 +115,20 @@ void search(Api& api, const ExchangePtr& exchange, Wanted wanted,
     std::make_shared<Search>(api, exchange, std::move(wanted), std::move(done))->ask_next();
 }
 
+std::optional<std::size_t> group_named_by(const GroupList& list, const Spelling& xid) {
+    const auto made = core::parse_server_xid(core::Xid{xid.plain});
+    for (std::size_t group = 0; made && group < list.groups.size(); ++group) {
+        if (made->group == core::group_number(list.groups[group].id)) {
+            return group;
+        }
+    }
+    return xid.named;
+}
+
 Wanted wanted_anywhere(const GroupList& list, Spelling xid) {
     Wanted wanted{.groups = {}, .home = Homes(list, xid.stem).current()};
-    const auto made = core::parse_server_xid(core::Xid{xid.plain});
-    for (std::size_t group = 0; group < list.groups.size(); ++group) {
-        if (made ? made->group == core::group_number(list.groups[group].id) : xid.named == group) {
-            wanted.groups.push_back(group);
-        }
+    if (const auto named = group_named_by(list, xid)) {
+        wanted.groups.push_back(*named);
     }
     wanted.groups.push_back(wanted.home);
     for (std::size_t group = 0; group < list.groups.size(); ++group) {

@@ -27,6 +27,7 @@ struct Wanted {
     std::size_t home = 0;
     std::optional<Spelling> xid{}; ///< or else
     std::string idempotency_key{};
+    bool is_exact = false; ///< other spellings of the xid do not count
 };
 
 /// The strongest answer. It is no failure, even if a silent group was asked before.
@@ -41,6 +42,8 @@ struct Found {
 void search(Api& api, const ExchangePtr& exchange, Wanted wanted,
             std::function<void(const Found&)> done);
 
+/// The group that the xid's suffix or number names.
+[[nodiscard]] std::optional<std::size_t> group_named_by(const GroupList& list, const Spelling& xid);
 /// The groups that are likely to have the xid, and then all others.
 [[nodiscard]] Wanted wanted_anywhere(const GroupList& list, Spelling xid);
 

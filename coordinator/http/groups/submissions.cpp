@@ -158,13 +158,21 @@ void grant_claim(Api& api, const ExchangePtr& exchange, const core::BeginRequest
            });
 }
 
-/// A leader has made the xid, so the request repeats one that may be anywhere.
-void repeat_anywhere(Api& api, const ExchangePtr& exchange, Spelling xid) {
-    const std::string plain = xid.plain;
-    search(api, exchange, wanted_anywhere(*exchange->groups, std::move(xid)),
-           [self = api.shared_from_this(), exchange, plain](const Found& found) {
+/// For an xid that has no home: a leader has made it, or its suffix names no group. The request may
+/// repeat one that is anywhere.
+void repeat_anywhere(Api& api, const ExchangePtr& exchange, const Spelling& xid) {
+    search(api, exchange, wanted_anywhere(*exchange->groups, xid),
+           [self = api.shared_from_this(), exchange, xid](const Found& found) {
+               if (found.xid.empty() && xid.names_stranger) {
+                   self->refuse(*exchange,
+                                {.code = ProblemCode::not_ready,
+                                 .detail =
+                                     "the xid ends with ._ and the name of a group that is "
+                                     "not in the list of the nodes: see concordat group list"});
+                   return;
+               }
                self->courier.relay(*self, exchange, found.group,
-                                   with_xid(*exchange, found.xid.empty() ? plain : found.xid));
+                                   with_xid(*exchange, found.xid.empty() ? xid.plain : found.xid));
            });
 }
 
@@ -220,9 +228,7 @@ bool admits(Api& api, const ExchangePtr& exchange, core::BeginRequest& request) 
     }
     Spelling xid = spelling_of(list, request.xid->value());
     if (xid.names_stranger) {
-        api.refuse(*exchange, {.code = ProblemCode::not_ready,
-                               .detail = "the xid ends with ._ and the name of a group that is not "
-                                         "in the list of the nodes: see concordat group list"});
+        repeat_anywhere(api, exchange, xid);
         return false;
     }
     if (request.joined) { // its services know this xid already, and read the group from it
@@ -235,7 +241,7 @@ bool admits(Api& api, const ExchangePtr& exchange, core::BeginRequest& request) 
     const core::Xid plain = xid.named ? core::Xid{xid.plain} : *request.xid;
     const bool is_of_key = !core::split_key_xid(plain).request.empty();
     if (core::parse_server_xid(plain) || (is_of_key && (!has_key || xid.named))) {
-        repeat_anywhere(api, exchange, std::move(xid));
+        repeat_anywhere(api, exchange, xid);
         return false;
     }
     if (!is_of_key) {

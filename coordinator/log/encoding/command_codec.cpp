@@ -158,6 +158,14 @@ core::LeaderEpoch epoch_of(const wire::LeaderEpoch& epoch) {
             epoch.has_limits() ? std::optional{get(epoch.limits())} : std::nullopt};
 }
 
+core::LockedBegin locked_begin_of(wire::LockedBegin& stored, Checked& check) {
+    core::LockedBegin locked{extract(*stored.mutable_begin(), check), {}};
+    for (const wire::ClaimedLock& lock : stored.locks()) {
+        locked.locks.push_back(get(lock));
+    }
+    return locked;
+}
+
 core::Command extract(wire::Command& command, Checked& check) {
     switch (command.kind_case()) {
     case wire::Command::kBegin:
@@ -204,14 +212,8 @@ core::Command extract(wire::Command& command, Checked& check) {
         return get(command.claim_locks());
     case wire::Command::kReleaseClaim:
         return get(command.release_claim());
-    case wire::Command::kLockedBegin: {
-        core::LockedBegin locked{extract(*command.mutable_locked_begin()->mutable_begin(), check),
-                                 {}};
-        for (const wire::ClaimedLock& lock : command.locked_begin().locks()) {
-            locked.locks.push_back(get(lock));
-        }
-        return locked;
-    }
+    case wire::Command::kLockedBegin:
+        return locked_begin_of(*command.mutable_locked_begin(), check);
     case wire::Command::kDescribeSession:
         return get(command.describe_session());
     case wire::Command::kNoteDone:

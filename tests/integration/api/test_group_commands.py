@@ -1,15 +1,19 @@
 """`concordat group add`, and the requests of operators that concern all groups."""
 
 import json
+import os
+import re
+import subprocess
 from contextlib import ExitStack
 
+import manual
 import pytest
 from api_client import Api
 from callers import SUBMISSION, Group
 from checks import Check, ReportingService, concordat
 from fake_participant import FakeParticipant, answer
 from installation import Installation, stem_for
-from stack import Cluster, call, register_participant, trust, wait_until
+from stack import Cluster, call, program, register_participant, trust, wait_until
 
 PLAIN = {"do": {"path": "/do", "repeats": "Idempotency-Key", "body": {"cents": 12345678901234567890123}}}
 
@@ -41,6 +45,20 @@ def lists(groups):
     return [[one["name"] for one in call("GET", f"{groups.url(name)}/v1/groups").json["groups"]] for name in "abc"]
 
 
+def test_the_example_of_the_guide(groups):
+    def without_addresses(text):
+        return [re.sub(r"\b[0-9a-f]{16} +\S+", "", line).split() for line in text.splitlines()]
+
+    environment = {"CONCORDAT_SERVER": groups.url("a"), "NODES_OF_B": groups.url("b")}
+    environment["PATH"] = f"{program('concordat').parent}:{os.defpath}"
+    with FakeParticipant() as inventory:
+        register_participant(groups["a"], "inventory", inventory.url)
+        assert groups.command("selftest").returncode == 0
+        script = manual.block("docs/guides/groups.md", "group add")
+        printed = subprocess.check_output(["sh", "-ec", script], env=environment, text=True)
+    assert without_addresses(printed) == without_addresses(manual.block("docs/guides/groups.md", "STATE"))
+
+
 def test_a_new_group_gets_all_registrations(groups):
     register_participant(groups["a"], "cards", "http://127.0.0.1:1", plain=PLAIN, metadata={"tenant": "X-Tenant"})
     register_participant(groups["a"], "stock", "http://127.0.0.1:2", database="4f2a0d91347dbb98", call_timeout="3s")
@@ -68,6 +86,9 @@ def test_a_wrong_group_is_refused_before_anything_changes(groups):
     assert "--replace" in refused("b", groups.url("c"))
     assert "different groups" in refused("c", groups.url("c"), groups.url("b"))
     assert "a-z" in refused("C", groups.url("c"))
+    register_participant(groups["a"], "stock", "http://127.0.0.1:1")
+    register_participant(groups["c"], "stock", "http://127.0.0.1:2")
+    assert "another service" in refused("c", groups.url("c"))
     call("POST", f"{groups.url('c')}/v1/sessions", {"key": "one-session", "owner": "shop"})
     assert "has sessions" in refused("c", groups.url("c"))
 
@@ -78,6 +99,39 @@ def test_a_list_only_grows(groups, api):
     for wrong in ([b, a], [a, c], [a, c, b], [a, b | {"name": "z"}], [a, b, b], [b], [a, b | {"urls": ["b:8700"]}]):
         api.problem("PUT", "/v1/groups", 400, "invalid-request", {"groups": wrong})
     assert lists(groups)[1] == ["a", "b"]
+
+
+def restored_elsewhere(groups, name, folder):
+    """A group at another address, from a backup that is taken now."""
+    folder.mkdir()
+    assert groups.command("cluster", "save", folder / "state", at=name).returncode == 0
+    copy = groups.enter_context(Cluster(1, folder))
+    subprocess.run([*map(str, copy.nodes[0].command), "--restore", folder / "state"], check=True, capture_output=True)
+    copy.start()
+    return copy
+
+
+def test_all_groups_move_to_other_addresses(groups, tmp_path):
+    groups.add("b", "c")
+    copies = {name: restored_elsewhere(groups, name, tmp_path / f"new-{name}") for name in "abc"}
+
+    def move(name):
+        return concordat(copies["a"].urls, "group", "add", name, *copies[name].urls)
+
+    assert "another copy" in move("a").stderr
+    for name in "abc":
+        groups[name].close()
+    assert [move(name).returncode for name in "abc"] == [7, 7, 0]
+    assert concordat(copies["c"].urls, "group", "list").returncode == 0
+
+
+def test_the_other_groups_raise_an_alarm_about_one_without_their_list(groups, tmp_path):
+    forgetful = restored_elsewhere(groups, "a", tmp_path / "old-a")
+    groups.add("b")
+    body = {"groups": [groups.entry("a") | {"urls": forgetful.urls}, groups.entry("b")]}
+    assert call("PUT", f"{groups.url('b')}/v1/groups", body).status == 200
+    finding = wait_until(lambda: Check(groups["b"].urls, "--group", "b").findings.get("unlisted-groups"), "it is named")
+    assert (finding["verdict"], finding["subjects"]) == ("fails", ["group a"])
 
 
 def test_a_lost_group_is_replaced(groups):
@@ -125,7 +179,7 @@ def test_a_cut_holds_every_group(groups, stock, api):
         api("PUT", f"/v1/transactions/{stem_for(order)}", saga, {"Prefer": "respond-async"}).json["xid"]
         for order in ("abc", "bca", "cab")
     ]
-    cut = api("POST", "/v1/cuts", {"limit": "2s"}).json
+    cut = api("POST", "/v1/cuts", {"limit": "2s"}, {"Concordat-Group": "b"}).json
     assert cut["sagas"] == sagas
     assert call("DELETE", f"{groups.url('c')}/v1/cuts/{cut['cut']}").json["cut"] == cut["cut"]
 

@@ -156,6 +156,8 @@ def test_locks_are_the_first_group_s_and_their_transactions_keep_their_names(sho
     shop.put("a", unlocked)
     assert shop.put("a", locked).member("code") == shop.put("a", unlocked, locks=locks).member("code") == "xid-reused"
     assert (shop.runs(locked), shop.runs(unlocked)) == ([locked], [f"{unlocked}._c"])
+    listed = shop.api["b"]("GET", f"/v1/transactions?search={locked}").json["transactions"]
+    assert [one["outcome"] for one in listed if one["xid"].partition("._")[0] == locked] == ["committed"]
     session = shop.api["c"]("POST", "/v1/sessions", {"key": "one-session", "owner": "shop"})
     assert (session.status, session.headers["concordat-group"]) == (201, "a")
 
@@ -169,8 +171,29 @@ def test_only_its_own_group_aborts_an_unknown_branch(shop):
     """A released service asks its configured nodes without a stamp."""
     stem = stem_for("bac")
     shop.put("a", stem)
-    for headers in ({}, {"Concordat-Branch": "0 stock", "Concordat-Peers": "undecided"}):
-        assert call("GET", f"{shop.groups.url('a')}/v1/inquiry/{stem}._b", headers=headers).status == 404
+    headers = {"Concordat-Branch": "0 stock", "Concordat-Peers": "undecided"}
+    assert call("GET", f"{shop.groups.url('a')}/v1/inquiry/{stem}._b", headers=headers).status == 404
+
+
+def test_an_inquiry_about_unvoted_work_goes_to_the_group_of_its_xid(shop):
+    stem, key_xid = stem_for("bac"), "k-" + "0" * 40
+    shop.put("a", stem)
+    for xid, outcome, group in (
+        (f"{stem}._b", "committed", "b"),
+        ("lost._b", "aborted", "b"),
+        (stem, "aborted", "a"),
+    ):
+        got = call("GET", f"{shop.groups.url('c')}/v1/inquiry/{xid}")
+        assert (got.member("outcome"), got.headers["concordat-group"]) == (outcome, group)
+    assert call("GET", f"{shop.groups.url('c')}/v1/inquiry/{key_xid}").status == 404
+
+
+def test_own_xids_that_look_suffixed_stay_known_from_before_the_list(make_shop):
+    shop = make_shop(names="ab")
+    xids = [stem_for("ab") + "._b", stem_for("ba") + "._b", "file._tmp"]
+    assert [shop.put("a", xid).status for xid in xids] == [200] * 3
+    shop.groups.add("b")
+    assert [shop.put("b", xid).json["xid"] for xid in xids] == [shop.get("b", xid).json["xid"] for xid in xids] == xids
 
 
 def test_a_hook_reaches_the_group_of_its_saga(shop):
