@@ -75,18 +75,19 @@ def test_settings_of_a_relay(tmp_path: Path) -> None:
 
 
 def test_tokens_and_certificates(tmp_path: Path) -> None:
-    token, certificates, _ = blocks("security.md", "sh")
+    token, digest, certificates, _ = blocks("security.md", "sh")
     (tmp_path / "callers").write_text(blocks("security.md", "text")[0])
     (tmp_path / "node.yaml").write_text(blocks("security.md", "yaml")[0])
     shell(
         f"{token}{certificates}concordatd --config node.yaml --data data --set api.access_file=callers --check-config",
         tmp_path,
     )
+    shell(f'tail -1 callers | grep -q "$({digest.strip()} | cut -c1-64)$"', tmp_path)
 
 
 def test_commands_that_ask_a_node(tmp_path: Path) -> None:
     """The node has the certificates and settings of security.md."""
-    _, certificates, status = blocks("security.md", "sh")
+    *_, certificates, status = blocks("security.md", "sh")
     [first_look], [port] = blocks("trouble.md", "sh"), free_ports(1)
     (tmp_path / "node.yaml").write_text(blocks("security.md", "yaml")[0])
     script = f"""{certificates}
