@@ -222,18 +222,19 @@ def test_a_reference_has_its_page(release, page, text):
         assert text in archive.extractfile(f"concordat-reference-{VERSION}/{page}").read().decode()
 
 
-def test_the_shop_chart_names_the_images_of_the_release(release):
+def test_the_images_load_under_the_names_that_the_shop_chart_uses(release, tmp_path):
     rendered = shell("helm template shop charts/shop-$VERSION.tgz", release)
     images = set(re.findall(r'image: "?(concordat[^"\s]*)', rendered))
     assert images == {f"concordat:{VERSION}", f"concordat-examples:{VERSION}"}
-    for name in ("concordat", "concordat-examples"):
-        with tarfile.open(release / f"images/{name}-{VERSION}.tar.gz") as image:
-            (manifest,) = json.load(image.extractfile("manifest.json"))
-        assert [tag.rpartition("/")[2] for tag in manifest["RepoTags"]] == [f"{name}:{VERSION}"]
+    load = """store="buildah --root $PWD/storage --runroot $PWD/run --storage-driver vfs"
+        for image in "$RELEASE"/images/*; do $store pull --quiet "docker-archive:$image" >&2; done
+        $store images --format '{{.Name}}:{{.Tag}}'
+        $store rmi --all >&2"""
+    assert {name.rpartition("/")[2] for name in shell(load, tmp_path, RELEASE=release).split()} == images
 
 
 def test_the_node_of_the_image_owns_its_data_directory(release):
-    with tarfile.open(release / f"images/concordat-{VERSION}.tar.gz") as image:
+    with tarfile.open(release / f"images/concordat-{VERSION}.tar") as image:
         (manifest,) = json.load(image.extractfile("manifest.json"))
         assert json.load(image.extractfile(manifest["Config"]))["config"]["User"] == "10001:10001"
         with tarfile.open(fileobj=image.extractfile(manifest["Layers"][0])) as layer:
