@@ -2,8 +2,8 @@
 
     build/venv/bin/python tests/bench/group_costs.py [--groups 1 2 16] [--count 300]
 
-The node runs in Callgrind. The other groups exist only in its list. Callgrind hides the processor's SHA instructions, so the
-table shows the share of SHA-256 separately.
+The node runs in Callgrind. The other groups exist only in its list. Callgrind hides the processor's SHA instructions,
+so the table shows the share of SHA-256 separately.
 """
 
 import argparse
