@@ -47,7 +47,7 @@ app.use(joining.forward);
 app.use(express.json());
 app.post("/credit", joining.endpoint(credit));
 app.use(joining.rejectOthers); // routes that do not join follow here
-app.post("/transfer", transfer);
+app.post("/transfer", (request, response, next) => void transfer(request, response).catch(next)); // for Express 4
 app.use(reject);
 
 service.start();

@@ -1,7 +1,7 @@
 import type { Sequelize, Transaction } from "sequelize";
 import type { Store, Value } from "../index.cjs";
 
-/** Runs the work in a transaction of the service's own Sequelize 6. Its `afterCommit` follows the outcome. */
+/** Runs the work in a transaction of the service's own Sequelize 6.37. Its `afterCommit` follows the outcome. */
 export class SequelizeStore implements Store<Transaction> {
   /** From now on, queries inside a function join its transaction unless they name another one, or `null`. */
   constructor(sequelize: Sequelize);
