@@ -8390,6 +8390,32 @@ components:
           minimum: 0
           maximum: 64
           description: All that the group remembers began under a list with at least so many groups.
+    ListedGroupRequest:
+      type: object
+      required:
+      - name
+      - id
+      - urls
+      properties:
+        name:
+          type: string
+          pattern: ^[a-z0-9-]{1,16}$
+        id:
+          type: string
+          pattern: ^[0-9a-f]{16}$
+        urls:
+          type: array
+          minItems: 1
+          maxItems: 9
+          items:
+            type: string
+            maxLength: 300
+        remembers_from:
+          type: integer
+          minimum: 0
+          maximum: 64
+          description: All that the group remembers began under a list with at least so many groups.
+      additionalProperties: false
     GroupListRequest:
       type: object
       required:
@@ -8400,7 +8426,7 @@ components:
           minItems: 2
           maxItems: 64
           items:
-            $ref: '#/components/schemas/ListedGroup'
+            $ref: '#/components/schemas/ListedGroupRequest'
       additionalProperties: false
     GroupList:
       type: object

@@ -76,14 +76,14 @@ private:
     AddStep read_list() {
         auto view = read_groups(session_);
         if (view && !view->groups.empty() && view->groups.front().name != wanted_.name) {
-            list_ = view->groups; // the first group may have a longer one
+            list_ = view->groups; // the first group has the newest one
             Session first(settings_at(0));
             view = read_groups(first);
         }
         if (!view) {
             return std::unexpected(view.error());
         }
-        if (view->groups.size() > list_.size()) {
+        if (view->groups.size() >= list_.size()) {
             list_ = view->groups;
         }
         if (!list_.empty()) {

@@ -68,7 +68,7 @@ std::expected<void, ExitCode> copy_registration(Session& group, const Json& part
                 (put.body.empty() ? "{" : ",") + Json(name).dump() + ":" + cell(participant, name);
         }
     }
-    put.body += "}";
+    put.body += '}';
     if (!is_pinned && participant.contains("database")) {
         put.headers.emplace_back(wire::database_header, text_in(participant, "database"));
     }

@@ -28,7 +28,7 @@ std::chrono::milliseconds patience_for(const transport::Request& request,
 }
 
 void serve_here(Api& api, const Exchange& outer, transport::Request request, Answered answered) {
-    auto inner = std::make_shared<Exchange>();
+    const auto inner = std::make_shared<Exchange>();
     inner->request = std::move(request);
     RouteMatch match = match_route(inner->request.method, inner->request.path());
     if (match.route == nullptr) {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace concordat::http::groups {
@@ -47,8 +48,10 @@ transport::Response sum_of(const std::vector<transport::Response>& answers) try 
     for (std::size_t group = 1; group < answers.size(); ++group) {
         add_recheck(sum, Recheck::parse(answers[group].body));
     }
-    std::ranges::stable_sort(sum.at("lost").get_ref<Recheck::array_t&>(), {},
-                             [](const Recheck& lost) { return lost.value("decided_at", ""); });
+    std::ranges::sort(sum.at("lost").get_ref<Recheck::array_t&>(), {}, [](const Recheck& lost) {
+        return std::tuple{lost.value("decided_at", ""), lost.value("xid", ""),
+                          lost.value("branch", 0)};
+    });
     return {.status = answers.front().status, .headers = {}, .body = sum.dump()};
 } catch (const Recheck::exception&) {
     return render(

@@ -34,8 +34,10 @@ bool decides_unknown_xids(const Exchange& exchange) {
 void search_all_groups(Api& api, const ExchangePtr& exchange) {
     const GroupList& list = *exchange->groups;
     Spelling xid = spelling_of(list, exchange->parameter);
-    const std::size_t owner =
-        group_named_by(list, xid).value_or(is_about_unvoted_work(*exchange) ? 0 : list.own);
+    // An xid without a name is the first group's, unless this one may have run it without a list.
+    const bool is_of_first =
+        is_about_unvoted_work(*exchange) && list.groups[list.own].remembers_from != 0;
+    const std::size_t owner = group_named_by(list, xid).value_or(is_of_first ? 0 : list.own);
     Wanted wanted = wanted_anywhere(list, std::move(xid));
     // A lost BEGIN leaves a branch, whose request may have committed elsewhere under another xid.
     wanted.is_exact = is_about_unvoted_work(*exchange);

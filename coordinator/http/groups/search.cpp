@@ -48,10 +48,12 @@ public:
     void ask_next() {
         const auto next = std::ranges::find_if(
             wanted_.groups, [this](std::size_t group) { return !asked_.test(group); });
-        if (found_.as == core::Known::transaction || (next == wanted_.groups.end() && !failure_)) {
-            done_(found_);
-        } else if (next == wanted_.groups.end()) {
+        const bool has_it = found_.as == core::Known::transaction;
+        const bool has_asked_all = next == wanted_.groups.end();
+        if (!has_it && has_asked_all && failure_) {
             api_->answer(*exchange_, std::move(*failure_));
+        } else if (has_it || has_asked_all) {
+            done_(found_);
         } else {
             asked_.set(*next);
             api_->courier.send(

@@ -64,7 +64,7 @@ private:
 
     void claim_other_stem() {
         const std::string other = wanted_.xid ? wanted_.xid->other_stem() : std::string();
-        if (other.empty()) {
+        if (!wanted_.xid || other.empty()) {
             claim_for_locks();
             return;
         }

@@ -18,7 +18,7 @@ NO_STEP = {
     "put_participant": "registry", "remove_participant": "registry",
     "operator_action": "audit",
     "raise_level": "feature levels",
-    "note_losses": "rechecks", "restore_point": "registry",
+    "note_losses": "rechecks", "restore_point": "registry", "group_list": "registry",
     # Locks of clients have no branches: the simulator, and test_nightly_jobs.py.
     "open_session": "locks", "end_session": "locks", "claim": "locks", "release": "locks",
     "describe_session": "locks", "note_done": "locks",

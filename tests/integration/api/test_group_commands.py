@@ -125,6 +125,17 @@ def test_all_groups_move_to_other_addresses(groups, tmp_path):
     assert concordat(copies["c"].urls, "group", "list").returncode == 0
 
 
+def test_a_moved_group_writes_no_old_address_back(groups, tmp_path):
+    groups.add("b", "c")
+    copies = {name: restored_elsewhere(groups, name, tmp_path / f"new-{name}") for name in "bc"}
+    for name in copies:
+        groups[name].close()
+    assert [concordat(copy.urls, "group", "add", name, *copy.urls).returncode for name, copy in copies.items()] == [
+        7,
+        0,
+    ]
+
+
 def test_the_other_groups_raise_an_alarm_about_one_without_their_list(groups, tmp_path):
     forgetful = restored_elsewhere(groups, "a", tmp_path / "old-a")
     groups.add("b")

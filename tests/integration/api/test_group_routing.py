@@ -239,6 +239,7 @@ def test_groups_that_clients_have_used_without_a_list_keep_their_requests(make_s
     shop.groups.add("b")
     assert {stem: shop.put("a", stem).json["xid"] for stem in xids} == xids
     assert [len(shop.runs(stem)) for stem in xids] == [1] * 3
+    assert call("GET", f"{shop.groups.url('b')}/v1/inquiry/lost").headers["concordat-group"] == "b"
 
 
 def test_no_group_takes_over_from_a_silent_one(make_shop):
