@@ -46,6 +46,7 @@ def order_that_is_prepared(shop, order):
     client = InBackground(shop, order)
     wait_until(lambda: shop.postgres.prepared_transactions(shop.ORDERS), "the order's branch is prepared",
                explain=shop.log_tails)
+    shop.wait_for_vote(order, shop.ORDER_PARTICIPANT)
     return client
 
 
