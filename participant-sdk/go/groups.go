@@ -17,7 +17,8 @@ const movedTo = "moved_to_group"
 
 // Groups spreads transactions over several groups of coordinators. Any goroutine may use it.
 //
-// A key, such as a tenant, chooses the group. An empty key stands for the xid.
+// A key, such as a tenant, chooses the group to ask. An empty key stands for the xid.
+// Nodes that have a list of groups pass the request on to its home, whatever the key.
 type Groups struct {
 	list    groupList
 	clients map[string]*Client

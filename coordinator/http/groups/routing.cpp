@@ -162,7 +162,7 @@ bool route(Api& api, const ExchangePtr& exchange) {
         return exchange->groups &&
                goes_to_named_group(api, exchange, exchange->groups->groups.front().name);
     }
-    // No part of a cut is of any use.
+    // A cut of one group would show half transactions, so its header is ignored.
     const bool is_whole = route.pattern.starts_with("/v1/cuts") && route.method != "GET";
     if (field && !(exchange->groups && is_whole)) {
         return goes_to_named_group(api, exchange, address.group);

@@ -5,7 +5,8 @@
 //   auto groups = concordat::Groups::open({{"a", {"http://a1:8700"}}, {"b", {"http://b1:8700"}}});
 //   auto done = (*groups)->submit({.branches = {{"orders", R"({"sku":"a"})"}}});
 //
-// A key, such as a tenant, chooses the group. An empty key stands for the xid.
+// A key, such as a tenant, chooses the group to ask. An empty key stands for the xid.
+// Nodes that have a list of groups pass the request on to its home, whatever the key.
 //
 // Threading: every member from any thread; calls block. Errors: ClientError, with its effect.
 

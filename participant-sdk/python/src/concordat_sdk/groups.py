@@ -136,7 +136,7 @@ class Groups(_Groups[Client]):
     """Several groups as one. It blocks, and any thread may call it.
 
     The options are those of `Client`. Raises ValueError or TypeError for an invalid list. A `key`, such as a tenant,
-    chooses the group in place of the xid.
+    chooses the group to ask in place of the xid. Nodes that have a list of groups pass the request on to its home.
     """
 
     _kind = Client

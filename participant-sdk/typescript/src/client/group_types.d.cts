@@ -11,7 +11,7 @@ export interface Group {
 }
 
 export interface RouteOptions {
-  /** Chooses the group in place of the xid, for example a tenant. */
+  /** Chooses the group to ask, in place of the xid. Nodes that have a list of groups pass the request on to its home. */
   key?: string | undefined;
 }
 

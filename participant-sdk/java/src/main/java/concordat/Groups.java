@@ -18,7 +18,8 @@ import java.util.function.UnaryOperator;
 
 /**
  * Spreads transactions over several groups of coordinators. A key, such as a tenant, chooses the
- * group in place of the xid. Thread-safe.
+ * group to ask in place of the xid. Nodes that have a list of groups pass the request on to its
+ * home. Thread-safe.
  */
 public final class Groups {
     private static final String MOVED_TO = "moved_to_group";
