@@ -17,7 +17,9 @@ import needs
 from stack import SOURCE
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat" / "libraries"
-KEPT_SECONDS = 24 * 3600
+# A build can have 200 MB, and each edit of a library makes one. Another clone's run may still use the recent ones.
+KEPT_SECONDS = 2 * 3600
+KEPT_BUILDS = 3  # of any age
 _PRODUCTS = {"__pycache__", "node_modules", "target"}
 
 
@@ -68,8 +70,10 @@ class Build:
         return all(map(os.path.exists, [self.folder / "complete", *borrowed]))
 
     def _remove_unused_builds(self):
-        for folder in filter(Path.is_dir, self.folder.parent.iterdir()):
-            if folder == self.folder or folder.stat().st_mtime < time.time() - KEPT_SECONDS:
+        last_use = {folder: folder.stat().st_mtime for folder in self.folder.parent.iterdir() if folder.is_dir()}
+        newest = sorted(last_use, key=last_use.get)[-KEPT_BUILDS:]
+        for folder, used in last_use.items():
+            if folder == self.folder or (folder not in newest and used < time.time() - KEPT_SECONDS):
                 (folder / "complete").unlink(missing_ok=True)  # first, because the removal can be interrupted
                 shutil.rmtree(folder)
 

@@ -45,10 +45,16 @@ def test_a_build_is_made_again_without_a_borrowed_file(tmp_path):
     assert is_made(build())
 
 
-def test_a_new_build_removes_only_unused_ones():
-    used, unused = build("used"), build("unused")
-    assert is_made(used) and is_made(unused)
-    for one in (used, unused):
-        os.utime(one.folder, (0, 0))
-    assert not is_made(used) and is_made(build())
-    assert (used.folder.exists(), unused.folder.exists()) == (True, False)
+def test_a_new_build_keeps_all_recent_ones():
+    recent = [build(f"recent-{number}") for number in range(5)]
+    assert all(map(is_made, recent)) and is_made(build())
+    assert all(one.folder.exists() for one in recent)
+
+
+def test_a_new_build_keeps_only_the_last_used_of_the_old_ones():
+    old = [build(f"old-{number}") for number in range(5)]
+    assert all(map(is_made, old))
+    for number, one in enumerate(old):
+        os.utime(one.folder, (number, number))
+    assert not is_made(old[0]) and is_made(build())
+    assert [one.folder.exists() for one in old] == [True, False, False, True, True]
