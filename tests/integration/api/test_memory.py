@@ -47,6 +47,7 @@ def test_payloads_that_wait_have_a_limit(node, specification):
     process = node.nodes[0]
     api = Api(process.url, specification)
     payloads = 2 * (len(PAYLOAD) + 2)
+    idle = peak_memory(process)
     first = begin_until_refused(api, "first")
     assert LIMIT // (payloads + RECORD) <= len(first) <= LIMIT // payloads
     wait_until(lambda: LIMIT - payloads - RECORD < metric(process.url, "concordat_transactions_pending_bytes") <= LIMIT,
@@ -59,12 +60,12 @@ def test_payloads_that_wait_have_a_limit(node, specification):
         first = begin_until_refused(api, f"turn-{turn}")
         # The records of aborted ones stay until their participant answers.
         assert len(first) >= LIMIT // (payloads + (turn + 2) * RECORD)
-    before = peak_memory(process)
 
     process.kill()
     node.restart_the_dead()
     node.wait_for_leader()
-    assert peak_memory(process) <= before + SEGMENT
+    # The formula of sizing.md, without its factor 2: the log since the snapshot, and what waits.
+    assert peak_memory(process) <= idle + 1.75 * LIMIT + LIMIT + SEGMENT
     assert api("GET", f"/v1/transactions/{first[0]}").json["state"] == "active"
     # The new leader counts all of them. Only their timelines are gone, which may make room for a few more.
     assert metric(process.url, "concordat_transactions_pending_bytes") > len(first) * payloads
