@@ -93,10 +93,12 @@ void Courier::try_node(const std::shared_ptr<Errand>& errand) {
     const GroupList::Group& group = errand->exchange->groups->groups[errand->group];
     const std::size_t turn = turns_.at(errand->group);
     const std::string& url = group.urls[turn % group.urls.size()];
+    // The answer holds the list, because the exchange may get a newer one meanwhile.
     forwarder_.send(
         errand->request, {url}, Sender::other_group, {},
         patience_for(errand->request, errand->api->options),
-        [this, errand, &group, &url, turn](Forwarder::Answer answer) {
+        [this, errand, list = errand->exchange->groups, &group, &url,
+         turn](Forwarder::Answer answer) {
             const auto problem = read_problem(answer.response);
             const bool is_from_group = problem ? answer.is_from_a_node && !answer.leaderless
                                                : answer.response.headers.contains(group_header);
