@@ -8,6 +8,7 @@ concordat_add_library(
     concordat_log
     ALIAS concordat::log
     SOURCES
+        backup_age.cpp
         log_inspect.cpp
         node_log.cpp
         node_log_disk.cpp

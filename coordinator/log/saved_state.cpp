@@ -1,5 +1,6 @@
 #include "coordinator/log/saved_state.hpp"
 
+#include "coordinator/log/backup_age.hpp"
 #include "coordinator/log/backup_file.hpp"
 #include "coordinator/log/consensus/consensus.hpp"
 #include "coordinator/log/consensus/founding.hpp"
@@ -293,10 +294,11 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
         content.stamp.empty() ? "" : find_original(content.stamp.group, urls);
     const std::uint64_t incarnation = new_incarnation();
     const Peer member = admitted_id(options.node.value(), incarnation);
+    const auto now =
+        std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now());
+    const std::string warning = warning_about_age(content, now);
     const RestoredGroup group = restored_group(
-        *loaded, std::move(content), as_only_member(options, member),
-        std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now()),
-        !original.empty());
+        *loaded, std::move(content), as_only_member(options, member), now, !original.empty());
     StorageOptions storage;
     storage.directory = options.data_directory;
     storage.node = member;
@@ -311,7 +313,8 @@ SavedOrNot restore_state(const Options& options, const std::filesystem::path& fi
     if (!made) {
         return failure(made.error());
     }
-    return summary(group.content) + '\n' + whom_it_calls(group.content, original, !urls.empty());
+    return summary(group.content) + '\n' + warning +
+           whom_it_calls(group.content, original, !urls.empty());
 }
 
 } // namespace concordat::log

@@ -1,6 +1,7 @@
 concordat_add_test(
     log_unit_test
     SOURCES
+        backup_age_test.cpp
         codec_test.cpp
         consensus_cluster.cpp
         consensus_members_test.cpp

@@ -1,0 +1,48 @@
+#include "coordinator/log/backup_age.hpp"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace concordat::log {
+namespace {
+
+constexpr std::chrono::days usual_outcome_retention{30};
+constexpr std::chrono::minutes usual_skew{1};
+
+core::WallTime newest_time_in(const core::SnapshotContent& backup) {
+    core::WallTime newest{};
+    const auto note = [&newest](const auto& record) {
+        newest = std::max(newest, record->finished_at.value_or(record->begin.created_at));
+    };
+    std::ranges::for_each(backup.unfinished, note);
+    backup.finished.for_each(note);
+    return newest;
+}
+
+} // namespace
+
+std::string warning_about_age(const core::SnapshotContent& backup, core::WallTime now) {
+    const core::WallTime newest = newest_time_in(backup);
+    if (newest == core::WallTime{}) {
+        return {};
+    }
+    if (newest - now > usual_skew) {
+        return fmt::format(
+            "warning: this machine's clock is {} minutes behind the backup's last transaction. "
+            "Fencing tokens come from this clock. If it is wrong, correct it and restore again\n",
+            std::chrono::floor<std::chrono::minutes>(newest - now).count());
+    }
+    if (now - newest > usual_outcome_retention) {
+        return fmt::format(
+            "warning: the backup's last transaction is {} days old, and participants keep outcomes "
+            "for {} by default. If the group has worked since, they may have forgotten commits: "
+            "use a newer backup, or compare the books\n",
+            std::chrono::floor<std::chrono::days>(now - newest).count(),
+            usual_outcome_retention.count());
+    }
+    return {};
+}
+
+} // namespace concordat::log
