@@ -240,6 +240,29 @@ std::optional<TransactionFacts> transaction_facts(const std::string& body) {
                             waits_for(*document)};
 }
 
+std::optional<std::string> participant_that_answers(const std::string& transaction,
+                                                    const std::string& step,
+                                                    const std::string& participants) {
+    const auto document = parse(transaction);
+    const auto listed = parse(participants);
+    if (!document || !listed) {
+        return std::nullopt;
+    }
+    for (const Json& branch : items(*document, "branches")) {
+        if (cell(branch, "step") != step || cell(branch, "phase") != "settled") {
+            continue;
+        }
+        for (const Json& item : items(*listed, "participants")) {
+            const std::string state = cell(item.value("health", Json::object()), "state");
+            if (cell(item, "name") == cell(branch, "participant") &&
+                (state == "refusing" || state == "failing")) {
+                return cell(item, "name");
+            }
+        }
+    }
+    return std::nullopt;
+}
+
 std::optional<ClusterFacts> cluster_facts(const std::string& body) {
     const auto document = parse(body);
     if (!document || cell(*document, "role").empty()) {

@@ -78,6 +78,12 @@ struct TransactionFacts {
 };
 [[nodiscard]] std::optional<TransactionFacts> transaction_facts(const std::string& body);
 
+/// The participant of a step, or of its undo, if it has answered the leader's last call with an
+/// error. The arguments are a transaction and the list of participants with their health.
+[[nodiscard]] std::optional<std::string> participant_that_answers(const std::string& transaction,
+                                                                  const std::string& step,
+                                                                  const std::string& participants);
+
 struct ClusterFacts {
     std::string role;
     bool has_leader = false;

@@ -151,6 +151,18 @@ void add_get(CommandLine& line, CLI::App& group) {
     });
 }
 
+/// Force sends no seal. A service whose `confirm` fails, for example, repeats it by itself.
+void warn_if_answering(Session& session, const ApiAnswer& settled, const std::string& step) {
+    const auto listed = session.ask(settled.server, {.target = "/v1/participants?health=true"});
+    if (const auto name =
+            participant_that_answers(settled.body, step, listed ? listed->body : "")) {
+        fmt::print(stderr,
+                   "concordat: warning: {} still answers, and was not told. It may yet carry out "
+                   "the step, such as a failed confirm. Check its data when it works again\n",
+                   *name);
+    }
+}
+
 void add_settle(CommandLine& line, CLI::App& group) {
     struct Arguments {
         std::string xid;
@@ -178,6 +190,9 @@ void add_settle(CommandLine& line, CLI::App& group) {
             return answer.error();
         }
         print_transaction(answer->body, session.settings().json);
+        if (arguments->force) {
+            warn_if_answering(session, *answer, arguments->step);
+        }
         const auto facts = transaction_facts(answer->body);
         return facts ? report_undecided(*facts) : ExitCode::ok;
     });

@@ -186,6 +186,17 @@ def test_abort_by_an_operator(concordat, api, make_participant, xid):
     assert concordat("txn", "abort", f"{xid}-2", "--yes", "--reason", "too late").returncode == CONFLICT
 
 
+def test_force_warns_of_a_participant_that_still_answers(concordat, api, make_participant, xid):
+    cards = make_participant()
+    for operation in ("commit-one-phase", "seal"):
+        cards.script(operation, answer(500))
+    steps = [{"name": "pay", "participant": cards.name, "payload": 1, "pivot": True}]
+    api("PUT", f"/v1/transactions/{xid}", {"protocol": "saga", "steps": steps}, {"Prefer": "respond-async"})
+    wait_until(lambda: len(cards.of(xid)) > 1, "the step is repeated")
+    done = concordat("txn", "settle", xid, "--step", "pay", "--force", "--reason", "it keeps failing")
+    assert done.returncode == OK and f"warning: {cards.name} still answers" in done.stderr
+
+
 def test_a_person_ends_what_a_silent_participant_holds_up(concordat, api, make_participant, xid):
     """Nobody knows whether the pivot was done: an abort tells who is waited for, and a forced word ends the saga."""
     hotel, silent = make_participant(), make_participant(call_timeout="200ms")
