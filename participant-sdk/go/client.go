@@ -35,7 +35,7 @@ type ClientOptions struct {
 	ReserveRetryXIDs bool
 	// RequireOutside makes a submission or saga inside joined work fail. By default the client warns once.
 	RequireOutside bool
-	// Strict is Options.Strict for joined work without a database. It includes RequireOutside.
+	// Strict is Options.Strict for joined work without a database. It includes ReserveRetryXIDs and RequireOutside.
 	Strict bool
 }
 
@@ -51,6 +51,8 @@ type Client struct {
 func NewClient(coordinators string, options ClientOptions) *Client {
 	joining.CheckName(options.Name)
 	options.Deadline = cmp.Or(options.Deadline, 30*time.Second)
+	options.ReserveRetryXIDs = options.ReserveRetryXIDs || options.Strict
+	options.RequireOutside = options.RequireOutside || options.Strict
 	doubts := &shared.Doubts{IsStrict: options.Strict, Log: slog.Default()}
 	return &Client{options: options, doubts: doubts, nodes: &client.Nodes{
 		Coordinators: shared.URLsOf(coordinators), HTTP: shared.NewHTTPClient(options.TLS),
@@ -129,7 +131,7 @@ var warnOfNested sync.Once
 // checkNew applies RequireOutside and ReserveRetryXIDs, or warns where they are missing.
 func (c *Client) checkNew(ctx context.Context, xid string, conflictRetries int) error {
 	if part := joining.PartOf(ctx); part != nil && !part.Blocks.HasEnded() {
-		if c.options.RequireOutside || c.options.Strict {
+		if c.options.RequireOutside {
 			return notBegun(xid, nested)
 		}
 		warnOfNested.Do(func() { slog.Warn("concordat: " + xid + ": " + nested) })

@@ -209,3 +209,9 @@ func TestASubmissionInsideJoinedWorkNeedsOutside(t *testing.T) {
 		return errorOf(strict.Submit(concordat.Outside(ctx), "intended", branches))
 	}))
 }
+
+func TestStrictReservesTheXIDsOfRetries(t *testing.T) {
+	url, _ := coordinator(t, done)
+	strict := concordat.NewClient(url, concordat.ClientOptions{Strict: true})
+	contains(t, errorOf(strict.Submit(t.Context(), "order-17.2", branches)), "is reserved")
+}

@@ -10,7 +10,7 @@ import httpx
 import psycopg
 import pytest
 import requests
-from concordat_sdk import Aborted, Client, NotBegun, NoTransaction, current_xid, outside, wsgi
+from concordat_sdk import Aborted, AsyncClient, Client, NotBegun, NoTransaction, current_xid, outside, wsgi
 from concordat_sdk.testing import AsyncJoinedRehearsal, JoinedRehearsal
 from fastapi import Response
 from fastapi.exceptions import RequestValidationError
@@ -167,3 +167,11 @@ def test_a_submission_inside_joined_work_needs_outside(url, node, caplog):
             strict.submit("intended")
         Client([node.url]).submit("warned")
     assert (len(node.requests), caplog.text.count("would stay")) == (2, 1)
+
+
+def test_strict_reserves_the_xids_of_retries(node):
+    node.answers = [(200, {"outcome": "committed"})]
+    with pytest.raises(NotBegun, match="is reserved"):
+        Client([node.url], strict=True).submit("order-17.2")
+    with pytest.raises(NotBegun, match="is reserved"):
+        asyncio.run(AsyncClient([node.url], strict=True).submit("order-17.2"))

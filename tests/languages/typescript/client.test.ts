@@ -196,6 +196,17 @@ await outsideTransaction(() => client.submit("intended", BRANCHES));
 });
 });
 
+test("strict implies requireOutside", async () => {
+  answers = [[201, { state: "active" }], DONE];
+  const client = new Client([url], { strict: true });
+  await client.joining("shop").transaction(() => assert.rejects(client.submit("inner", BRANCHES), /would stay/));
+});
+
+test("strict implies reserveRetryXids", async () => {
+  answers = [DONE];
+  await assert.rejects(new Client([url], { strict: true }).submit("order-17.2", BRANCHES), /is reserved/);
+});
+
 test("the conflict of a step keeps its kind", async () => {
 answers = [[201, { state: "active" }], [200, { phase: "refused", last_error: "retryable: locked" }], [200, { outcome: "aborted" }]];
 await assert.rejects(new Client([url]).saga("x", (saga) => saga.hold("rooms", 1)), { isConflict: true });

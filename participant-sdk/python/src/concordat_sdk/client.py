@@ -46,7 +46,7 @@ class Client:
 
     Set `reserve_retry_xids` if any client uses `conflict_retries`. Then no new xid may end like `.2`, and `status` and
     `abort` follow the runs. With `require_outside`, a submission or saga inside joined work raises NotBegun.
-    `strict` implies that, and makes each doubt in the client's joined transactions an error. `metrics()` counts them.
+    `strict` implies both, and makes each doubt in the client's joined transactions an error. `metrics()` counts them.
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class Client:
         strict: bool = False,
     ) -> None:
         self._exchange = Exchange(coordinators, Token(token, token_file), tls, deadline, _request, _pause)
-        self._exchange._reserves_runs = reserve_retry_xids
+        self._exchange._reserves_runs = reserve_retry_xids or strict
         self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, False, lambda _: self._exchange)
         self.metrics = Metrics()
@@ -165,7 +165,7 @@ class AsyncClient:
         self._exchange = Exchange(
             coordinators, Token(token, token_file), tls, deadline, http_calls.request_async, asyncio.sleep
         )
-        self._exchange._reserves_runs = reserve_retry_xids
+        self._exchange._reserves_runs = reserve_retry_xids or strict
         self._exchange._requires_outside = require_outside or strict
         self._member = Member(name, True, lambda _: self._exchange)
         self.metrics = Metrics()

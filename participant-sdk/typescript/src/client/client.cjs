@@ -48,8 +48,8 @@ class Client {
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
     this.#isStrict = options.strict;
-    this.#reservesRuns = reserveRetryXids;
-    this.#requiresOutside = requireOutside;
+    this.#reservesRuns = reserveRetryXids || Boolean(options.strict);
+    this.#requiresOutside = requireOutside || Boolean(options.strict);
   }
 
   /** @param {string} xid @param {Submission} submission @returns {Promise<Result>} */

@@ -117,6 +117,24 @@ class SagaTest {
     }
 
     @Test
+    void strictImpliesRequireOutside() {
+        Client strict = node.builder().strict(true).build();
+        strict.joining("shop")
+                .transaction(
+                        "checkout",
+                        none ->
+                                assertThatThrownBy(() -> strict.saga("inner", this::trip))
+                                        .hasMessageContaining("would stay"));
+    }
+
+    @Test
+    void strictImpliesReserveRetryXids() {
+        Client strict = node.builder().strict(true).build();
+        assertThatThrownBy(() -> strict.saga("trip-17.2", this::trip))
+                .hasMessageContaining("is reserved");
+    }
+
+    @Test
     void theConflictOfAStepKeepsItsKind() {
         Saga.Program<JsonNode, RuntimeException> fly =
                 saga -> saga.step("flights", 1, Compensation.SAME_PAYLOAD);

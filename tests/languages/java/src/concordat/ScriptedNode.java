@@ -37,9 +37,11 @@ final class ScriptedNode implements AutoCloseable {
     }
 
     Client client() {
-        return Client.builder("http://127.0.0.1:" + server.getAddress().getPort())
-                .requireOutside(true)
-                .build();
+        return builder().requireOutside(true).build();
+    }
+
+    Client.Builder builder() {
+        return Client.builder("http://127.0.0.1:" + server.getAddress().getPort());
     }
 
     /** Returns the bodies that were sent to paths with this ending, without repetitions. */

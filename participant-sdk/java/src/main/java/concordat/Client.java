@@ -74,8 +74,8 @@ public final class Client {
                         new AtomicInteger(),
                         EXCEPTIONS);
         codec = options.codec;
-        reservesRuns = options.reservesRuns;
-        requiresOutside = options.requiresOutside;
+        reservesRuns = options.reservesRuns || options.isStrict;
+        requiresOutside = options.requiresOutside || options.isStrict;
         doubts = new Doubts(options.isStrict, kind -> {});
     }
 
@@ -401,8 +401,8 @@ public final class Client {
         }
 
         /**
-         * Makes each doubt in the transactions of {@link Client#joining} an error. The default is
-         * off.
+         * Makes each doubt in the transactions of {@link Client#joining} an error. It implies
+         * {@link #reserveRetryXids} and {@link #requireOutside}. The default is off.
          */
         public Builder strict(boolean isOn) {
             isStrict = isOn;
