@@ -62,8 +62,12 @@ struct ClientOptions {
     /// any thread, and must neither block nor throw.
     std::function<void(const ClientError&)> on_retry{};
     /// Set it if any client uses `conflict_retries`. Then no new xid may end like ".2", and get(),
-    /// wait() and abort() follow the runs.
+    /// wait() and abort() follow the runs. set_strict() implies it.
     bool reserve_retry_xids = false;
+    /// Refuses to begin a transaction or saga inside joined work, whose abort would not undo it.
+    /// TransactionContext::outside() allows it. set_strict() implies the option. By default the
+    /// client warns once.
+    bool require_outside = false;
 };
 
 struct BranchOrder {

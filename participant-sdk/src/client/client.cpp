@@ -4,12 +4,15 @@
 #include "participant-sdk/src/client/cut.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 #include "participant-sdk/src/client/exchange.hpp"
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/client/runs.hpp"
 #include "participant-sdk/src/client/saga_run.hpp"
 
 #include <concordat/client.hpp>
+#include <concordat/strict.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <string_view>
 #include <utility>
 
@@ -27,6 +30,10 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::seconds hold_back{5};
 // Of a transaction that names none, unless the coordinators are told otherwise.
 constexpr std::chrono::seconds usual_timeout{30};
+
+constexpr const char* outside_is_missing =
+    "this transaction would stay if the joined transaction around it aborts: "
+    "begin it in a TransactionScope with TransactionContext::outside()";
 
 ClientError invalid(std::string detail, const std::string& xid) {
     return {"invalid-request", std::move(detail), Effect::none, false, 0, xid};
@@ -91,29 +98,48 @@ public:
             submission.traceparent = std::move(trace.traceparent);
             submission.tracestate = std::move(trace.tracestate);
         }
-        auto work = [this, submission = std::move(submission)](Waiter& waiter) {
-            return submit(waiter, submission);
+        auto work = [this, submission = std::move(submission),
+                     refusal = check_new(xid)](Waiter& waiter) {
+            return refusal ? refuse(*refusal) : submit(waiter, submission);
         };
         exchange_.background().launch(std::move(work), std::move(callback), std::move(stop),
                                       xid.value());
     }
 
+    static StatusTask refuse(ClientError error) { co_return std::unexpected(std::move(error)); }
+
+    // Why the calling thread may not begin this transaction.
+    [[nodiscard]] std::optional<ClientError> check_new(const std::optional<Xid>& xid) {
+        const std::string name = xid ? xid->value() : "";
+        if (const auto* work = client::joined_work_of_this_thread; work && !work->has_ended()) {
+            if (options_.require_outside || is_strict()) {
+                return invalid(outside_is_missing, name);
+            }
+            if (!has_warned_.test_and_set()) {
+                wire::log({LogLevel::warning, "outside_missing", outside_is_missing, name});
+            }
+        }
+        if (xid && is_reserved(*xid)) {
+            return invalid(client::xid_is_reserved, name);
+        }
+        return std::nullopt;
+    }
+
+    [[nodiscard]] bool reserves_runs() const { return options_.reserve_retry_xids || is_strict(); }
+
     [[nodiscard]] bool is_reserved(const Xid& xid) const {
-        return options_.reserve_retry_xids && client::run_number(xid) > 1;
+        return reserves_runs() && client::run_number(xid) > 1;
     }
 
     [[nodiscard]] std::optional<Xid>
     run_after(const ClientResult<TransactionStatus>& status) const {
-        return options_.reserve_retry_xids && status ? client::next_run(*status) : std::nullopt;
+        return reserves_runs() && status ? client::next_run(*status) : std::nullopt;
     }
 
     StatusTask submit(Waiter& waiter, const Submission& submission) {
         const auto until = deadline_of(submission);
         const Xid first = submission.xid.value_or(Xid::random());
-        if (is_reserved(first)) {
-            co_return std::unexpected(invalid(client::xid_is_reserved, first.value()));
-        }
-        if (submission.conflict_retries > 0 && !options_.reserve_retry_xids) {
+        if (submission.conflict_retries > 0 && !reserves_runs()) {
             client::warn_of_unreserved_xids();
         }
         auto done = co_await repeat_after_conflicts(waiter, submission, first, until);
@@ -354,6 +380,7 @@ public:
 private:
     const ClientOptions options_;
     client::Exchange exchange_;
+    std::atomic_flag has_warned_; // of a transaction inside joined work
 };
 
 bool is_conflict(const TransactionStatus& status) {
@@ -378,6 +405,9 @@ Client::~Client() {
 }
 
 ClientResult<TransactionStatus> Client::submit(const Submission& submission) {
+    if (auto refusal = impl_->check_new(submission.xid)) {
+        return std::unexpected(std::move(*refusal));
+    }
     return impl_->submit(impl_->blocking(), submission).take();
 }
 
@@ -386,8 +416,8 @@ void Client::submit_async(Submission submission, Callback callback, std::stop_to
 }
 
 ClientResult<TransactionStatus> Client::begin(const Submission& submission) {
-    if (submission.xid && impl_->is_reserved(*submission.xid)) {
-        return std::unexpected(invalid(client::xid_is_reserved, submission.xid->value()));
+    if (auto refusal = impl_->check_new(submission.xid)) {
+        return std::unexpected(std::move(*refusal));
     }
     return impl_->start(impl_->blocking(), submission, client::Mode::interactive, impl_->deadline())
         .take();
@@ -463,9 +493,9 @@ ClientResult<TransactionStatus> Client::abort(const Xid& xid) {
 TransactionResult<void> Client::run_saga(const Xid& xid,
                                          const std::function<TransactionResult<void>(Saga&)>& work,
                                          const TransactionOptions& options) {
-    if (impl_->is_reserved(xid)) {
+    if (const auto refusal = impl_->check_new(xid)) {
         return std::unexpected(TransactionError{.kind = TransactionError::Kind::not_begun,
-                                                .detail = client::xid_is_reserved,
+                                                .detail = refusal->detail,
                                                 .xid = xid.value()});
     }
     return impl_->new_run(xid)->run(work, options);

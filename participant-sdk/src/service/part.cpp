@@ -45,6 +45,11 @@ PartResult Part::run(const store::PartWork& work, AnyBranch branch) {
     }
 }
 
+bool Part::has_ended() const {
+    const std::lock_guard lock(mutex_);
+    return has_ended_;
+}
+
 PartResult Part::end() {
     branch_ = {};
     {
@@ -156,10 +161,13 @@ std::optional<Xid> TransactionContext::xid() const {
 }
 
 TransactionScope::TransactionScope(TransactionContext context)
-    : before_(std::exchange(context_of_this_thread, std::move(context))) {}
+    : before_(std::exchange(context_of_this_thread, std::move(context))) {
+    client::joined_work_of_this_thread = service::Part::current().get();
+}
 
 TransactionScope::~TransactionScope() {
     context_of_this_thread = std::move(before_);
+    client::joined_work_of_this_thread = service::Part::current().get();
 }
 
 ClientResult<JoinedCall> JoinedCall::begin(std::string_view method, std::string_view url) {

@@ -6,6 +6,7 @@
 // Threading: every member from any thread. Ownership: shared with the contexts of threads and with
 // calls, which may outlive the work.
 
+#include "participant-sdk/src/client/joined_work.hpp"
 #include "participant-sdk/src/service/joining_messages.hpp"
 #include "participant-sdk/src/service/tickets.hpp"
 #include "participant-sdk/src/store/joined_work.hpp"
@@ -40,7 +41,7 @@ struct PartOrder {
     std::shared_ptr<Part> outer{}; ///< the work that uses this one as its second database
 };
 
-class Part : public std::enable_shared_from_this<Part> {
+class Part final : public client::JoinedWork, public std::enable_shared_from_this<Part> {
 public:
     Part(Xid xid, std::string participant, PartOrder order);
     /// Null if the calling thread has none.
@@ -49,6 +50,7 @@ public:
 
     /// Runs `work` in this part's context, and ends the part. Once, on the thread that created it.
     [[nodiscard]] store::PartResult run(const store::PartWork& work, store::AnyBranch branch);
+    [[nodiscard]] bool has_ended() const override;
     [[nodiscard]] Receipts receipts() const;
 
     /// The branch that this work, or work around it, has at `participant`. Nothing: it has none.

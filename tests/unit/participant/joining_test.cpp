@@ -2,13 +2,17 @@
 #include "tests/unit/participant/memory_resource.hpp"
 
 #include <concordat/joining.hpp>
+#include <concordat/log.hpp>
 #include <concordat/participant.hpp>
+#include <concordat/saga.hpp>
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <future>
 
 namespace concordat {
 namespace {
@@ -140,6 +144,64 @@ TEST(JoiningTest, names_a_call_without_user_and_query) {
     });
     EXPECT_EQ(response.status, 409);
     EXPECT_TRUE(response.body.contains("PUT /debit has") && !response.body.contains("secret"));
+}
+
+/// Counts the ways to begin a transaction that the client refuses with this word. The client is
+/// stopped first, so the other calls fail without a request.
+int refusals(Client& client, std::string_view word, const Xid& xid = Xid::random()) {
+    client.stop();
+    std::promise<ClientResult<TransactionStatus>> later;
+    client.submit_async({.xid = xid}, [&later](auto done) { later.set_value(std::move(done)); });
+    const std::vector<std::string> details{
+        client.submit({.xid = xid}).error().detail, client.begin({.xid = xid}).error().detail,
+        client.saga(xid, [](Saga&) {}).error().detail, later.get_future().get().error().detail};
+    return static_cast<int>(
+        std::ranges::count_if(details, [word](const auto& one) { return one.contains(word); }));
+}
+
+// Purpose: a transaction that joined work begins would stay after an abort.
+TEST(JoiningTest, a_submission_inside_joined_work_needs_outside) {
+    Client client({.coordinators = {"http://127.0.0.1:1"}, .require_outside = true});
+    TransactionContext kept;
+    joined_answer([&](const HttpRequest&) {
+        kept = TransactionContext::current();
+        {
+            const TransactionScope scope(TransactionContext::outside());
+            EXPECT_EQ(refusals(client, "would stay"), 0);
+        }
+        EXPECT_EQ(refusals(client, "would stay"), 4);
+        return HttpResponse{};
+    });
+    EXPECT_EQ(refusals(client, "would stay"), 0);
+    const TransactionScope scope(kept);
+    EXPECT_EQ(refusals(client, "would stay"), 0);
+}
+
+// Purpose: a released program that submits inside joined work goes on, with one warning.
+TEST(JoiningTest, a_submission_inside_joined_work_warns_once) {
+    int warnings = 0;
+    log_to([&](const LogLine& line) { warnings += line.event == "outside_missing" ? 1 : 0; });
+    joined_answer([](const HttpRequest&) {
+        Client client({.coordinators = {"http://127.0.0.1:1"}});
+        EXPECT_EQ(refusals(client, "would stay"), 0);
+        return HttpResponse{};
+    });
+    log_to({});
+    EXPECT_EQ(warnings, 1);
+}
+
+// Purpose: set_strict() switches on the rules of the client too.
+TEST(JoiningTest, strict_implies_the_options_of_the_client) {
+    Client client({.coordinators = {"http://127.0.0.1:1"}});
+    const Xid run = Xid::parse("order-17.2").value_or(Xid::random());
+    EXPECT_EQ(refusals(client, "is reserved", run), 0);
+    set_strict(true);
+    EXPECT_EQ(refusals(client, "is reserved", run), 4);
+    joined_answer([&client](const HttpRequest&) {
+        EXPECT_EQ(refusals(client, "would stay"), 4);
+        return HttpResponse{};
+    });
+    set_strict(false);
 }
 
 // Purpose: a redirect that has done no work must not count as a successful call.
