@@ -297,6 +297,7 @@ export abstract class Joining<Tx = unknown> {
   /**
    * Middleware that passes a further request on to the replica that has its part. Mount it before authentication and
    * body parsers. It also serves the other databases of this process that have the same `instanceUrl`.
+   * Behind it, a write is the doubt `bypass` if the request has a transaction and its Express route lacks `endpoint`.
    */
   readonly forward: (request: IncomingMessage, response: ServerResponse, next: () => void) => void;
   /** Middleware that answers a request of a transaction with 400. Mount it between joining routes and the others. */
@@ -499,7 +500,7 @@ export interface Saga {
 }
 
 export interface ClientOptions {
-  /** Makes each doubt in a joined transaction an error. Otherwise it is a warning. Default: false. */
+  /** Makes each doubt in a joined transaction an error, and implies `reserveRetryXids` and `requireOutside`. */
   strict?: boolean | undefined;
   /** The token for coordinators with an access file. */
   token?: string | undefined;

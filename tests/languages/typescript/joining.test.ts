@@ -82,6 +82,59 @@ test("an endpoint of Express works with and without a transaction", () => {
   });
 });
 
+const IN_TRANSACTION = { method: "POST", headers: { "Concordat-Transaction": "x" } };
+
+/** An application with an endpoint that joins, and a route that lacks `endpoint()`. */
+function withUnwrappedRoute(
+  { strict, hasForward }: { strict: boolean; hasForward: boolean },
+  run: (base: string, doubts: () => string[]) => Promise<void>,
+) {
+  const log = recorder();
+  const own = new Participants(store, { coordinators, strict, log });
+  const ownJoining = own.joining("orders");
+  const audit: RequestHandler = (_request, _response, next) => void insert("audit").then(() => next(), next);
+  const app = express();
+  if (hasForward) app.use(ownJoining.forward);
+  app.post(
+    "/audited",
+    audit,
+    ownJoining.endpoint((_request: Request, response: Response) => response.sendStatus(409)),
+  );
+  app.post("/unwrapped/:id", (request, response) => {
+    withTransaction(store, () => insert(request.params.id)).then(
+      () => response.send("ok"),
+      (error) => response.status(500).send(error.message),
+    );
+  });
+  app.post("/optional", (_request, response) => {
+    void outsideTransaction(() => insert("optional")).then(() => response.sendStatus(409));
+  });
+  app.use(ownJoining.rejectOthers);
+  const doubts = () => log.lines.filter((line) => line.includes("bypass"));
+  return withServer(app, (base) => run(base, doubts)).finally(() => own.stop());
+}
+
+test("strict refuses the write of a route that lacks endpoint(), and no other", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+    assert.match(await (await fetch(`${base}/unwrapped/a`, IN_TRANSACTION)).text(), /^bypass: .*endpoint\(\)/);
+    await fetch(`${base}/unwrapped/b`, { method: "POST" });
+    await fetch(`${base}/audited`, IN_TRANSACTION);
+    await fetch(`${base}/optional`, IN_TRANSACTION);
+    assert.equal(await ids(), "auditboptional");
+  }));
+
+for (const hasForward of [true, false])
+  test(`a route that lacks endpoint() is one doubt, ${hasForward ? "with" : "without"} forward`, () =>
+    withUnwrappedRoute({ strict: false, hasForward }, async (base, doubts) => {
+      await fetch(`${base}/unwrapped/a`, { method: "POST" });
+      await fetch(`${base}/audited`, IN_TRANSACTION);
+      await fetch(`${base}/unlisted`, IN_TRANSACTION);
+      assert.deepEqual(doubts(), []);
+      assert.equal((await fetch(`${base}/unwrapped/b`, IN_TRANSACTION)).status, 200);
+      assert.equal(await ids(), "aauditb");
+      assert.equal(doubts().length, 1);
+    }));
+
 test("a caller uses the response of a stub", () =>
   withServer(
     (_, response) => response.setHeader("Concordat-Steps", "-").end('{"quantity": 3}'),

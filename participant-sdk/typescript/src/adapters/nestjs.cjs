@@ -84,7 +84,7 @@ function joiningOf({ name, strict, client: options }, service, client, groups) {
 function mountForwarding({ instanceUrl }, joining, host, modules) {
   if (!instanceUrl || !(joining instanceof Joining)) return null;
   refuseIndependent(modules);
-  const mount = () => host.httpAdapter?.getType() === "express" && host.httpAdapter.use(joining.forward);
+  const mount = () => host.httpAdapter?.getType() === "express" && host.httpAdapter.use(joining.forwardToOwner);
   if (host.httpAdapter) mount();
   else host.init$?.subscribe(mount);
   return null;

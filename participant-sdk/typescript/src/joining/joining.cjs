@@ -19,6 +19,7 @@ const { awaitQueries } = require("../shared/waiting.cjs");
 const { HeldResponse, override, sendProblem, setReceipts } = require("./held_response.cjs");
 const { NAME, Part, Rejection } = require("./part.cjs");
 const { Tickets, readTickets } = require("./tickets.cjs");
+const { addEndpoint, taken, watchRoutes, xidOf } = require("./unwrapped_routes.cjs");
 
 /** @import { EndpointOptions, Isolation, Joining as Declared, Log, TransactionOptions } from "../index.cjs" */
 /** @import { Interactive } from "../shared/coordinators/interactive.cjs" */
@@ -35,9 +36,6 @@ const NOT_INDEPENDENT =
 
 /** Rolls back the work of a handler that has answered with a failure. */
 class ErrorStatus extends Error {}
-
-/** @param {IncomingMessage} request */
-const xidOf = (request) => request.headers["concordat-transaction"]?.toString();
 
 /** Reads the headers of a request that has a transaction. Throws Rejection. @param {IncomingMessage} request */
 function transactionOf(request) {
@@ -98,6 +96,10 @@ class Joining {
     const doubts = new Doubts(this.local?.protocol.store ?? this, { strict, log: this.#options.log }, request.endpoint);
     return new Part(xid, this.name, request, doubts, isFurther);
   }
+
+  /** For a request that has not joined. @param {Incoming} request */
+  #doubtsOf = (request) =>
+    new Doubts(this.local?.protocol.store ?? this, this.#options, `${request.method} ${routeOf(request)}`);
 
   /**
    * Runs code that comes between the work and its response.
@@ -201,6 +203,7 @@ class Joining {
    * @param {EndpointOptions} options
    */
   async serve(request, response, handler, { independent, isolation, route = routeOf(request) }) {
+    taken.add(request);
     const [joined, { method = "", headers }, owner] = [transactionOf(request), request, this.local?.owner];
     if (owner && (await owner.forwards(this.name, joined, request, response))) return;
     const [{ xid }, tickets] = [joined, joined.tickets && new Tickets().add(...joined.tickets)];
@@ -256,7 +259,7 @@ class Joining {
     checkIsolation(options.isolation);
     if (options.independent && this.local?.owner) throw new TypeError(NOT_INDEPENDENT);
     /** @param {IncomingMessage} request @param {ServerResponse} response @param {Next} [next] */
-    return async (request, response, next) => {
+    const wrapped = async (request, response, next) => {
       // Error handlers run after the rollback, so that no answer of theirs gets a receipt.
       /** @param {Next} fail @returns {Next} */
       const nextOr = (fail) => (error) => (error && error !== "route" && error !== "router" ? fail : next)?.(error);
@@ -269,15 +272,27 @@ class Joining {
         else throw error;
       }
     };
+    return addEndpoint(wrapped, this.#doubtsOf);
   }
 
   /** @type {Declared["forward"]} */
   forward = (request, response, next) => {
+    if (xidOf(request) === undefined) return next();
+    this.forwardToOwner(request, response, () => watchRoutes(request, response, this.#doubtsOf(request), next));
+  };
+
+  /** `forward` for Nest, whose interceptor rejects the routes that do not join. @type {Declared["forward"]} */
+  forwardToOwner = (request, response, next) => {
     const owner = this.local?.owner;
     if (!owner || xidOf(request) === undefined) return next();
     const forwards = async () => owner.forwards(this.name, transactionOf(request), request, response);
+    taken.add(request); // a forwarded response may end before the promise is fulfilled
     forwards().then(
-      (isForwarded) => isForwarded || next(),
+      (isForwarded) => {
+        if (isForwarded) return;
+        taken.delete(request);
+        next();
+      },
       (rejection) => sendProblem(response, rejection),
     );
   };

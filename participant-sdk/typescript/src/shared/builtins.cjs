@@ -18,6 +18,12 @@ const { promisify } = process.getBuiltinModule?.("node:util") ?? require("node:u
 const isClusterWorker = () =>
   /** @type {any} */ (process.getBuiltinModule?.("node:cluster") ?? require("node:cluster")).isWorker;
 
+/** Hears each request to a server of node:http. Loads its module late too. @param {(message: any) => void} listener */
+function subscribeToRequests(listener) {
+  const channels = process.getBuiltinModule?.("node:diagnostics_channel") ?? require("node:diagnostics_channel");
+  channels.subscribe("http.server.request.start", listener);
+}
+
 exports.AsyncLocalStorage = AsyncLocalStorage;
 exports.AsyncResource = AsyncResource;
 exports.EventEmitter = EventEmitter;
@@ -32,5 +38,6 @@ exports.promisify = promisify;
 exports.randomUUID = randomUUID;
 exports.readFile = readFile;
 exports.readFileSync = readFileSync;
+exports.subscribeToRequests = subscribeToRequests;
 exports.timingSafeEqual = timingSafeEqual;
 exports.tls = tls;

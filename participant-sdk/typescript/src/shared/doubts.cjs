@@ -43,6 +43,17 @@ class Doubts {
     this.#subject = subject;
   }
 
+  /** Counts a doubt, and logs it once for its place. @param {string} kind @param {string} problem */
+  report(kind, problem) {
+    metricsOf(this.#owner).count("doubts", kind);
+    const place = placeOfCaller() ?? `in ${this.#subject}`;
+    const known = logged.get(this.#log) ?? new Set();
+    if (known.size < MOST_PLACES && !known.has(kind + place)) {
+      logged.set(this.#log, known.add(kind + place));
+      this.#log.warn(`concordat: ${kind}: ${problem} (${place})`);
+    }
+  }
+
   /**
    * Counts and logs a doubt. With `strict` it also throws.
    * @param {string} kind
@@ -50,15 +61,9 @@ class Doubts {
    * @param {{ isStrict?: boolean | undefined, Kind?: new (message: string) => Error }} [options]
    */
   raise(kind, problem, { isStrict, Kind = Refused } = {}) {
-    metricsOf(this.#owner).count("doubts", kind);
-    const [message, place] = [`${kind}: ${problem}`, placeOfCaller() ?? `in ${this.#subject}`];
-    const known = logged.get(this.#log) ?? new Set();
-    if (known.size < MOST_PLACES && !known.has(kind + place)) {
-      logged.set(this.#log, known.add(kind + place));
-      this.#log.warn(`concordat: ${message} (${place})`);
-    }
+    this.report(kind, problem);
     if (!this.isStrict && !isStrict) return;
-    const error = new Kind(message);
+    const error = new Kind(`${kind}: ${problem}`);
     this.failure ??= error;
     throw error;
   }

@@ -52,6 +52,16 @@ function checkRead(work, name) {
   return typeof isHidden === "boolean" ? judge(isHidden) : isHidden.then(judge);
 }
 
+/** Turns the refusal of a write by READ_ONLY into a doubt. @param {unknown} error @param {() => void} raise */
+function explainReadOnly(error, raise) {
+  try {
+    if (serverError(error)?.sqlstate === "25006") raise();
+    return error;
+  } catch (doubt) {
+    return doubt;
+  }
+}
+
 /** Rule 6. @param {Lender} work @returns {Watch} */
 const besideWork = (work) => ({
   isActive: () => currentContext()?.work === work && !work.guard.isClosed,
@@ -60,14 +70,22 @@ const besideWork = (work) => ({
     return effect === "none" ? undefined : checkRead(work, database);
   },
   frames: work.doubts?.isStrict ? READ_ONLY : undefined,
-  explain(error) {
-    try {
-      if (work.doubts?.isStrict && serverError(error)?.sqlstate === "25006") work.doubts.raise("bypass", BYPASS);
-      return error;
-    } catch (doubt) {
-      return doubt;
-    }
-  },
+  explain: (error) =>
+    work.doubts?.isStrict ? explainReadOnly(error, () => work.doubts?.raise("bypass", BYPASS)) : error,
+});
+
+/**
+ * For a route that serves a request of a transaction without joining it.
+ * @param {() => boolean} isActive
+ * @param {() => void} raise the doubt
+ * @param {boolean} isStrict
+ * @returns {Watch}
+ */
+const inUnwrappedRoute = (isActive, raise, isStrict) => ({
+  isActive,
+  check: ({ effect }) => void (effect === "writes" && raise()),
+  frames: isStrict ? READ_ONLY : undefined,
+  explain: (error) => (isStrict ? explainReadOnly(error, raise) : error),
 });
 
 /**
@@ -177,3 +195,4 @@ exports.WatchedLine = WatchedLine;
 exports.beforeResponse = beforeResponse;
 exports.currentWatch = currentWatch;
 exports.databaseOf = databaseOf;
+exports.inUnwrappedRoute = inUnwrappedRoute;

@@ -1,0 +1,72 @@
+// Notices a request of a transaction that reaches a route without endpoint(). Its writes would commit by themselves.
+const { subscribeToRequests } = require("../shared/builtins.cjs");
+const { currentContext, within } = require("../shared/context.cjs");
+const { inUnwrappedRoute } = require("../shared/lending/watch.cjs");
+
+/** @import { Doubts } from "../shared/doubts.cjs" */
+/** @import { IncomingMessage, ServerResponse } from "node:http" */
+
+/** @typedef {IncomingMessage & { route?: { stack?: { handle: Function }[] } }} Routed */
+/** @typedef {(request: IncomingMessage) => Doubts} DoubtsOf */
+
+const UNWRAPPED =
+  "a route that does not join serves a request of a transaction, and commits by itself: " +
+  "wrap it in endpoint(), or mount it after rejectOthers";
+
+/** The handlers that endpoint() has returned. @type {WeakSet<Function>} */
+const endpoints = new WeakSet();
+/** Requests that have joined, or that another replica serves. @type {WeakSet<IncomingMessage>} */
+const taken = new WeakSet();
+/** Requests that have raised the doubt. @type {WeakSet<IncomingMessage>} */
+const doubted = new WeakSet();
+/** That of the service with the latest endpoint. @type {DoubtsOf | undefined} */
+let doubtsOfProcess;
+
+/** @param {IncomingMessage} request */
+const xidOf = (request) => request.headers["concordat-transaction"]?.toString();
+
+/** Runs for each request of the process. @param {{ request: IncomingMessage, response: ServerResponse }} message */
+function onRequest({ request, response }) {
+  if (xidOf(request) === undefined || request.method === "GET" || request.method === "HEAD") return;
+  response.once("finish", () => {
+    if (taken.has(request) || doubted.has(request)) return;
+    if (response.statusCode < 300 && !response.hasHeader("Concordat-Steps"))
+      doubtsOfProcess?.(request).report("bypass", UNWRAPPED);
+  });
+}
+
+/**
+ * Notes an endpoint. From then on, a success that no endpoint has given to a request of a transaction is a doubt.
+ * @template {Function} Handler
+ * @param {Handler} handler
+ * @param {DoubtsOf} doubtsOf
+ */
+function addEndpoint(handler, doubtsOf) {
+  if (!doubtsOfProcess) subscribeToRequests(onRequest);
+  doubtsOfProcess = doubtsOf;
+  endpoints.add(handler);
+  return handler;
+}
+
+/**
+ * Runs the rest of an Express application. A write in a route without an endpoint raises the doubt before it is sent.
+ * Middleware, such as authentication, may write.
+ * @param {Routed} request
+ * @param {ServerResponse} response
+ * @param {Doubts} doubts
+ * @param {() => void} next
+ */
+function watchRoutes(request, response, doubts, next) {
+  const isUnwrapped = () => request.route?.stack?.some(({ handle }) => endpoints.has(handle)) === false;
+  const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped();
+  const raise = () => {
+    doubted.add(request);
+    doubts.raise("bypass", UNWRAPPED);
+  };
+  within({ ...currentContext(), watch: inUnwrappedRoute(isActive, raise, doubts.isStrict) }, next);
+}
+
+exports.addEndpoint = addEndpoint;
+exports.taken = taken;
+exports.watchRoutes = watchRoutes;
+exports.xidOf = xidOf;
