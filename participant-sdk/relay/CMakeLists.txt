@@ -20,8 +20,8 @@ concordat_add_library(
         kafka/producer.cpp
         kafka/properties.cpp
         kafka/send_spans.cpp
-        kafka/time_limit.cpp
         kafka/topic_prober.cpp
+        kafka/topic_settings.cpp
         metrics.cpp
         option_checks.cpp
         options.cpp

@@ -121,8 +121,12 @@ void Publisher::count_partitions() {
         const TopicState state = topics_->look_up(topic.kafka_topic);
         if (state.kind == TopicState::Kind::ready && state.partitions != topic.partitions.count()) {
             topic.partitions.set_count(state.partitions);
-            daemon::log_event(daemon::Severity::info, "topic_has_grown",
-                              {{"topic", topic.kafka_topic}, {"partitions", state.partitions}});
+            daemon::log_event(
+                daemon::Severity::warning, "topic_has_grown",
+                {{"topic", topic.kafka_topic},
+                 {"partitions", state.partitions},
+                 {"message", "keys have moved to other partitions, so their new events can "
+                             "overtake those that consumers have not read"}});
         }
     }
 }

@@ -49,7 +49,7 @@ using RecordHeaders = std::vector<std::pair<std::string, std::string>>;
 
 class Envelope {
 public:
-    // Where the topic has no narrower one (time_limit.hpp).
+    // Where the topic has no narrower one (topic_settings.hpp).
     static constexpr std::chrono::milliseconds usual_time_limit = std::chrono::hours(12);
 
     explicit Envelope(EnvelopeOptions options);

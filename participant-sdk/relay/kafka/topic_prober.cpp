@@ -1,7 +1,8 @@
 #include "participant-sdk/relay/kafka/topic_prober.hpp"
 
+#include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/relay/kafka/producer.hpp"
-#include "participant-sdk/relay/kafka/time_limit.hpp"
+#include "participant-sdk/relay/kafka/topic_settings.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -134,6 +135,7 @@ TopicProber::Answers TopicProber::ask_one_by_one(const std::vector<std::string>&
         if (error != RD_KAFKA_RESP_ERR_NO_ERROR) {
             out[topic] = {.kind = TopicState::Kind::unknown, .detail = rd_kafka_err2str(error)};
         } else {
+            brokers_ = metadata->broker_cnt;
             for (const rd_kafka_metadata_topic& answer :
                  std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
                 out[topic] = judge(answer);
@@ -164,6 +166,7 @@ TopicProber::Answers TopicProber::ask_about_all(const std::vector<std::string>& 
     if (error != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return out;
     }
+    brokers_ = metadata->broker_cnt;
     for (const rd_kafka_metadata_topic& topic :
          std::span(metadata->topics, static_cast<std::size_t>(metadata->topic_cnt))) {
         if (const auto found = out.find(topic.topic); found != out.end()) {
@@ -174,17 +177,24 @@ TopicProber::Answers TopicProber::ask_about_all(const std::vector<std::string>& 
     return out;
 }
 
-void TopicProber::read_time_limits(Answers& answers) {
+void TopicProber::read_settings(Answers& answers) {
     std::vector<std::string> ready;
     for (const auto& [topic, state] : answers) {
         if (state.kind == TopicState::Kind::ready) {
             ready.push_back(topic);
         }
     }
-    for (const auto& [topic, limit] :
-         time_limits_of(handle_.get(), ready, Envelope::usual_time_limit,
-                        std::chrono::milliseconds(answer_timeout_ms))) {
-        answers[topic].time_limit = limit;
+    for (const auto& [topic, settings] :
+         settings_of(handle_.get(), ready, Envelope::usual_time_limit,
+                     std::chrono::milliseconds(answer_timeout_ms))) {
+        answers[topic].time_limit = settings.time_limit;
+        if (const auto weakness = weakness_of(settings, brokers_); !weakness.empty()) {
+            daemon::log_event(daemon::Severity::warning, "topic_can_lose_events",
+                              {{"topic", topic},
+                               {"brokers", brokers_},
+                               {"min_insync_replicas", settings.min_insync_replicas},
+                               {"message", weakness}});
+        }
     }
 }
 
@@ -242,7 +252,7 @@ bool TopicProber::ask_topics(std::unique_lock<std::mutex>& lock) {
     lock.unlock();
     const bool together = open.size() > asked_one_by_one && !lets_brokers_make_topics(options_);
     Answers answers = together ? ask_about_all(open) : ask_one_by_one(open);
-    read_time_limits(answers);
+    read_settings(answers);
     lock.lock();
     bool any_change = false;
     for (auto& [topic, state] : answers) {

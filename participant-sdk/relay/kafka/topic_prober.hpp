@@ -81,7 +81,7 @@ private:
     using Answers = std::unordered_map<std::string, TopicState>;
     [[nodiscard]] Answers ask_one_by_one(const std::vector<std::string>& topics);
     [[nodiscard]] Answers ask_about_all(const std::vector<std::string>& topics);
-    void read_time_limits(Answers& answers);
+    void read_settings(Answers& answers);
 
     const Options::Kafka& options_;
     Telemetry& telemetry_;
@@ -89,6 +89,7 @@ private:
     // Of the prober's thread.
     std::unique_ptr<rd_kafka_t, Destroy> handle_;
     std::chrono::steady_clock::time_point handle_made_;
+    int brokers_ = 0; // in the latest answer
     std::mutex mutex_;
     std::condition_variable wake_;
     std::unordered_map<std::string, TopicState> topics_;

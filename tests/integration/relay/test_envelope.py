@@ -222,6 +222,17 @@ def test_row_that_is_older_than_its_topic_keeps_records_is_not_deleted_at_once(o
     assert [header(record, "outbox-created-at") is None for record in outbox.records(topic)] == [True, False]
 
 
+def test_a_topic_that_can_lose_acknowledged_events_is_named(outbox):
+    sound, weak = outbox.topic("sound"), outbox.topic("weak", unclean_leader_election_enable="true")
+    with outbox.relay() as relay:
+        for topic in (sound, weak):
+            outbox.publish(topic, "key", "{}")
+            outbox.wait_empty()
+        told = relay.told("topic_can_lose_events")
+    assert (told["topic"], told["brokers"], told["min_insync_replicas"]) == (f"outbox.event.{weak}", 1, 1)
+    assert "unclean.leader.election.enable=false" in told["message"]
+
+
 def test_clock_of_the_relay_does_not_matter(outbox):
     """It is 13 hours ahead of the database's: an event that was just written is not old, and bears its own time."""
     topic = outbox.topic()

@@ -64,7 +64,8 @@ def test_rows_behind_the_first_one_of_a_new_partition_do_not_pass_it(outbox):
             outbox.wait_empty()
             return relay.event("topic_has_grown")
 
-        assert wait_until(moved, relay.log)["partitions"] == 4
+        grown = wait_until(moved, relay.log)
+        assert (grown["partitions"], grown["level"]) == (4, "warning")
         with outbox.connect() as connection, connection.transaction():
             for number in range(10):
                 outbox.publish(topic, two[0], str(number).ljust(30_000 if number == 0 else 10_000, "."), connection)

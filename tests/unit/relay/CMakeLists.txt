@@ -14,4 +14,5 @@ concordat_add_test(
         refused_writes_test.cpp
         settled_ids_test.cpp
         sweep_test.cpp
+        topic_settings_test.cpp
     PRIVATE concordat_relay_postgres)
