@@ -5906,6 +5906,7 @@ paths:
                       problem: null
                       settings: {fsync: 'on', full_page_writes: 'on', synchronous_standby_names: '*', archive_mode: 'on',
                         max_prepared_transactions: '200'}
+                      missing_tables: []
                       unsafe_tables: [public.ledger]
                       standbys: 1
                       archiver: {has_command: true, is_failing: false, failed_wal: null}
@@ -7515,11 +7516,12 @@ components:
       type: string
       description: >-
         One of no-facts, no-node-facts, no-group-facts, no-outbox-facts, lost-commits, alarms, new-timeline, other-database, no-database-id,
-        other-group, unlisted-groups, level, not-strict, log-fsync, fsync, full-page-writes, innodb-flush, sync-binlog, doublewrite,
-        unsafe-table, no-spare-node, no-standby, standby-away, forgotten-branch, no-prepared-slots, prepared-slots,
-        database-problem, waits, saga-needs-help, no-archive, archiver-fails, commit-blocks-cuts, no-restore-point,
-        old-restore-point, not-in-restore-point, short-recheck, no-spot-checks, no-relay, old-events, parked-events,
-        dead-events, no-access-file, no-tls, no-secret or participant-without-tls. Later versions may add values.
+        other-group, unlisted-groups, level, not-strict, missing-tables, log-fsync, fsync, full-page-writes, innodb-flush,
+        sync-binlog, doublewrite, unsafe-table, other-xa-format, no-spare-node, no-standby, standby-away, forgotten-branch,
+        no-prepared-slots, prepared-slots, database-problem, waits, saga-needs-help, no-archive, archiver-fails,
+        commit-blocks-cuts, no-restore-point, old-restore-point, not-in-restore-point, short-recheck, no-spot-checks, no-relay,
+        old-events, parked-events, dead-events, lax-sql-mode, no-access-file, no-tls, no-secret or participant-without-tls.
+        Later versions may add values.
       x-known-values:
       - no-facts
       - no-node-facts
@@ -7534,6 +7536,7 @@ components:
       - unlisted-groups
       - level
       - not-strict
+      - missing-tables
       - log-fsync
       - fsync
       - full-page-writes
@@ -7541,6 +7544,7 @@ components:
       - sync-binlog
       - doublewrite
       - unsafe-table
+      - other-xa-format
       - no-spare-node
       - no-standby
       - standby-away
@@ -7562,6 +7566,7 @@ components:
       - old-events
       - parked-events
       - dead-events
+      - lax-sql-mode
       - no-access-file
       - no-tls
       - no-secret
@@ -9887,9 +9892,10 @@ components:
           description: Why the facts of the database could not be read, with the remedy.
     DatabaseFacts:
       type: object
-      description: The result of concordat_facts(). A member that the service's login may not read is null. Counts stop at 1000.
-      required: [server, version, name, ids, system, timeline, problem, settings, unsafe_tables, standbys, archiver, prepared,
-        alarms, outbox]
+      description: The result of concordat_facts(). A member that the service's login may not read is null, as is one whose
+        table is missing. Counts stop at 1000.
+      required: [server, version, name, ids, system, timeline, problem, settings, missing_tables, unsafe_tables, standbys, archiver,
+        prepared, alarms, outbox]
       properties:
         server:
           type: string
@@ -9918,10 +9924,15 @@ components:
           type: object
           description: 'The server''s texts, or null for a setting that it lacks. PostgreSQL: fsync, full_page_writes,
             synchronous_standby_names, archive_mode and max_prepared_transactions. MySQL and MariaDB:
-            innodb_flush_log_at_trx_commit, sync_binlog, log_bin, innodb_doublewrite, wsrep_on, and semi_sync for the status of
-            semi-synchronous replication. Their switches are ON or OFF.'
+            innodb_flush_log_at_trx_commit, sync_binlog, log_bin, innodb_doublewrite, wsrep_on, the global sql_mode, and semi_sync for
+            the status of semi-synchronous replication. Their switches are ON or OFF.'
           additionalProperties:
             type: [string, 'null']
+        missing_tables:
+          type: array
+          description: Concordat's tables that the database lacks. MySQL and MariaDB omit those on which the user has no right.
+          items:
+            type: string
         unsafe_tables:
           type: [array, 'null']
           description: Up to 10 unlogged tables, or tables that are neither InnoDB nor ignored by the service.
@@ -9950,6 +9961,10 @@ components:
             count:
               type: [integer, 'null']
               description: Prepared transactions of the whole server. Only PostgreSQL has it.
+            other_formats:
+              type: [integer, 'null']
+              description: The server's prepared XA transactions whose format id is not 1. It is null for a service without XA,
+                and PostgreSQL omits it.
             old:
               type: [array, 'null']
               description: Up to 20 of this database's prepared or reserved branches that are older than 60 s, oldest first.

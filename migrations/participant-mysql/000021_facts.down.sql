@@ -3,5 +3,6 @@
 DROP PROCEDURE IF EXISTS concordat_facts_21;
 DROP PROCEDURE IF EXISTS concordat_old_branches_21;
 DROP PROCEDURE IF EXISTS concordat_switch_21;
+DROP PROCEDURE IF EXISTS concordat_missing_tables_21;
 DROP PROCEDURE IF EXISTS concordat_outbox_facts_21;
 DROP PROCEDURE IF EXISTS concordat_semi_sync_21;

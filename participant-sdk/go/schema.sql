@@ -3800,7 +3800,7 @@ BEGIN
               UNION ALL
               (SELECT xid, branch, created_at FROM concordat_branch WHERE reserved AND created_at < latest ORDER BY created_at LIMIT 20)
               ORDER BY since LIMIT 20) o);
-EXCEPTION WHEN insufficient_privilege THEN
+EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN NULL;
 END $$;
 
@@ -3818,26 +3818,38 @@ BEGIN
         'parked', (SELECT count(*) FROM (SELECT FROM concordat_outbox_parked LIMIT 1000) listed),
         'dead', (SELECT count(*) FROM (SELECT FROM concordat_outbox_dead LIMIT 1000) listed),
         'relays', (SELECT count(DISTINCT owner) FROM concordat_outbox_lease WHERE expires_at > clock_timestamp()));
-EXCEPTION WHEN insufficient_privilege THEN
+EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN NULL;
 END $$;
 
 CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
 DECLARE
-    ids    jsonb;
-    alarms jsonb;
+    ids     jsonb;
+    alarms  jsonb;
+    problem jsonb;
+    missing text[] := ARRAY(
+        SELECT 'concordat_' || name FROM unnest(ARRAY[
+            'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
+            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
+            'outcome', 'use']) AS name
+         WHERE to_regclass('concordat_' || name) IS NULL);
 BEGIN
-    IF has_table_privilege('concordat_identity', 'SELECT') THEN
+    BEGIN
+        problem := concordat_ready(0)::jsonb -> 'problem';
+    EXCEPTION WHEN undefined_table THEN
+        problem := to_jsonb(SQLERRM);
+    END;
+    IF has_table_privilege(to_regclass('concordat_identity'), 'SELECT') THEN
         ids := to_jsonb(ARRAY(SELECT id FROM concordat_identity ORDER BY id LIMIT 1000));
     END IF;
-    IF has_table_privilege('concordat_alarm', 'SELECT') THEN
+    IF has_table_privilege(to_regclass('concordat_alarm'), 'SELECT') THEN
         SELECT jsonb_build_object('count', count(*), 'kinds', coalesce(jsonb_agg(DISTINCT kind), '[]')) INTO alarms
           FROM (SELECT kind FROM concordat_alarm LIMIT 1000) listed;
     END IF;
     RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
-        'ids', ids, 'problem', concordat_ready(0)::jsonb -> 'problem', 'alarms', alarms, 'outbox', concordat_outbox_facts(),
+        'ids', ids, 'problem', problem, 'missing_tables', missing, 'alarms', alarms, 'outbox', concordat_outbox_facts(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class

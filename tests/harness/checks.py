@@ -28,6 +28,7 @@ SOUND_FACTS = {
             "archive_mode": "on",
             "max_prepared_transactions": "200",
         },
+        "missing_tables": [],
         "unsafe_tables": [],
         "standbys": 1,
         "archiver": {"has_command": True, "is_failing": False, "failed_wal": None},

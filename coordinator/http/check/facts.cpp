@@ -50,7 +50,8 @@ void read_server_settings(const Json& settings, DatabaseFacts& facts) {
                                          "log_bin",
                                          "innodb_doublewrite",
                                          "wsrep_on",
-                                         "semi_sync"};
+                                         "semi_sync",
+                                         "sql_mode"};
     using Names = std::span<const char* const>;
     for (const char* name : facts.is_postgres ? Names(of_postgres) : Names(of_mysql)) {
         facts.settings[name] = fact_text(settings.at(name));
@@ -76,6 +77,9 @@ DatabaseFacts database_facts_in(const Json& told) {
     }
     const Json& prepared = told.at("prepared");
     facts.prepared = prepared.at("count").is_null() ? 0 : fact_number(prepared.at("count"));
+    if (!facts.is_postgres && !prepared.at("other_formats").is_null()) {
+        facts.other_xa_formats = fact_number(prepared.at("other_formats"));
+    }
     for (const Json& branch : prepared.at("old")) {
         auto xid = core::parse_xid(branch.at("xid").get<std::string>());
         if (xid && facts.old_branches.size() < longest_list) {
@@ -94,7 +98,7 @@ DatabaseFacts database_facts_in(const Json& told) {
     return facts;
 }
 
-bool lacks_rights(const Json& told) {
+bool is_partial(const Json& told) {
     const Json& prepared = told.at("prepared");
     return told.at("ids").is_null() || told.at("alarms").is_null() ||
            told.at("unsafe_tables").is_null() || prepared.is_null() || prepared.at("old").is_null();
@@ -105,13 +109,20 @@ ServiceFacts service_facts_in(const Json& told) {
     ServiceFacts facts{.is_strict = service.at("strict").get<bool>(),
                        .has_secret = service.at("has_secret").get<bool>(),
                        .groups = fact_number(service.at("groups")),
+                       .missing_tables = {},
                        .database = {}};
-    if (told.contains("database") && lacks_rights(told.at("database"))) {
-        facts.database =
-            std::unexpected(Silence{"the service may not read all of Concordat's tables",
-                                    "Grant its role the rights that the manual lists"});
-    } else if (told.contains("database")) {
-        facts.database = database_facts_in(told.at("database"));
+    if (told.contains("database")) {
+        const Json& database = told.at("database");
+        facts.missing_tables = fact_texts(database.at("missing_tables"));
+        if (!is_partial(database)) {
+            facts.database = database_facts_in(database);
+        } else if (!facts.missing_tables.empty()) {
+            facts.database = std::unexpected(silence_of_missing_tables());
+        } else {
+            facts.database =
+                std::unexpected(Silence{"the service may not read all of Concordat's tables",
+                                        "Grant its role the rights that the manual lists"});
+        }
     } else if (told.contains("problem")) {
         facts.database = std::unexpected(
             Silence{"the service cannot read its database's facts: " + fact_text(told["problem"]),
@@ -159,6 +170,11 @@ std::expected<Facts, Silence> facts_from(const transport::Client::Result& answer
 std::string DatabaseFacts::setting(std::string_view name) const {
     const auto found = settings.find(name);
     return found == settings.end() ? "" : found->second;
+}
+
+Silence silence_of_missing_tables() {
+    return {"the service's database lacks some of Concordat's tables",
+            "Follow the remedy of missing-tables"};
 }
 
 std::string json_of(const NodeFacts& facts) {

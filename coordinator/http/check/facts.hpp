@@ -55,6 +55,7 @@ struct DatabaseFacts {
     std::optional<std::uint64_t> standbys;
     std::optional<ArchiverFacts> archiver;
     std::uint64_t prepared = 0;
+    std::uint64_t other_xa_formats = 0; ///< prepared XA transactions whose format id is not 1
     std::vector<OldBranch> old_branches;
     std::uint64_t alarms = 0;
     std::vector<std::string> alarm_kinds;
@@ -74,8 +75,12 @@ struct ServiceFacts {
     bool is_strict = false;
     bool has_secret = false;
     std::uint64_t groups = 1;
+    std::vector<std::string> missing_tables; ///< of Concordat; known even without `database`
     std::expected<DatabaseFacts, Silence> database;
 };
+
+/// Why facts are missing if their tables are.
+[[nodiscard]] Silence silence_of_missing_tables();
 
 [[nodiscard]] std::string json_of(const NodeFacts& facts);
 [[nodiscard]] std::expected<NodeFacts, Silence>

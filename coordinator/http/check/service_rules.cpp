@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
 
 namespace concordat::http::check {
 namespace {
@@ -43,6 +44,7 @@ public:
                               service_.facts->groups, seen_.groups),
                   "Run concordat group add for each of the other groups");
         }
+        judge_tables();
         if (!service_.facts->database) {
             lacks_facts(service_.facts->database.error());
             return;
@@ -56,6 +58,7 @@ public:
             judge_mysql(database);
         }
         judge_branches(database);
+        judge_other_xa(database);
         judge_outbox(database);
     }
 
@@ -94,6 +97,24 @@ private:
                   "any client that reaches the service can commit and abort its branches",
                   "Set participants.secret_file at the nodes. Then give the service the result of "
                   "concordat participant secret NAME");
+        }
+    }
+
+    void judge_tables() {
+        std::map<Guarantee, std::vector<std::string>> missing;
+        for (const std::string& table : service_.facts->missing_tables) {
+            const bool is_for_events =
+                table.starts_with("concordat_inbox") || table.starts_with("concordat_outbox");
+            missing[is_for_events ? Guarantee::events_arrive : Guarantee::one_outcome].push_back(
+                table);
+        }
+        for (const auto& [guarantee, tables] : missing) {
+            fails(guarantee, Condition::missing_tables,
+                  fmt::format("its database lacks these tables: {}", fmt::join(tables, ", ")),
+                  "Make the migration tool ignore concordat_*, and restore the tables from a "
+                  "backup. Without their rows, work can repeat and events are lost. To create them "
+                  "empty on MySQL, run concordat schema apply. On PostgreSQL, run it on a new "
+                  "database, copy the tables with pg_dump -t, and repeat the grants");
         }
     }
 
@@ -266,7 +287,24 @@ private:
         }
     }
 
+    /// Call it after judge_branches(), where an earlier failure would hide the database's problem.
+    void judge_other_xa(const DatabaseFacts& database) {
+        if (database.other_xa_formats > 0) {
+            fails(Guarantee::survives_crash, Condition::other_xa_format,
+                  fmt::format("crash recovery can roll a branch back, because its server has "
+                              "prepared XA transactions whose format id is not 1: {}",
+                              database.other_xa_formats),
+                  "XA RECOVER lists them. Give their program the format id 1 or another server, or "
+                  "switch the service's prepared transactions off");
+        }
+    }
+
     void judge_outbox(const DatabaseFacts& database) {
+        if (!database.outbox && !service_.facts->missing_tables.empty()) {
+            unknown(Guarantee::events_arrive, Condition::no_outbox_facts,
+                    silence_of_missing_tables());
+            return;
+        }
         if (!database.outbox) {
             unknown(
                 Guarantee::events_arrive, Condition::no_outbox_facts,
@@ -294,6 +332,15 @@ private:
                   fmt::format("events that were given up: {}", outbox.dead),
                   "List them with concordat outbox dead. Then use outbox replay, or delete them "
                   "from concordat_outbox_dead");
+        }
+        const bool is_in_use = outbox.oldest || outbox.relays > 0;
+        if (!database.is_postgres && is_in_use &&
+            !database.setting("sql_mode").contains("STRICT_")) {
+            fails(
+                Guarantee::events_arrive, Condition::lax_sql_mode,
+                "its server's sql_mode is not strict, so the outbox truncates long topics and keys",
+                "Add STRICT_TRANS_TABLES to the server's sql_mode, and restart the programs that "
+                "publish. If each sets a strict mode itself, accept lax-sql-mode");
         }
     }
 

@@ -1,6 +1,7 @@
 -- The raw facts from which `concordat check` judges a database. openapi.yaml describes them as DatabaseFacts.
 --
--- Nothing here changes a state. A member that the user may not read is null. Each query reads a bounded number of rows.
+-- Nothing here changes a state. A member that the user may not read is null, as is one whose table is missing.
+-- Each query reads a bounded number of rows.
 -- JSON_EXTRACT(text, '$') makes both servers take a text for JSON.
 
 CREATE PROCEDURE concordat_switch(name varchar(64) CHARSET utf8mb4, OUT setting text CHARSET utf8mb4)
@@ -70,13 +71,34 @@ SQL SECURITY INVOKER BEGIN
       INTO facts;
 END;
 
+-- The catalog hides a table from a user without rights on it. PREPARE tells a hidden table from a missing one.
+CREATE PROCEDURE concordat_missing_tables(OUT missing text CHARSET utf8mb4)
+SQL SECURITY INVOKER BEGIN
+    DECLARE name varchar(64) CHARSET utf8mb4;
+    DECLARE rest text CHARSET utf8mb4 DEFAULT CONCAT(
+        'alarm branch fence identity inbox inbox_cursor inbox_id inbox_legacy inbox_offsets inbox_parked inbox_position ',
+        'outbox outbox_dead outbox_lease outbox_parked outbox_relay outcome part reservation ');
+    SET missing = '[]';
+    WHILE rest <> '' DO
+        SET name = CONCAT('concordat_', SUBSTRING_INDEX(rest, ' ', 1)), rest = SUBSTRING(rest, LOCATE(' ', rest) + 1);
+        BEGIN
+            DECLARE EXIT HANDLER FOR 1142, 1143 BEGIN END;
+            DECLARE EXIT HANDLER FOR 1146 SET missing = JSON_ARRAY_APPEND(missing, '$', name);
+            SET @concordat_sql = CONCAT('SELECT 1 FROM ', name);
+            PREPARE concordat_statement FROM @concordat_sql;
+            DEALLOCATE PREPARE concordat_statement;
+        END;
+    END WHILE;
+END;
+
 -- The member `database` of the answer to GET /v1/branches/facts. The arguments are those of concordat_ready().
 CREATE PROCEDURE concordat_facts(
     prepares int, ignored_tables mediumtext CHARSET utf8mb4, heard mediumtext CHARSET utf8mb4)
 SQL SECURITY INVOKER this: BEGIN
     DECLARE is_mariadb boolean DEFAULT VERSION() LIKE '%MariaDB%';
     DECLARE has_log, writes_twice, is_galera, semi_sync, standbys text CHARSET utf8mb4;
-    DECLARE problem, ids, unsafe, branches, alarms, outbox, answer mediumtext CHARSET utf8mb4;
+    DECLARE other_formats int;
+    DECLARE problem, ids, missing, unsafe, branches, alarms, outbox, answer mediumtext CHARSET utf8mb4;
     DECLARE CONTINUE HANDLER FOR 1142, 1143, 1146 BEGIN END;
     DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; RESIGNAL; END;
     IF prepares > 0 AND NOT is_mariadb AND heard IS NULL THEN
@@ -89,6 +111,11 @@ SQL SECURITY INVOKER this: BEGIN
     CALL concordat_semi_sync('status', semi_sync);
     CALL concordat_semi_sync('clients', standbys);
     CALL concordat_check_server(ignored_tables, problem);
+    CALL concordat_missing_tables(missing);
+    IF JSON_CONTAINS_PATH(heard, 'one', '$.rows') THEN -- each row begins with its format id
+        SELECT LEAST(COUNT(*), 1000) INTO other_formats
+          FROM JSON_TABLE(heard, '$.rows[*]' COLUMNS (line varchar(300) CHARSET utf8mb4 PATH '$')) r WHERE line NOT LIKE '1 %';
+    END IF;
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     START TRANSACTION;
     SELECT COALESCE(JSON_ARRAYAGG(id), '[]') INTO ids FROM (SELECT id FROM concordat_identity ORDER BY id LIMIT 1000) listed;
@@ -111,9 +138,11 @@ SQL SECURITY INVOKER this: BEGIN
         'ids', JSON_EXTRACT(ids, '$'), 'system', NULL, 'timeline', NULL, 'problem', problem,
         'settings', JSON_OBJECT('innodb_flush_log_at_trx_commit', CONCAT(@@innodb_flush_log_at_trx_commit),
             'sync_binlog', CONCAT(@@sync_binlog), 'log_bin', has_log, 'innodb_doublewrite', writes_twice,
-            'wsrep_on', is_galera, 'semi_sync', semi_sync),
+            'wsrep_on', is_galera, 'semi_sync', semi_sync,
+            'sql_mode', @@GLOBAL.sql_mode), -- a procedure runs with its own mode, and cannot see its caller's
+        'missing_tables', JSON_EXTRACT(missing, '$'),
         'unsafe_tables', JSON_EXTRACT(unsafe, '$'), 'standbys', CAST(COALESCE(standbys, '0') AS SIGNED), 'archiver', NULL,
-        'prepared', JSON_OBJECT('count', NULL, 'old', JSON_EXTRACT(branches, '$')),
+        'prepared', JSON_OBJECT('count', NULL, 'old', JSON_EXTRACT(branches, '$'), 'other_formats', other_formats),
         'alarms', JSON_EXTRACT(alarms, '$'), 'outbox', JSON_EXTRACT(outbox, '$'));
     SELECT answer;
 END;

@@ -59,11 +59,13 @@ def test_settings_and_tables(database, user):
             "innodb_doublewrite": "ON",
             "wsrep_on": off_or_absent,
             "semi_sync": off_or_absent,
+            "sql_mode": "ANSI_QUOTES,NO_BACKSLASH_ESCAPES",
         },
+        "missing_tables": [],
         "unsafe_tables": ['le"dgér'],
         "standbys": 0,
         "archiver": None,
-        "prepared": {"count": None, "old": []},
+        "prepared": {"count": None, "old": [], "other_formats": 0 if database.style == "xa" else None},
         "alarms": {"count": 2, "kinds": ["heuristic_outcome"]},
         "outbox": {"oldest_seconds": None, "parked": 0, "dead": 0, "relays": 0},
     }
@@ -114,12 +116,20 @@ def test_what_the_user_may_not_read_is_null(database, user):
     facts = facts_of(database, user)
     assert [facts[name] for name in ("ids", "alarms", "outbox")] == [None] * 3
     assert (facts["prepared"]["old"], "GRANT" in facts["problem"]) == (None, True)
+    assert facts["missing_tables"] == []
+
+
+def test_each_dropped_table_is_listed(database, user):
+    tables = sorted(name for (name,) in database.execute("SHOW TABLES LIKE 'concordat%'"))
+    for count, table in enumerate(tables, 1):
+        database.execute(f"DROP TABLE {table}")
+        assert sorted(facts_of(database, user)["missing_tables"]) == tables[:count]
 
 
 @pytest.mark.parametrize("style", ["xa_on_mysql"])
 def test_old_branches_are_unknown_without_the_right_to_list_them(database, user):
     database.execute(f"REVOKE XA_RECOVER_ADMIN ON *.* FROM {user}")
-    assert facts_of(database, user)["prepared"]["old"] is None
+    assert facts_of(database, user)["prepared"] == {"count": None, "old": None, "other_formats": None}
 
 
 def test_the_sdk_names_the_remedy_for_missing_procedures(database):

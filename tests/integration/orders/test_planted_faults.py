@@ -43,6 +43,14 @@ class Installation:
         for statement in statements.split("; "):
             self.postgres.execute("inventory", statement)
 
+    def dump(self, database, tables):
+        command = [self.postgres.binaries / "pg_dump", "-t", tables, self.postgres.url(database)]
+        return subprocess.run(command, stdout=subprocess.PIPE, timeout=90, check=True).stdout
+
+    def load(self, dump):
+        command = [self.postgres.binaries / "psql", "-qX1", "-vON_ERROR_STOP=1", "-f-", self.postgres.url("inventory")]
+        subprocess.run(command, input=dump, timeout=90, check=True)
+
     def make_restore_point(self):
         self.points += 1
         databases = {"order": "orders", "inventory": "inventory"}
@@ -86,6 +94,29 @@ def unlogged_ledger(on):
     [finding] = yield ["unsafe-table"]
     assert (finding["subjects"], "ledger" in finding["cause"]) == (["inventory"], True)
     on.sql(finding["remedy"].partition(",")[0].replace("NAME", "ledger"))
+
+
+def dropped_tables(on):
+    """The inbox's table comes from a new database, as the remedy says. Its loss hides no other fact."""
+    on.sql("DROP TABLE concordat_inbox_id CASCADE")
+    [finding] = yield ["missing-tables"]
+    assert (finding["subjects"], finding["cause"].rpartition(": ")[2]) == (["inventory"], "concordat_inbox_id")
+    assert "pg_dump -t" in finding["remedy"]
+    on.postgres.execute("postgres", "CREATE DATABASE spare")
+    on.run("schema", "apply", "--database", on.postgres.url("spare"))
+    on.load(on.dump("spare", "concordat_inbox_id"))
+    check_until(on.group.urls, [])
+
+    backup = on.dump("inventory", "concordat_*")
+    tables = on.postgres.execute("inventory", "SELECT tablename FROM pg_tables WHERE tablename LIKE 'concordat%'")
+    on.sql(f"DROP TABLE {', '.join(table for (table,) in tables)} CASCADE")
+    check = check_until(on.group.urls, ["missing-tables", "no-facts"])
+    assert (check.verdicts["one-outcome"], check.verdicts["events-arrive"]) == ("fails", "fails")
+    assert "Grant its role" not in check.text
+    on.load(backup)
+    assert on.shop.submit(Order("after-the-drop", "ada", "lamp", 1)) == "committed"
+    on.shop.wait_until_settled()
+    on.postgres.execute("orders", "DELETE FROM concordat_outbox")  # no relay runs
 
 
 def asynchronous_standby(on):
@@ -200,6 +231,7 @@ FAULTS = [
     fsync_off,
     torn_pages,
     unlogged_ledger,
+    dropped_tables,
     asynchronous_standby,
     stopped_standby,
     failing_archive,

@@ -71,6 +71,7 @@ def check_settings_and_tables(shop):
             "archive_mode": "on",
             "max_prepared_transactions": "200",
         },
+        "missing_tables": [],
         "unsafe_tables": ["public.ledger"],
         "standbys": 0,
         "prepared": {"count": 0, "old": []},
@@ -134,6 +135,21 @@ def test_what_the_login_may_not_read_is_null(shop):
     hidden = {name for name, value in facts.items() if value is None}
     assert hidden == {"ids", "system", "timeline", "standbys", "archiver", "alarms", "outbox"}
     assert (facts["prepared"]["old"], "GRANT" in facts["problem"]) == (None, True)
+
+
+def test_each_dropped_table_is_listed(shop):
+    """Services do not use the table of versions."""
+    tables = shop.execute(
+        "SELECT relname FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition "
+        "AND relname LIKE 'concordat%' AND relname <> 'concordat_schema_version' ORDER BY 1"
+    )
+    for (table,) in tables:
+        shop.execute(f"ALTER TABLE {table} RENAME TO away")
+        assert shop.facts()["missing_tables"] == [table]
+        shop.execute(f"ALTER TABLE away RENAME TO {table}")
+    names = [table for (table,) in tables]
+    shop.execute(f"DROP TABLE {', '.join(names)} CASCADE")
+    assert shop.facts()["missing_tables"] == names
 
 
 def test_the_archiver_fails_until_its_next_success(shop, server):
