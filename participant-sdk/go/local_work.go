@@ -23,6 +23,8 @@ const outsideTransaction = "this work would commit outside the running transacti
 var (
 	errNotInTransaction = errors.New("concordat: " + outsideTransaction)
 	besideTransaction   = &shared.Doubt{Kind: "bypass", Text: outsideTransaction}
+	unguardedTx         = &shared.Doubt{Kind: "bypass", Text: "on MySQL, statements after an ignored deadlock " +
+		"would commit by themselves, and nothing would notice them: open the pool with concordat.Driver"}
 )
 
 // WithTx runs the work in a transaction, which commits unless the work fails. The error is that of the work or the
@@ -154,6 +156,11 @@ func (p *protocol[Tx]) runLocally(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
 	isolate := func(tx adapters.Transaction[Tx], run func() error) error {
+		if tx.MySQL != nil && !tx.Watch.SeesStatements {
+			if err := p.doubts.Raise(unguardedTx); err != nil {
+				return err
+			}
+		}
 		if level != sql.LevelDefault {
 			if err := p.db.Isolate(context.WithoutCancel(ctx), tx.Query, level); err != nil {
 				return err

@@ -262,3 +262,97 @@ func TestServersBadInputNamesItsRemedy(t *testing.T) {
 	defer func() { contains(t, fmt.Errorf("%v", recover()), "another pool") }()
 	service.WithDecisionPool(concordat.SQL(db))
 }
+
+// loseReadingDeadlock is loseDeadlock for a query, whose error arrives among its rows.
+func loseReadingDeadlock(t *testing.T, query func(text string, values ...any) (*sql.Rows, error)) error {
+	return loseDeadlock(t, func(seat int) error {
+		rows, err := query("SELECT id FROM seats WHERE id >= ? FOR UPDATE", seat)
+		must(t, err)
+		for rows.Next() {
+		}
+		return rows.Err()
+	})
+}
+
+// checkIgnoredDeadlocks expects a local transaction to fail as a whole, with or without a write after the deadlock.
+func checkIgnoredDeadlocks[Tx any](t *testing.T, store concordat.Store[Tx], querierOf func(Tx) gorm.ConnPool) {
+	observer, service := emptySeats(t), newService(store, concordat.Options{NoPreparedTransactions: true})
+	for _, isReading := range []bool{false, true} {
+		for _, writesAgain := range []bool{false, true} {
+			err := service.WithTx(t.Context(), func(ctx context.Context, tx Tx) error {
+				take := func(seat int) error {
+					return errorOf(querierOf(tx).ExecContext(ctx, "INSERT INTO seats VALUES (?)", seat))
+				}
+				if must(t, take(1)); isReading {
+					_ = loseReadingDeadlock(t, func(text string, values ...any) (*sql.Rows, error) {
+						return querierOf(tx).QueryContext(ctx, text, values...)
+					})
+				} else {
+					_ = loseDeadlock(t, take)
+				}
+				if writesAgain {
+					_ = take(2)
+				}
+				return nil
+			})
+			equal(t, column(t, observer, takenSeats), nil)
+			contains(t, err, "1213")
+		}
+	}
+}
+
+func TestServersAnIgnoredDeadlockFailsALocalTransaction(t *testing.T) {
+	for _, parameters := range []string{"", "?interpolateParams=true"} {
+		t.Run("sql"+parameters, func(t *testing.T) {
+			db := openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN+parameters)
+			checkIgnoredDeadlocks(t, concordat.SQL(db), func(tx *sql.Tx) gorm.ConnPool { return tx })
+		})
+	}
+	for _, driver := range []string{"mysql", concordat.Driver("mysql")} {
+		t.Run("GORM on "+driver, func(t *testing.T) {
+			db, err := gorm.Open(mysql.New(mysql.Config{Conn: openMySQLWith(t, driver, mysqlDSN)}))
+			must(t, err)
+			querierOf := func(tx *gorm.DB) gorm.ConnPool { return tx.Statement.ConnPool }
+			checkIgnoredDeadlocks(t, concordat.GORM(db), querierOf)
+		})
+	}
+}
+
+func TestServersALocalTransactionOnAnUnwatchedPoolIsADoubt(t *testing.T) {
+	observer, db := emptySeats(t), openMySQL(t, mysqlDSN)
+	take := func(ctx context.Context, tx *sql.Tx) error { return takeSeat(ctx, tx, 1) }
+	options, log := logged()
+	must(t, onMySQL(t, db, options).WithTx(t.Context(), take))
+	equal(t, []any{log.count("concordat.Driver"), column(t, observer, takenSeats)}, []any{1, []string{"1"}})
+
+	observer, options.Strict = emptySeats(t), true
+	contains(t, onMySQL(t, db, options).WithTx(t.Context(), take), "concordat.Driver")
+	equal(t, column(t, observer, takenSeats), nil)
+	must(t, onMySQL(t, openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN), options).WithTx(t.Context(), take))
+}
+
+func TestServersALocalTransactionSurvivesALockTimeoutAndDDL(t *testing.T) {
+	observer, db := emptySeats(t), openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN+"?innodb_lock_wait_timeout=1")
+	rival, err := observer.Begin()
+	must(t, err)
+	must(t, takeSeat(t.Context(), rival, 9))
+	must(t, onMySQL(t, db, concordat.Options{}).WithTx(t.Context(), func(ctx context.Context, tx *sql.Tx) error {
+		must(t, takeSeat(ctx, tx, 1))
+		contains(t, takeSeat(ctx, tx, 9), "1205")
+		return errors.Join(errorOf(tx.Exec("DROP TABLE IF EXISTS absent")), takeSeat(ctx, tx, 2))
+	}))
+	must(t, rival.Rollback())
+	equal(t, column(t, observer, takenSeats), []string{"1", "2"})
+}
+
+func TestServersAWatchedColumnKeepsItsType(t *testing.T) {
+	db := openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN)
+	must(t, onMySQL(t, db, concordat.Options{}).WithTx(t.Context(), func(_ context.Context, tx *sql.Tx) error {
+		rows, err := tx.Query("SELECT id FROM seats")
+		must(t, err)
+		types, err := rows.ColumnTypes()
+		must(t, err)
+		equal(t, []string{types[0].DatabaseTypeName(), types[0].ScanType().Name()}, []string{"INT", "int32"})
+		return rows.Close()
+	}))
+}

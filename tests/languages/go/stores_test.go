@@ -298,3 +298,22 @@ func TestAStoreThatHidesErrorsCommitsNothing(t *testing.T) {
 	equal(t, errorOf(coordinator.Do("refuses", nil)), concordat.Refuse("no"))
 	equal(t, errorOf(coordinator.Prepare("refuses", nil)), concordat.Refuse("no"))
 }
+
+func TestAWatchedTransactionTakesNoStatementAfterItsEnd(t *testing.T) {
+	db, store := database(t), concordat.SQL(openWatched(t))
+	for _, ending := range []string{"ROLLBACK", "ROLLBACK AND CHAIN"} {
+		work := func(ctx context.Context, tx *sql.Tx) error {
+			prepared, err := tx.Prepare(insertOrder)
+			must(t, err)
+			must(t, errorOf(tx.Exec(ending)))
+			_ = insert(ctx, tx, order)
+			_, _ = prepared.Exec("prepared", 1)
+			_ = tx.QueryRow(insertOrder+" RETURNING id", "query", 1).Scan(new(string))
+			_ = tx.Commit()
+			return nil
+		}
+		contains(t, errorOf(prepare(t, store, work)), "neither commit nor roll back")
+		contains(t, newService(store, concordat.Options{}).WithTx(t.Context(), work), "neither commit nor roll back")
+		equal(t, placed(t, db), nil)
+	}
+}

@@ -33,7 +33,7 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 		handle := db.WithContext(context.WithoutCancel(ctx)) // has its own copy of the statement
 		markHooks := func() func() { return mark(ctx) }
 		connPool := &gormTransaction{
-			tx.tx, &tx.Guard, tx.Guard.edition.Load(), tx.isMySQL, markHooks, map[string]func(){}, &Watch{},
+			tx.tx, &tx.Guard, tx.Guard.edition.Load(), tx.isMySQL, markHooks, map[string]func(){}, &Watch{}, tx.note,
 		}
 		if !tx.watch.SeesStatements {
 			tx.watch.SeesStatements, connPool.seer = true, &tx.watch
@@ -80,6 +80,7 @@ type gormTransaction struct {
 	markHooks func() (drop func())
 	dropHooks map[string]func() // by the name of the savepoint
 	seer      *Watch            // is never on if the driver shows the statements
+	note      func(rows *sql.Rows, err error)
 }
 
 func (t *gormTransaction) GetDBConn() (*sql.DB, error) { return nil, errOtherConnection }
@@ -95,7 +96,7 @@ func (t *gormTransaction) ExecContext(ctx context.Context, statement string, val
 	if err == nil {
 		t.followSavepoints(statement)
 	}
-	return result, t.watch(err)
+	return result, t.watch(nil, err)
 }
 
 // lockFor takes the guard. It keeps a statement that ends the transaction from MySQL, which only XA would reject.
@@ -109,10 +110,10 @@ func (t *gormTransaction) lockFor(ctx context.Context, statement string, values 
 	}
 }
 
-// watch makes all statements after a deadlock fail with it, because MySQL has rolled the transaction back.
-func (t *gormTransaction) watch(err error) error {
-	if shared.MySQLErrorOf(err).Number == shared.MySQLDeadlock {
-		t.guard.fail(err)
+// watch makes all statements fail with the error that has made MySQL roll the transaction back, such as a deadlock.
+func (t *gormTransaction) watch(rows *sql.Rows, err error) error {
+	if t.note(rows, err); t.isMySQL && err != nil && t.edition == t.guard.edition.Load() {
+		t.guard.noticeEnd()
 	}
 	if t.isMySQL && t.guard.hasEnded {
 		return t.guard.check()
@@ -134,14 +135,14 @@ func (t *gormTransaction) QueryContext(ctx context.Context, statement string, va
 	t.lockFor(ctx, statement, values)
 	defer t.guard.unlock()
 	rows, err := t.tx.QueryContext(ctx, statement, values...)
-	return rows, t.watch(err)
+	return rows, t.watch(rows, err)
 }
 
 func (t *gormTransaction) QueryRowContext(ctx context.Context, statement string, values ...any) *sql.Row {
 	t.lockFor(ctx, statement, values)
 	defer t.guard.unlock()
 	row := t.tx.QueryRowContext(ctx, statement, values...)
-	_ = t.watch(row.Err()) // the row keeps its error
+	_ = t.watch(nil, row.Err()) // the row keeps its error
 	return row
 }
 

@@ -40,6 +40,7 @@ type guard struct {
 	mutex    sync.Mutex
 	inspect  func() (isIdle, isBusy bool) // both are false if the driver does not tell
 	rollback func()
+	loss     func() error // returns the error with which the server has rolled back; may be nil
 	Refuse   refuseFunc
 	hasEnded bool
 	cause    error // why the transaction has ended, unless the work has ended it
@@ -65,6 +66,11 @@ func (g *guard) lockFor(edition int32) (isValid bool) {
 }
 
 func (g *guard) noticeEnd() {
+	if !g.hasEnded && g.loss != nil {
+		if cause := g.loss(); cause != nil {
+			g.fail(cause)
+		}
+	}
 	if !g.hasEnded {
 		if isIdle, _ := g.inspect(); isIdle {
 			g.end()

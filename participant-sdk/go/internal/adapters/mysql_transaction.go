@@ -151,7 +151,7 @@ func (t *MySQLTransaction) commit(ctx context.Context) error {
 	if t.closeHandle(); t.xaID != "" {
 		return t.endXA(ctx, "XA COMMIT "+t.xaID+" ONE PHASE")
 	}
-	return t.Guard.commit(func() error { return t.noteEnd(t.judge(t.tx.Commit())) })
+	return t.Guard.commit(func() error { return t.noteEnd(t.judge(t.commitTx())) })
 }
 
 func (t *MySQLTransaction) endXA(ctx context.Context, statement string) error {

@@ -57,7 +57,7 @@ func runSQL[Tx any](
 	work func(Transaction[Tx]) error,
 ) error {
 	access := TxAccess{Query: tx.query, Watch: &tx.watch, Between: tx.Guard.between(tx.query)}
-	open, commit := openSQL(ctx, tx, handleOf, access, tx.Guard.closeHandle), func() error { return tx.tx.Commit() }
+	open, commit := openSQL(ctx, tx, handleOf, access, tx.Guard.closeHandle), tx.commitTx
 	if tx.bare != nil {
 		open.Begin, open.CloseHandle, commit = tx.beginBare, tx.closeBareHandle, tx.checkEnded
 	}
@@ -123,6 +123,9 @@ type sqlTransaction struct {
 	isMySQL bool
 	watch   Watch
 	watched *watchedConn // nil unless the pool has a WatchedDriver
+
+	barrier  barrier
+	lastRows *sql.Rows // of GORM's newest query on MySQL, unless the pool is watched; the guard protects it
 }
 
 // start gets the *sql.Tx. It is bare only if that is wanted and possible.
@@ -153,9 +156,41 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 	}
 	if t.tx, err = t.conn.BeginTx(ctx, nil); err != nil {
 		t.unwatch()
+		return err
 	}
-	t.querier, t.Guard.inspect, t.Guard.rollback = t.tx, t.inspect, t.rollback
-	return err
+	t.querier, t.Guard.inspect, t.Guard.rollback, t.Guard.loss = t.tx, t.inspect, t.rollback, t.loss
+	t.barrier.state, t.barrier.refuse = t.state, t.Guard.Refuse
+	t.setBarrier(&t.barrier)
+	return nil
+}
+
+// setBarrier has no effect unless the pool is watched.
+func (t *sqlTransaction) setBarrier(barrier *barrier) {
+	if t.watched != nil {
+		t.watched.barrier.Store(barrier)
+	}
+}
+
+// note tells the barrier the result of one of GORM's statements, unless the driver has done that. rows may be nil.
+func (t *sqlTransaction) note(rows *sql.Rows, err error) {
+	if t.isMySQL && t.watched == nil {
+		t.lastRows = rows
+		_ = t.barrier.note(err, peekSQL(t.tx))
+	}
+}
+
+func (t *sqlTransaction) loss() error {
+	if t.lastRows != nil && t.lastRows.Err() != nil {
+		t.note(nil, t.lastRows.Err())
+	}
+	return t.barrier.loss()
+}
+
+// commitTx is the library's own commit.
+func (t *sqlTransaction) commitTx() error {
+	t.barrier.mayCommit.Store(true)
+	defer t.setBarrier(nil)
+	return t.tx.Commit()
 }
 
 // revoke puts a new *sql.Tx around the same transaction of the server. That one belongs to no request's context,
@@ -178,6 +213,7 @@ func (t *sqlTransaction) revoke(context.Context) error {
 		t.Guard.fail(err)
 		return err
 	}
+	t.setBarrier(&t.barrier)
 	if t.tx, t.querier = tx, tx; !wasOpen {
 		t.Guard.end()
 		return t.Guard.check()
@@ -190,6 +226,7 @@ func (t *sqlTransaction) revoke(context.Context) error {
 func (t *sqlTransaction) unwatch() {
 	if t.watched != nil {
 		t.watched.owner.Store(nil)
+		t.watched.barrier.Store(nil)
 	}
 }
 

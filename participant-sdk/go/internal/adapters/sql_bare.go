@@ -12,13 +12,15 @@ import (
 // bareKey is the key of the bareDriverTx that a watchedConn returns instead of beginning a transaction.
 type bareKey struct{}
 
-// bareDriverTx implements driver.Tx. The work's Commit and Rollback reach the server, which rejects or notices them.
+// bareDriverTx implements driver.Tx. The work's Rollback reaches the server, which rejects or notices it.
 type bareDriverTx struct {
 	conn     *watchedConn
 	isSilent atomic.Bool // the library is closing the *sql.Tx
 }
 
-func (t *bareDriverTx) Commit() error { return t.send("COMMIT") }
+func (t *bareDriverTx) Commit() error {
+	return t.conn.barrier.Load().commit(func() error { return t.send("COMMIT") }, t.Rollback)
+}
 
 func (t *bareDriverTx) Rollback() error {
 	if t.isSilent.Load() {
@@ -38,6 +40,7 @@ func (t *sqlTransaction) closeTx() bool {
 	if t.querier = t.conn; t.bare != nil {
 		t.bare.isSilent.Store(true)
 	}
+	defer t.setBarrier(nil)
 	return !errors.Is(t.tx.Rollback(), sql.ErrTxDone)
 }
 

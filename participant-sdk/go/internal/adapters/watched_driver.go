@@ -70,7 +70,8 @@ type contextConn interface {
 type watchedConn struct {
 	contextConn
 	borrowingHook string
-	owner         atomic.Pointer[Watch] // nil unless a store's transaction has the connection
+	owner         atomic.Pointer[Watch]   // nil unless a store's transaction has the connection
+	barrier       atomic.Pointer[barrier] // nil unless the *sql.Tx of that transaction is open
 
 	keepsTx atomic.Bool // the library is closing a *sql.Tx whose transaction goes on
 	kept    driver.Tx   // that transaction, until the next BeginTx
@@ -112,6 +113,9 @@ func (c *watchedConn) see(ctx context.Context, statement string, named []driver.
 	if owner == nil {
 		return tellPoolUser(ctx)
 	}
+	if err := c.barrier.Load().check(); err != nil {
+		return err
+	}
 	if owner.isOn() {
 		values := make([]any, len(named))
 		for i, one := range named {
@@ -148,14 +152,14 @@ func (c *watchedConn) ExecContext(ctx context.Context, text string, values []dri
 	if err := c.see(ctx, text, values); err != nil {
 		return nil, err
 	}
-	return c.contextConn.ExecContext(ctx, text, values)
+	return c.noteResult(c.contextConn.ExecContext(ctx, text, values))
 }
 
 func (c *watchedConn) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
 	if err := c.see(ctx, text, values); err != nil {
 		return nil, err
 	}
-	return c.contextConn.QueryContext(ctx, text, values)
+	return c.noteRows(c.contextConn.QueryContext(ctx, text, values))
 }
 
 func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
@@ -184,6 +188,8 @@ type keepableTx struct {
 	conn *watchedConn
 }
 
+func (t keepableTx) Commit() error { return t.conn.barrier.Load().commit(t.Tx.Commit, t.Tx.Rollback) }
+
 func (t keepableTx) Rollback() error {
 	if t.conn.keepsTx.Load() {
 		t.conn.kept = t
@@ -199,7 +205,7 @@ func (c *watchedConn) PrepareContext(ctx context.Context, text string) (driver.S
 	} else if err == nil {
 		err = c.see(ctx, text, nil) // lib/pq's COPY runs only on the connection that has prepared it
 	}
-	return prepared, err
+	return prepared, c.note(err)
 }
 
 func (c *watchedConn) Ping(ctx context.Context) error {
@@ -244,14 +250,14 @@ func (s *watchedStmt) ExecContext(ctx context.Context, values []driver.NamedValu
 	if err := s.conn.see(ctx, s.text, values); err != nil {
 		return nil, err
 	}
-	return s.contextStmt.ExecContext(ctx, values)
+	return s.conn.noteResult(s.contextStmt.ExecContext(ctx, values))
 }
 
 func (s *watchedStmt) QueryContext(ctx context.Context, values []driver.NamedValue) (driver.Rows, error) {
 	if err := s.conn.see(ctx, s.text, values); err != nil {
 		return nil, err
 	}
-	return s.contextStmt.QueryContext(ctx, values)
+	return s.conn.noteRows(s.contextStmt.QueryContext(ctx, values))
 }
 
 func (s *watchedStmt) CheckNamedValue(value *driver.NamedValue) error {

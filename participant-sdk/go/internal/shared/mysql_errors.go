@@ -4,11 +4,14 @@ import "reflect"
 
 // The numbers of MySQL's errors on which the package acts. concordat_answer_1() judges all others.
 const (
+	MySQLRecordChanged    = 1020
 	MySQLNoDatabase       = 1046
 	MySQLDuplicateKey     = 1062
 	MySQLSyntaxError      = 1064
 	MySQLNoRightOnTable   = 1142
 	MySQLNoRightOnColumn  = 1143
+	MySQLLockTimeout      = 1205
+	MySQLLockTableFull    = 1206
 	MySQLDeadlock         = 1213
 	mysqlReadOnly         = 1290
 	MySQLNoProcedure      = 1305
