@@ -1,6 +1,9 @@
 """The work of a branch cannot escape its transaction."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
+from stack import wait_until
 from stage import new_id
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -71,6 +74,47 @@ def test_work_goes_on_after_sql_that_ends_it(play, operation, ending):
         first, second = (["sql", f"INSERT INTO item (id) VALUES ('{xid}{one}')"] for one in "ab")
         answer = store.work(operation, xid, first, ["try", ["sql", ending]], ["try", second])
         assert_all_or_nothing(store, operation, xid, answer, [xid + "a", xid + "b"])
+
+
+def step_around(store, xid, statement):
+    """Writes the items a and b. Between them it ignores the error of the statement."""
+    first, second = (["sql", f"INSERT INTO item (id) VALUES ('{xid}{one}')"] for one in "ab")
+    return store.work("commit-one-phase", xid, first, ["try", ["sql", statement]], ["try", second])
+
+
+@pytest.mark.parametrize(
+    "body", ["COMMIT", "ROLLBACK", "ROLLBACK; SIGNAL SQLSTATE '45000'", "DROP TABLE IF EXISTS absent"]
+)
+def test_work_goes_on_after_a_procedure_that_ends_it(play, body):
+    @play
+    def _(store):
+        if store.kind == "postgresql":  # no procedure can end its caller's transaction
+            return
+        xid = new_id()
+        store.sql(f"CREATE PROCEDURE end_{xid}() BEGIN {body}; END")
+        answer = step_around(store, xid, f"CALL end_{xid}()")
+        if store.kind == "mariadb" and "ROLLBACK" not in body and store.items(xid):  # nothing can undo the commit
+            assert (store.items(xid), answer.member("outcome")) == ([xid + "a"], "aborted")
+        else:
+            assert_all_or_nothing(store, "commit-one-phase", xid, answer, [xid + "a", xid + "b"])
+
+
+def test_work_goes_on_after_a_deadlock(play):
+    """InnoDB keeps the larger transaction, which is the rival."""
+
+    @play
+    def _(store):
+        if store.kind == "postgresql":  # a deadlock is an error like any other
+            return
+        xid = new_id()
+        server, name = store.dialect.server, store.dialect.name
+        with ThreadPoolExecutor() as pool, server.connect(name) as connection, connection.cursor() as rival:
+            connection.begin()
+            rival.executemany("INSERT INTO item (id) VALUES (%s)", [f"{xid}r{number}" for number in range(100)])
+            answer = pool.submit(step_around, store, xid, f"UPDATE item SET quantity = 1 WHERE id = '{xid}r0'")
+            wait_until(lambda: store.lock_waits() or answer.done(), "the work waits for the rival")
+            rival.execute(f"INSERT INTO item (id) VALUES ('{xid}a')")
+        assert (answer.result().member("outcome"), store.items(xid)) == ("aborted", [])
 
 
 @both_ways

@@ -317,6 +317,25 @@ await test("streams and callbacks of a pool take part", async () => {
   assert.deepEqual(await items(id), []);
 });
 
+await test("without XA no write follows a procedure that has rolled back, however it was called", async () => {
+  await pool.query("CREATE PROCEDURE give_up() BEGIN SELECT 1; ROLLBACK; END");
+  const calls = [
+    (tx: PoolConnection) => tx.query("CALL give_up()"),
+    (tx: PoolConnection) => tx.execute("CALL give_up()"),
+    (tx: any) => once(tx.connection.query("CALL give_up()"), "end"),
+  ];
+  for (const call of calls) {
+    const id = randomUUID();
+    const work = async (tx: PoolConnection) => {
+      await call(tx);
+      await tx.query(insert(`${id}a`));
+    };
+    await assert.rejects(step(store, work, LOCAL), /even in a procedure/);
+    assert.deepEqual(await items(id), []);
+  }
+  await pool.query("DROP PROCEDURE give_up");
+});
+
 await test("a redirect fails a joined POST", async (t) => {
   const joining = serviceOn(store).joining("shop");
   const toLogin = joining.endpoint((_, response) => response.writeHead(302, { Location: "/login" }).end());

@@ -7,6 +7,7 @@ const { ignore } = require("../shared/waiting.cjs");
 /** @import { Connection, Value } from "../index.cjs" */
 
 const MULTI_STATEMENTS = 1 << 16; // a capability of the protocol
+const IN_TRANSACTION = 1; // a flag of the server's status
 
 /** Undoes the application's options for results. */
 const PLAIN_ROWS = {
@@ -45,6 +46,19 @@ async function queryRows(client, sql, values = []) {
 
 /** @param {any} client @param {string} sql @param {Value[]} [values] */
 const queryValue = async (client, sql, values) => (await queryRows(client, sql, values))[0]?.[0];
+
+/**
+ * Tells whether the answer to a statement shows that no transaction is open. The driver mariadb keeps the server's
+ * status. mysql2 puts it into the last result, unless that has rows: a query cannot end a transaction.
+ * @param {any} client
+ * @param {unknown} answer the result of send()
+ */
+function showsNoTransaction(client, answer) {
+  const [result] = Array.isArray(answer) ? answer : [];
+  const last = Array.isArray(result) ? result.at(-1) : result;
+  const status = last?.constructor?.name === "ResultSetHeader" ? last.serverStatus : client.info?.status;
+  return typeof status === "number" && (status & IN_TRANSACTION) === 0;
+}
 
 /** For decisions. An idle connection of mysql2 does not keep the process alive. @implements {Connection} */
 class MysqlConnection {
@@ -134,3 +148,4 @@ exports.openBeside = openBeside;
 exports.queryRows = queryRows;
 exports.queryValue = queryValue;
 exports.send = send;
+exports.showsNoTransaction = showsNoTransaction;

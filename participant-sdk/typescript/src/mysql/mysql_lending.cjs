@@ -38,7 +38,13 @@ function runAsCommand(client, run, method, args) {
       for (const event of sent === command ? [] : ["fields", "result", "error", "end"])
         sent.on(event, (/** @type {unknown[]} */ ...values) => command.emit(event, ...values));
       command._connection = client.once("error", reject); // stream() pauses it
-      sent.on(EventEmitter.errorMonitor, reject).once("end", () => resolve([client.off("error", reject)]));
+      /** @type {unknown} */
+      let last;
+      sent.on("result", (/** @type {unknown} */ result) => (last = result));
+      sent.on(EventEmitter.errorMonitor, reject).once("end", () => {
+        client.off("error", reject);
+        resolve([last]);
+      });
     });
   /** @param {unknown} error @param {unknown[]} results */
   const finish = (error, results) => {

@@ -2,7 +2,7 @@
 const { Refused } = require("../shared/errors.cjs");
 const { isReadOnly, serverError } = require("../shared/failures.cjs");
 const { ignore } = require("../shared/waiting.cjs");
-const { queryRows, queryValue } = require("./mysql_connection.cjs");
+const { queryRows, queryValue, send, showsNoTransaction } = require("./mysql_connection.cjs");
 const { mayWrite } = require("./mysql_statements.cjs");
 
 /** @import { Explanation, Value } from "../index.cjs" */
@@ -10,6 +10,7 @@ const { mayWrite } = require("./mysql_statements.cjs");
 // A deadlock, a changed record and a full lock table roll the whole transaction back. A lock time-out may do so.
 const ROLLED_BACK = [1020, 1206, 1213];
 const LOCK_TIMEOUT = 1205;
+const ENDED = "the work has ended its transaction: it must neither commit nor roll back, even in a procedure";
 const WROTE_EARLY = "on MySQL nothing may write in the transaction before the function: move that write into it";
 
 class MysqlTransaction {
@@ -25,6 +26,7 @@ class MysqlTransaction {
   #hasWritten = false;
   #isEnded = false;
   #limitsIdleTime = false;
+  #followsStatus = false;
   /** The id of the XA transaction that this connection is in. @type {string | undefined} */
   #id;
   /** The error with which the server has rolled the transaction back. @type {unknown} */
@@ -57,18 +59,28 @@ class MysqlTransaction {
   }
 
   /**
+   * Stops all statements once the server's status shows that the transaction has ended. Without XA, a procedure or
+   * dynamic SQL can end it, and further statements would commit by themselves.
+   */
+  followStatus() {
+    this.#followsStatus = !this.#id;
+  }
+
+  /**
    * Sends a statement after the earlier ones. In the driver's own queue it would commit by itself after a deadlock.
    * @template T
    * @param {string} sql
-   * @param {() => Promise<T>} send
+   * @param {() => Promise<T>} task
    */
-  run(sql, send) {
+  run(sql, task) {
     this.level ??= /^SET TRANSACTION ISOLATION LEVEL ([A-Z ]+)/i.exec(sql)?.[1]?.toUpperCase();
     this.#hasWritten ||= mayWrite(sql);
     const result = this.#queue.then(async () => {
       this.check();
       if (this.owesBegin) await this.#sendOrBreak("START TRANSACTION").finally(() => (this.owesBegin = false));
-      return send().catch((error) => this.noteError(error).then(() => Promise.reject(error)));
+      const answer = await task().catch((error) => this.noteError(error).then(() => Promise.reject(error)));
+      if (this.#hasLeft(answer)) this.#loss ??= new Error(ENDED);
+      return answer;
     });
     this.#queue = result.catch(ignore);
     return result;
@@ -81,7 +93,14 @@ class MysqlTransaction {
     const endsAtTimeout = () => queryValue(this.#client, "SELECT @@innodb_rollback_on_timeout").then(Number, () => 1);
     if (ROLLED_BACK.includes(known?.errno ?? 0) || (known?.errno === LOCK_TIMEOUT && (await endsAtTimeout())))
       this.#loss ??= error;
+    else if (known && this.#followsStatus && !this.#isEnded) {
+      // An error carries no status, so another statement must fetch it.
+      if (await send(this.#client, "query", ["DO 0"]).then(this.#hasLeft, () => true)) this.#loss ??= error;
+    }
   }
+
+  #hasLeft = (/** @type {unknown} */ answer) =>
+    this.#followsStatus && !this.#isEnded && showsNoTransaction(this.#client, answer);
 
   /** @param {string} sql @param {Value[]} [values] */
   query(sql, values) {

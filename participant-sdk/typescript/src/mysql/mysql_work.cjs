@@ -52,6 +52,13 @@ class MysqlWork {
     return JSON.parse(await this.#transaction.query(this.#revisions.call(name, values)));
   }
 
+  /** @param {string} name @param {Value[]} values */
+  async #claim(name, values) {
+    const claim = await this.#call(name, values);
+    if (claim !== null) this.#transaction.followStatus();
+    return claim;
+  }
+
   /** Returns false if another call has the XA id. @param {string} xid @param {number} branch */
   async #begin(xid, branch) {
     const { xa, tag } = this.#readiness;
@@ -65,14 +72,14 @@ class MysqlWork {
   async claim({ operation, xid, branch, body, work }) {
     if (operation === "prepare" && !this.#readiness.xa) return false; // XA was lost while the call waited
     if (!(await this.#begin(xid, branch))) return false;
-    this.claimed = await this.#call("claim", [operation, xid, branch, body, work]);
+    this.claimed = await this.#claim("claim", [operation, xid, branch, body, work]);
     return this.claimed !== null;
   }
 
   /** @param {Entry} entry @returns {Promise<{ payload?: string } | null>} */
   async claimReservation({ operation, xid, branch, body, work, payload }) {
     if (!(await this.#begin(xid, branch))) return null;
-    return this.#call("claim_reservation", [operation, xid, branch, body, work, payload]);
+    return this.#claim("claim_reservation", [operation, xid, branch, body, work, payload]);
   }
 
   /** @param {Part} part */
