@@ -24,6 +24,8 @@ DROP FUNCTION concordat_old_branches;
 
 DROP FUNCTION concordat_outbox_facts;
 
+DROP FUNCTION concordat_missing_tables;
+
 DROP FUNCTION concordat_facts;
 
 IF to_regclass('concordat_schema_version') IS NOT NULL THEN

@@ -97,18 +97,22 @@ EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN NULL;
 END $$;
 
+CREATE OR REPLACE FUNCTION concordat_missing_tables() RETURNS text[]
+LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
+    SELECT ARRAY(
+        SELECT 'concordat_' || name FROM unnest(ARRAY[
+            'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
+            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
+            'outcome', 'use']) AS name
+         WHERE to_regclass('concordat_' || name) IS NULL)
+$$;
+
 CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
 DECLARE
     ids     jsonb;
     alarms  jsonb;
     problem jsonb;
-    missing text[] := ARRAY(
-        SELECT 'concordat_' || name FROM unnest(ARRAY[
-            'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
-            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
-            'outcome', 'use']) AS name
-         WHERE to_regclass('concordat_' || name) IS NULL);
 BEGIN
     BEGIN
         problem := concordat_ready(0)::jsonb -> 'problem';
@@ -124,7 +128,8 @@ BEGIN
     END IF;
     RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
-        'ids', ids, 'problem', problem, 'missing_tables', missing, 'alarms', alarms, 'outbox', concordat_outbox_facts(),
+        'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
+        'alarms', alarms, 'outbox', concordat_outbox_facts(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
@@ -141,7 +146,7 @@ BEGIN
           FROM pg_proc entry JOIN pg_proc added USING (pronamespace),
                aclexplode(coalesce(entry.proacl, acldefault('f', entry.proowner))) a
          WHERE entry.oid IN ('concordat_seen'::regproc, 'concordat_answer'::regproc) AND added.proacl IS NOT NULL
-           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_claim_statements concordat_facts concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_next_context concordat_old_branches concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_standbys concordat_stored_use concordat_use_of concordat_with_use', ' '))
+           AND added.proname = ANY (string_to_array('concordat_answer_call concordat_begin_use concordat_blockers concordat_catalog concordat_check_abort concordat_claim_call concordat_claim_statements concordat_facts concordat_forget_uses concordat_has_identity concordat_identify concordat_inbox_advance concordat_inbox_enter concordat_inbox_enter_legacy concordat_inbox_expire concordat_inbox_had concordat_inbox_had_on_other_day concordat_inbox_identity concordat_inbox_is_retry concordat_inbox_legacy_row concordat_inbox_lock_cursor concordat_inbox_lock_key concordat_inbox_lost_day concordat_inbox_may_have_retried concordat_inbox_move_cursor concordat_inbox_park concordat_inbox_read_checkpoint concordat_inbox_read_legacy concordat_inbox_recall concordat_inbox_resume concordat_inbox_seen_by_day concordat_inbox_until_ms concordat_inbox_wait_for_lock concordat_is_new_step concordat_is_one_phase concordat_keep_use concordat_may_receive concordat_misses_write concordat_missing_tables concordat_next_context concordat_old_branches concordat_open_part concordat_outbox_facts concordat_part_key concordat_receive concordat_refuse_claim concordat_refuse_foreign_write concordat_rejoin concordat_server_facts concordat_settings_in concordat_standbys concordat_stored_use concordat_use_of concordat_with_use', ' '))
     LOOP
         EXECUTE statement;
     END LOOP;

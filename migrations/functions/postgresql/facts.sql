@@ -88,6 +88,17 @@ EXCEPTION WHEN insufficient_privilege OR undefined_table THEN
     RETURN NULL;
 END $$;
 
+-- It reads only the catalog, so it waits for no lock.
+CREATE OR REPLACE FUNCTION concordat_missing_tables() RETURNS text[]
+LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
+    SELECT ARRAY(
+        SELECT 'concordat_' || name FROM unnest(ARRAY[
+            'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
+            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
+            'outcome', 'use']) AS name
+         WHERE to_regclass('concordat_' || name) IS NULL)
+$$;
+
 -- The member `database` of the answer to GET /v1/branches/facts.
 CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text
 LANGUAGE plpgsql SET search_path FROM CURRENT SET lock_timeout = '2s' SET jit = off AS $$
@@ -95,12 +106,6 @@ DECLARE
     ids     jsonb;
     alarms  jsonb;
     problem jsonb;
-    missing text[] := ARRAY(
-        SELECT 'concordat_' || name FROM unnest(ARRAY[
-            'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
-            'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
-            'outcome', 'use']) AS name
-         WHERE to_regclass('concordat_' || name) IS NULL);
 BEGIN
     BEGIN
         problem := concordat_ready(0)::jsonb -> 'problem';
@@ -116,7 +121,8 @@ BEGIN
     END IF;
     RETURN to_jsonb(concordat_server_facts()) || jsonb_build_object(
         'server', 'postgresql', 'version', split_part(current_setting('server_version'), ' ', 1), 'name', current_database(),
-        'ids', ids, 'problem', problem, 'missing_tables', missing, 'alarms', alarms, 'outbox', concordat_outbox_facts(),
+        'ids', ids, 'problem', problem, 'missing_tables', concordat_missing_tables(),
+        'alarms', alarms, 'outbox', concordat_outbox_facts(),
         'settings', (SELECT jsonb_object_agg(name, current_setting(name, true)) FROM unnest(ARRAY[
             'fsync', 'full_page_writes', 'synchronous_standby_names', 'archive_mode', 'max_prepared_transactions']) AS name),
         'unsafe_tables', ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class

@@ -30,6 +30,27 @@ std::expected<void, PostgresError> check_prefix(const PostgresOptions& options) 
     return {};
 }
 
+/// A migration that the database has had does not run again.
+std::expected<void, PostgresError> refuse_dropped_tables(const postgres::SchemaPlace& place) {
+    auto connection = postgres::connect_for_schema(place);
+    if (!connection) {
+        return std::unexpected(std::move(connection.error()));
+    }
+    const auto dropped =
+        (*connection)->run("SELECT array_to_string(concordat_missing_tables(), ', ')");
+    if (!dropped) {
+        return std::unexpected(PostgresError{dropped.error().sqlstate, dropped.error().message});
+    }
+    if (const std::string_view names = dropped->front().text(0, 0); !names.empty()) {
+        return std::unexpected(PostgresError{
+            "42P01",
+            fmt::format("these tables were dropped: {}. Restore them from a backup, or copy "
+                        "empty ones from a new database with pg_dump -t",
+                        names)});
+    }
+    return {};
+}
+
 } // namespace
 
 std::expected<void, PostgresError> postgres::fit_to_database(PostgresOptions& options) {
@@ -78,7 +99,7 @@ std::expected<void, PostgresError> complete_participant_schema(const std::string
     if (!made) {
         return std::unexpected(std::move(made.error().error));
     }
-    return {};
+    return refuse_dropped_tables({url, password_file});
 }
 
 std::string participant_schema(int after) {

@@ -58,6 +58,15 @@ def test_the_command_line_makes_the_tables(database):
     assert apply("host=127.0.0.1 port=1").returncode == 3
 
 
+def test_the_command_line_names_tables_that_were_dropped(database):
+    """Empty ones would hide that their rows are gone."""
+    assert apply(database.url).returncode == 0
+    database.execute("DROP TABLE concordat_fence, concordat_inbox_id CASCADE")
+    done = apply(database.url)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "concordat_fence, concordat_inbox_id" in done.stderr and "backup" in done.stderr
+
+
 @pytest.fixture
 def database(empty_database):
     return empty_database
