@@ -16,7 +16,7 @@ constexpr core::WallTime saved{days{20'000}};
 core::SnapshotContent finished_at(core::WallTime last) {
     core::SnapshotContent content;
     for (const core::WallTime end : {last - days{100}, last, last - days{50}}) {
-        auto record = std::make_shared<core::TransactionRecord>();
+        const auto record = std::make_shared<core::TransactionRecord>();
         record->finished_at = end;
         content.finished.push_back(record);
     }
@@ -35,7 +35,7 @@ TEST(BackupAge, ParticipantsMayHaveForgottenWhatFollowedAnOldOne) {
 
 TEST(BackupAge, AnUnfinishedTransactionCounts) {
     core::SnapshotContent content = finished_at(saved - days{40});
-    auto record = std::make_shared<core::TransactionRecord>();
+    const auto record = std::make_shared<core::TransactionRecord>();
     record->begin.created_at = saved;
     content.unfinished.push_back(record);
     EXPECT_EQ(warning_about_age(content, saved), "");
