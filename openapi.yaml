@@ -9931,6 +9931,7 @@ components:
         missing_tables:
           type: array
           description: Concordat's tables that the database lacks. MySQL and MariaDB omit those on which the user has no right.
+            If PostgreSQL has all tables, it lists their missing keys, and functions that were dropped with one.
           items:
             type: string
         unsafe_tables:

@@ -3824,12 +3824,17 @@ END $$;
 
 CREATE OR REPLACE FUNCTION concordat_missing_tables() RETURNS text[]
 LANGUAGE sql STABLE SET search_path FROM CURRENT AS $$
-    SELECT ARRAY(
-        SELECT 'concordat_' || name FROM unnest(ARRAY[
+    WITH tables AS (
+        SELECT 'concordat_' || name AS name, to_regclass('concordat_' || name) AS id FROM unnest(ARRAY[
             'alarm', 'branch', 'fence', 'identity', 'inbox', 'inbox_cursor', 'inbox_id', 'inbox_legacy', 'inbox_offsets',
             'inbox_parked', 'inbox_position', 'outbox', 'outbox_dead', 'outbox_lease', 'outbox_parked', 'outbox_relay',
-            'outcome', 'use']) AS name
-         WHERE to_regclass('concordat_' || name) IS NULL)
+            'outcome', 'use']) AS name)
+    SELECT coalesce(
+        nullif(ARRAY(SELECT name FROM tables WHERE id IS NULL), '{}'),
+        ARRAY(SELECT name || '_pkey' FROM tables WHERE NOT EXISTS (SELECT FROM pg_index WHERE indrelid = id AND indisunique)
+              UNION ALL
+              SELECT name || '()' FROM unnest(ARRAY['concordat_turn_ms', 'concordat_inbox_recall', 'concordat_inbox_lock_cursor']) AS name
+               WHERE NOT EXISTS (SELECT FROM pg_proc WHERE proname = name::name AND pg_function_is_visible(oid))))
 $$;
 
 CREATE OR REPLACE FUNCTION concordat_facts() RETURNS text

@@ -109,12 +109,12 @@ private:
                 table);
         }
         for (const auto& [guarantee, tables] : missing) {
-            fails(guarantee, Condition::missing_tables,
-                  fmt::format("its database lacks these tables: {}", fmt::join(tables, ", ")),
-                  "Make the migration tool ignore concordat_*, and restore the tables from a "
-                  "backup. Without their rows, work can repeat and events are lost. To create them "
-                  "empty on MySQL, run concordat schema apply. On PostgreSQL, run it on a new "
-                  "database, copy the tables with pg_dump -t, and repeat the grants");
+            fails(
+                guarantee, Condition::missing_tables,
+                fmt::format("dropped from its database: {}", fmt::join(tables, ", ")),
+                "Make the migration tool ignore concordat_*, and restore the tables from a backup. "
+                "Without their rows, work can repeat and events are lost. Then run concordat "
+                "schema apply. It creates the rest on MySQL, and says how on PostgreSQL");
         }
     }
 

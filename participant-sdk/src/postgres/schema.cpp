@@ -38,14 +38,19 @@ std::expected<void, PostgresError> refuse_dropped_tables(const postgres::SchemaP
     }
     const auto dropped =
         (*connection)->run("SELECT array_to_string(concordat_missing_tables(), ', ')");
+    if (!dropped && dropped.error().sqlstate == "42883") { // the function comes with a migration
+        return {};
+    }
     if (!dropped) {
         return std::unexpected(PostgresError{dropped.error().sqlstate, dropped.error().message});
     }
     if (const std::string_view names = dropped->front().text(0, 0); !names.empty()) {
         return std::unexpected(PostgresError{
             "42P01",
-            fmt::format("these tables were dropped: {}. Restore them from a backup, or copy "
-                        "empty ones from a new database with pg_dump -t",
+            fmt::format("dropped from the database: {}. Restore the tables from a backup if you "
+                        "can. For the rest, run schema apply on a new database, and load its "
+                        "`pg_dump --schema-only --no-owner -T 'concordat_inbox_2*'` into this one. "
+                        "Ignore the errors about what exists, and repeat the grants",
                         names)});
     }
     return {};
@@ -95,6 +100,10 @@ std::expected<void, PostgresError> apply_participant_schema(const std::string& u
 
 std::expected<void, PostgresError> complete_participant_schema(const std::string& url,
                                                                const std::string& password_file) {
+    // Without the table of versions, the first migrations would create empty tables.
+    if (auto whole = refuse_dropped_tables({url, password_file}); !whole) {
+        return whole;
+    }
     auto made = postgres::upgrade_schema({url, password_file}, Urgency::at_once);
     if (!made) {
         return std::unexpected(std::move(made.error().error));

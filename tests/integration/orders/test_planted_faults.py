@@ -10,11 +10,11 @@ import subprocess
 import pytest
 from archived_postgres import ArchivedPostgres
 from branch_process import exchange
-from checks import check_until, concordat
+from checks import Check, check_until, concordat
 from kafka import KafkaBroker
 from relay_process import Relay
 from shop import Order, Shop
-from stack import Cluster, call, program, register_participant
+from stack import Cluster, call, program, register_participant, wait_until
 from standby import Standby
 
 
@@ -50,6 +50,14 @@ class Installation:
     def load(self, dump):
         command = [self.postgres.binaries / "psql", "-qX1", "-vON_ERROR_STOP=1", "-f-", self.postgres.url("inventory")]
         subprocess.run(command, input=dump, timeout=90, check=True)
+
+    def copy_schema(self, database):
+        """Does what `schema apply` advises."""
+        tools, target = self.postgres.binaries, self.postgres.url("inventory")
+        advice = concordat(self.group.urls, "schema", "apply", "--database", target).stderr
+        options = shlex.split(advice.partition("`pg_dump ")[2].partition("`")[0])
+        dump = subprocess.check_output([tools / "pg_dump", *options, self.postgres.url(database)], timeout=90)
+        subprocess.run([tools / "psql", "-qX", target], input=dump, capture_output=True, timeout=90, check=True)
 
     def make_restore_point(self):
         self.points += 1
@@ -101,10 +109,10 @@ def dropped_tables(on):
     on.sql("DROP TABLE concordat_inbox_id CASCADE")
     [finding] = yield ["missing-tables"]
     assert (finding["subjects"], finding["cause"].rpartition(": ")[2]) == (["inventory"], "concordat_inbox_id")
-    assert "pg_dump -t" in finding["remedy"]
+    assert "schema apply" in finding["remedy"]
     on.postgres.execute("postgres", "CREATE DATABASE spare")
     on.run("schema", "apply", "--database", on.postgres.url("spare"))
-    on.load(on.dump("spare", "concordat_inbox_id"))
+    on.copy_schema("spare")
     check_until(on.group.urls, [])
 
     backup = on.dump("inventory", "concordat_*")
@@ -114,6 +122,8 @@ def dropped_tables(on):
     assert (check.verdicts["one-outcome"], check.verdicts["events-arrive"]) == ("fails", "fails")
     assert "Grant its role" not in check.text
     on.load(backup)
+    wait_until(lambda: "concordat_turn_ms()" in Check(on.group.urls).text, "the lost functions are named")
+    on.copy_schema("spare")
     assert on.shop.submit(Order("after-the-drop", "ada", "lamp", 1)) == "committed"
     on.shop.wait_until_settled()
     on.postgres.execute("orders", "DELETE FROM concordat_outbox")  # no relay runs

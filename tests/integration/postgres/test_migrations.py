@@ -1,5 +1,6 @@
 """The scripts of migrations/participant, as a migration tool runs them."""
 
+import shlex
 import subprocess
 from pathlib import Path
 
@@ -58,13 +59,48 @@ def test_the_command_line_makes_the_tables(database):
     assert apply("host=127.0.0.1 port=1").returncode == 3
 
 
-def test_the_command_line_names_tables_that_were_dropped(database):
-    """Empty ones would hide that their rows are gone."""
+def test_dropped_tables_are_named_until_the_remedy_has_restored_their_functions(cluster, database, databases):
+    """CASCADE also drops the functions that use a table's row type, and a dump of the table lacks them."""
+    new = databases[0]
+    assert apply(database.url).returncode == apply(new.url).returncode == 0
+
+    def copy(*options):
+        dump = subprocess.check_output([cluster.binaries / "pg_dump", *options, new.url])
+        subprocess.run([cluster.binaries / "psql", "-qX", database.url], input=dump, capture_output=True, check=True)
+
+    def without_days():
+        return [line for line in catalogue(database) if "concordat_inbox_2" not in line]
+
+    whole = without_days()
+    tables = database.execute(
+        "SELECT relname FROM pg_class WHERE relkind IN ('r', 'p') AND NOT relispartition "
+        "AND relname LIKE 'concordat%' AND relname <> 'concordat_schema_version'"
+    )
+    functions = "SELECT proname FROM pg_proc WHERE proname LIKE 'concordat%' ORDER BY 1"
+    for (table,) in tables:
+        database.execute(f"DROP TABLE {table} CASCADE")
+        done = apply(database.url)
+        assert (done.returncode, done.stdout) == (1, "") and table in done.stderr, done.stderr
+        copy("-t", table)
+        assert (apply(database.url).returncode == 0) == (database.execute(functions) == new.execute(functions)), table
+        copy(*shlex.split(done.stderr.partition("`pg_dump ")[2].partition("`")[0]))
+        assert (apply(database.url).returncode, set(without_days()) ^ set(whole)) == (0, set()), table
+
+
+def test_a_table_that_was_restored_without_its_key_is_named(database):
+    """`pg_restore -t` leaves the key out. Without it, a branch could take effect twice."""
     assert apply(database.url).returncode == 0
-    database.execute("DROP TABLE concordat_fence, concordat_inbox_id CASCADE")
+    database.execute("ALTER TABLE concordat_outcome DROP CONSTRAINT concordat_outcome_pkey")
     done = apply(database.url)
-    assert (done.returncode, done.stdout) == (1, "")
-    assert "concordat_fence, concordat_inbox_id" in done.stderr and "backup" in done.stderr
+    assert done.returncode == 1 and "concordat_outcome_pkey" in done.stderr
+
+
+def test_no_empty_tables_replace_a_schema_that_was_dropped_whole(database):
+    assert apply(database.url).returncode == 0
+    tables = "SELECT tablename FROM pg_tables WHERE tablename LIKE 'concordat%'"
+    database.execute(f"DROP TABLE {', '.join(table for (table,) in database.execute(tables))} CASCADE")
+    done = apply(database.url)
+    assert (done.returncode, "pg_dump" in done.stderr, database.execute(tables)) == (1, True, [])
 
 
 @pytest.fixture
