@@ -317,12 +317,16 @@ await test("streams and callbacks of a pool take part", async () => {
   assert.deepEqual(await items(id), []);
 });
 
-await test("without XA no write follows a procedure that has rolled back, however it was called", async () => {
+await test("without XA no write follows a procedure that has rolled back, however it was called", async (t) => {
+  const several = createPool({ uri: url, multipleStatements: true });
+  t.after(() => several.end());
   await pool.query("CREATE PROCEDURE give_up() BEGIN SELECT 1; ROLLBACK; END");
   const calls = [
     (tx: PoolConnection) => tx.query("CALL give_up()"),
     (tx: PoolConnection) => tx.execute("CALL give_up()"),
     (tx: any) => once(tx.connection.query("CALL give_up()"), "end"),
+    (tx: PoolConnection) => tx.query("CALL give_up(); SELECT @out"),
+    (tx: any) => once(tx.connection.query("CALL give_up(); SELECT @out"), "end"),
   ];
   for (const call of calls) {
     const id = randomUUID();
@@ -330,7 +334,7 @@ await test("without XA no write follows a procedure that has rolled back, howeve
       await call(tx);
       await tx.query(insert(`${id}a`));
     };
-    await assert.rejects(step(store, work, LOCAL), /even in a procedure/);
+    await assert.rejects(step(new Mysql2Store(several), work, LOCAL), /even in a procedure/);
     assert.deepEqual(await items(id), []);
   }
   await pool.query("DROP PROCEDURE give_up");

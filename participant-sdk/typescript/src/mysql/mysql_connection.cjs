@@ -47,16 +47,19 @@ async function queryRows(client, sql, values = []) {
 /** @param {any} client @param {string} sql @param {Value[]} [values] */
 const queryValue = async (client, sql, values) => (await queryRows(client, sql, values))[0]?.[0];
 
+/** Recognises a result of mysql2 that has no rows. @param {any} result */
+const isHeader = (result) => result?.constructor?.name === "ResultSetHeader";
+
 /**
  * Tells whether the answer to a statement shows that no transaction is open. The driver mariadb keeps the server's
- * status. mysql2 puts it into the last result, unless that has rows: a query cannot end a transaction.
+ * status. mysql2 puts it into each header. Results with rows may follow the last one, but cannot end a transaction.
  * @param {any} client
  * @param {unknown} answer the result of send()
  */
 function showsNoTransaction(client, answer) {
   const [result] = Array.isArray(answer) ? answer : [];
-  const last = Array.isArray(result) ? result.at(-1) : result;
-  const status = last?.constructor?.name === "ResultSetHeader" ? last.serverStatus : client.info?.status;
+  const header = (Array.isArray(result) ? result : [result]).findLast(isHeader);
+  const status = header ? header.serverStatus : client.info?.status;
   return typeof status === "number" && (status & IN_TRANSACTION) === 0;
 }
 
@@ -142,6 +145,7 @@ exports.MysqlConnection = MysqlConnection;
 exports.asConnection = asConnection;
 exports.changedPool = changedPool;
 exports.corePool = corePool;
+exports.isHeader = isHeader;
 exports.leaseFrom = leaseFrom;
 exports.leaseOf = leaseOf;
 exports.openBeside = openBeside;

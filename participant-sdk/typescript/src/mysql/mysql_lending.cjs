@@ -2,7 +2,7 @@
 const { EventEmitter } = require("../shared/builtins.cjs");
 const { register } = require("../shared/lending/loan.cjs");
 const { hookOf, hookReturn } = require("../shared/lending/pools.cjs");
-const { leaseOf, send } = require("./mysql_connection.cjs");
+const { isHeader, leaseOf, send } = require("./mysql_connection.cjs");
 
 /** @import { Line } from "../shared/lending/loan.cjs" */
 /** @import { Driver } from "../shared/stores/driver_store.cjs" */
@@ -39,11 +39,11 @@ function runAsCommand(client, run, method, args) {
         sent.on(event, (/** @type {unknown[]} */ ...values) => command.emit(event, ...values));
       command._connection = client.once("error", reject); // stream() pauses it
       /** @type {unknown} */
-      let last;
-      sent.on("result", (/** @type {unknown} */ result) => (last = result));
+      let lastHeader;
+      sent.on("result", (/** @type {unknown} */ result) => isHeader(result) && (lastHeader = result));
       sent.on(EventEmitter.errorMonitor, reject).once("end", () => {
         client.off("error", reject);
-        resolve([last]);
+        resolve([lastHeader]);
       });
     });
   /** @param {unknown} error @param {unknown[]} results */
