@@ -139,11 +139,11 @@ func (d *delivery[Tx]) reportUnknown() error {
 	return nil
 }
 
-// runIntact runs the handler. The errors of a *sql.Tx pass no guard, and MySQL goes on after an ignored deadlock.
-// A savepoint shows that the transaction has survived.
+// runIntact runs the handler. MySQL goes on after an ignored deadlock, and after a ROLLBACK on a *sql.Tx. Where the
+// library could miss these, a savepoint shows that the transaction has survived.
 func (d *delivery[Tx]) runIntact(ctx context.Context, tx adapters.Transaction[Tx], work func() error) error {
-	_, isUnguarded := any(tx.Handle).(*sql.Tx)
-	needsSavepoint := isUnguarded && tx.MySQL != nil
+	_, isSQL := any(tx.Handle).(*sql.Tx)
+	needsSavepoint := tx.MySQL != nil && (isSQL || !tx.MySQL.SeesErrors())
 	if needsSavepoint {
 		if err := cmp.Or(tx.MySQL.SuspendAutocommit(ctx), tx.Query(ctx, nil, "SAVEPOINT concordat_once")); err != nil {
 			return err

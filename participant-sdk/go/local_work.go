@@ -156,7 +156,7 @@ func (p *protocol[Tx]) runLocally(
 	ctx context.Context, level sql.IsolationLevel, work func(context.Context, Tx) error,
 ) error {
 	isolate := func(tx adapters.Transaction[Tx], run func() error) error {
-		if tx.MySQL != nil && !tx.Watch.SeesStatements {
+		if tx.MySQL != nil && !tx.MySQL.SeesErrors() {
 			if err := p.doubts.Raise(unguardedTx); err != nil {
 				return err
 			}

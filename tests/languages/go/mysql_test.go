@@ -310,25 +310,69 @@ func TestServersAnIgnoredDeadlockFailsALocalTransaction(t *testing.T) {
 	}
 	for _, driver := range []string{"mysql", concordat.Driver("mysql")} {
 		t.Run("GORM on "+driver, func(t *testing.T) {
-			db, err := gorm.Open(mysql.New(mysql.Config{Conn: openMySQLWith(t, driver, mysqlDSN)}))
-			must(t, err)
 			querierOf := func(tx *gorm.DB) gorm.ConnPool { return tx.Statement.ConnPool }
-			checkIgnoredDeadlocks(t, concordat.GORM(db), querierOf)
+			checkIgnoredDeadlocks(t, gormOnMySQL(t, driver), querierOf)
 		})
 	}
 }
 
-func TestServersALocalTransactionOnAnUnwatchedPoolIsADoubt(t *testing.T) {
-	observer, db := emptySeats(t), openMySQL(t, mysqlDSN)
-	take := func(ctx context.Context, tx *sql.Tx) error { return takeSeat(ctx, tx, 1) }
+func gormOnMySQL(t *testing.T, driver string) concordat.Store[*gorm.DB] {
+	db, err := gorm.Open(mysql.New(mysql.Config{Conn: openMySQLWith(t, driver, mysqlDSN)}))
+	must(t, err)
+	return concordat.GORM(db)
+}
+
+func checkUnwatchedPoolIsADoubt[Tx any](
+	t *testing.T, storeOn func(driver string) concordat.Store[Tx], take func(context.Context, Tx) error,
+) {
+	observer := emptySeats(t)
 	options, log := logged()
-	must(t, onMySQL(t, db, options).WithTx(t.Context(), take))
+	options.NoPreparedTransactions = true
+	must(t, newService(storeOn("mysql"), options).WithTx(t.Context(), take))
 	equal(t, []any{log.count("concordat.Driver"), column(t, observer, takenSeats)}, []any{1, []string{"1"}})
 
 	observer, options.Strict = emptySeats(t), true
-	contains(t, onMySQL(t, db, options).WithTx(t.Context(), take), "concordat.Driver")
+	contains(t, newService(storeOn("mysql"), options).WithTx(t.Context(), take), "concordat.Driver")
 	equal(t, column(t, observer, takenSeats), nil)
-	must(t, onMySQL(t, openMySQLWith(t, concordat.Driver("mysql"), mysqlDSN), options).WithTx(t.Context(), take))
+	must(t, newService(storeOn(concordat.Driver("mysql")), options).WithTx(t.Context(), take))
+}
+
+func TestServersALocalTransactionOnAnUnwatchedPoolIsADoubt(t *testing.T) {
+	t.Run("sql", func(t *testing.T) {
+		checkUnwatchedPoolIsADoubt(t,
+			func(driver string) concordat.Store[*sql.Tx] { return concordat.SQL(openMySQLWith(t, driver, mysqlDSN)) },
+			func(ctx context.Context, tx *sql.Tx) error { return takeSeat(ctx, tx, 1) })
+	})
+	t.Run("GORM", func(t *testing.T) {
+		checkUnwatchedPoolIsADoubt(t,
+			func(driver string) concordat.Store[*gorm.DB] { return gormOnMySQL(t, driver) },
+			func(_ context.Context, tx *gorm.DB) error { return tx.Exec("INSERT INTO seats VALUES (1)").Error })
+	})
+}
+
+func TestServersOnceWithGORMFailsAfterTheIgnoredDeadlockOfARow(t *testing.T) {
+	for _, driver := range []string{"mysql", concordat.Driver("mysql")} {
+		t.Run(driver, func(t *testing.T) {
+			observer := emptySeats(t)
+			service := newService(gormOnMySQL(t, driver), concordat.Options{NoPreparedTransactions: true})
+			record := concordat.Record{Topic: "seats", Time: time.Now()}
+			err := service.Once(t.Context(), driver, record, func(_ context.Context, tx *gorm.DB) error {
+				must(t, tx.Exec("INSERT INTO seats VALUES (1)").Error)
+				_ = loseDeadlock(t, func(seat int) error {
+					return tx.Raw("SELECT COUNT(*) FROM seats WHERE id >= ? FOR UPDATE", seat).Row().Scan(new(int))
+				})
+				_ = tx.Exec("INSERT INTO seats VALUES (2)")
+				return nil
+			})
+			equal(t, column(t, observer, takenSeats), nil)
+			contains(t, err, "eadlock")
+
+			must(t, service.Once(t.Context(), driver, record, func(_ context.Context, tx *gorm.DB) error {
+				return tx.Exec("INSERT INTO seats VALUES (3)").Error
+			}))
+			equal(t, column(t, observer, takenSeats), []string{"3"})
+		})
+	}
 }
 
 func TestServersALocalTransactionSurvivesALockTimeoutAndDDL(t *testing.T) {

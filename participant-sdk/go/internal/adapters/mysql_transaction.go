@@ -43,6 +43,10 @@ func (t *MySQLTransaction) judge(err error) error {
 	return shared.JudgeMySQL(err)
 }
 
+// SeesErrors is true if the library notices each deadlock of the work. That needs a WatchedDriver even with GORM,
+// because a *sql.Row shows the errors among its rows only to the caller of Scan.
+func (t *MySQLTransaction) SeesErrors() bool { return t.watched != nil }
+
 // Check is the WorkEnding of work that is not prepared.
 func (t *MySQLTransaction) Check(context.Context) error { return t.Guard.check() }
 
