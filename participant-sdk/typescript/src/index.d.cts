@@ -298,6 +298,7 @@ export abstract class Joining<Tx = unknown> {
    * Middleware that passes a further request on to the replica that has its part. Mount it before authentication and
    * body parsers. It also serves the other databases of this process that have the same `instanceUrl`.
    * Behind it, a write is the doubt `bypass` if the request has a transaction and its Express route lacks `endpoint`.
+   * Handlers of `use` and `all` count as middleware, and may write.
    */
   readonly forward: (request: IncomingMessage, response: ServerResponse, next: () => void) => void;
   /** Middleware that answers a request of a transaction with 400. Mount it between joining routes and the others. */

@@ -95,11 +95,18 @@ function withUnwrappedRoute(
   const audit: RequestHandler = (_request, _response, next) => void insert("audit").then(() => next(), next);
   const app = express();
   if (hasForward) app.use(ownJoining.forward);
-  app.post(
-    "/audited",
-    audit,
-    ownJoining.endpoint((_request: Request, response: Response) => response.sendStatus(409)),
-  );
+  const endpoint = ownJoining.endpoint((_request: Request, response: Response) => response.sendStatus(409));
+  const writing: RequestHandler = (request, _response, next) => void insert(request.path).then(() => next(), next);
+  const ok: RequestHandler = (_request, response) => void response.send("ok");
+  app.post("/audited", audit, endpoint);
+  app.all("/all", writing).post("/all", endpoint);
+  app.use(express.Router().all("/router", writing).post("/router", endpoint));
+  app.post("/hidden", writing, (request, response, next) => void endpoint(request, response, next));
+  app.route("/post").get(endpoint).post(writing, ok);
+  app.route("/head").post(endpoint).get(writing, ok);
+  app.route("/get").get(writing, endpoint).post(ok);
+  app.route("/chain").all(writing).post(ok);
+  app.use("/use", writing, ok);
   app.post("/unwrapped/:id", (request, response) => {
     withTransaction(store, () => insert(request.params.id)).then(
       () => response.send("ok"),
@@ -110,6 +117,9 @@ function withUnwrappedRoute(
     void outsideTransaction(() => insert("optional")).then(() => response.sendStatus(409));
   });
   app.use(ownJoining.rejectOthers);
+  app.use((error: Error, _request: Request, response: Response, _next: unknown) => {
+    response.status(500).send(error.message);
+  });
   const doubts = () => log.lines.filter((line) => line.includes("bypass"));
   return withServer(app, (base) => run(base, doubts)).finally(() => own.stop());
 }
@@ -121,6 +131,35 @@ test("strict refuses the write of a route that lacks endpoint(), and no other", 
     await fetch(`${base}/audited`, IN_TRANSACTION);
     await fetch(`${base}/optional`, IN_TRANSACTION);
     assert.equal(await ids(), "auditboptional");
+  }));
+
+test("strict lets middleware write in a route of its own for all methods", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+    for (const path of ["/all", "/router"]) assert.equal((await fetch(base + path, IN_TRANSACTION)).status, 409, path);
+    assert.equal(await ids(), "/all/router");
+  }));
+
+test("the refusal of a write before a hidden endpoint names the remedies", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+    const text = await (await fetch(`${base}/hidden`, IN_TRANSACTION)).text();
+    assert.match(text, /^bypass: .*endpoint\(\) outermost.*outsideTransaction\(\)/);
+  }));
+
+test("only the handlers for the request's method tell whether a route joins", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+    const statusOf = async (method: string, path: string) =>
+      (await fetch(base + path, { ...IN_TRANSACTION, method })).status;
+    assert.equal(await statusOf("POST", "/post"), 500);
+    assert.equal(await statusOf("POST", "/chain"), 500);
+    assert.equal(await statusOf("HEAD", "/head"), 500);
+    assert.equal(await statusOf("HEAD", "/get"), 409);
+    assert.equal(await ids(), "/get");
+  }));
+
+test("strict only reports a handler that use() has mounted", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base, doubts) => {
+    assert.equal((await fetch(`${base}/use`, IN_TRANSACTION)).status, 200);
+    assert.equal(doubts().length, 1);
   }));
 
 for (const hasForward of [true, false])

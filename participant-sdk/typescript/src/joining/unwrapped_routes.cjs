@@ -1,17 +1,19 @@
 // Notices a request of a transaction that reaches a route without endpoint(). Its writes would commit by themselves.
-const { subscribeToRequests } = require("../shared/builtins.cjs");
+const { http, subscribeToRequests } = require("../shared/builtins.cjs");
 const { currentContext, within } = require("../shared/context.cjs");
 const { inUnwrappedRoute } = require("../shared/lending/watch.cjs");
 
 /** @import { Doubts } from "../shared/doubts.cjs" */
 /** @import { IncomingMessage, ServerResponse } from "node:http" */
 
-/** @typedef {IncomingMessage & { route?: { stack?: { handle: Function }[] } }} Routed */
+/** @typedef {{ stack?: { handle: Function, method?: string }[], methods?: Record<string, boolean> }} Route */
+/** @typedef {IncomingMessage & { route?: Route }} Routed */
 /** @typedef {(request: IncomingMessage) => Doubts} DoubtsOf */
 
 const UNWRAPPED =
   "a route that does not join serves a request of a transaction, and commits by itself: " +
-  "wrap it in endpoint(), or mount it after rejectOthers";
+  "wrap its handler with endpoint() outermost, or mount it after rejectOthers. " +
+  "Middleware can write in outsideTransaction()";
 
 /** The handlers that endpoint() has returned. @type {WeakSet<Function>} */
 const endpoints = new WeakSet();
@@ -49,6 +51,19 @@ function addEndpoint(handler, doubtsOf) {
 }
 
 /**
+ * Tells whether the request's route has handlers for its method, and no endpoint among them. A route for all methods
+ * counts as middleware: all() of a router adds layers without a method, and that of an application adds each method.
+ * @param {Routed} request
+ */
+function isUnwrapped({ route, method }) {
+  const { stack = [], methods = {} } = route ?? {};
+  const served = method === "HEAD" && !methods.head ? "get" : method?.toLowerCase();
+  const layers = stack.filter((layer) => !layer.method || layer.method === served);
+  if (layers.some(({ handle }) => endpoints.has(handle))) return false;
+  return layers.some((layer) => layer.method) && !http.METHODS.every((name) => methods[name.toLowerCase()]);
+}
+
+/**
  * Runs the rest of an Express application. A write in a route without an endpoint raises the doubt before it is sent.
  * Middleware, such as authentication, may write.
  * @param {Routed} request
@@ -57,8 +72,7 @@ function addEndpoint(handler, doubtsOf) {
  * @param {() => void} next
  */
 function watchRoutes(request, response, doubts, next) {
-  const isUnwrapped = () => request.route?.stack?.some(({ handle }) => endpoints.has(handle)) === false;
-  const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped();
+  const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped(request);
   const raise = () => {
     doubted.add(request);
     doubts.raise("bypass", UNWRAPPED);
