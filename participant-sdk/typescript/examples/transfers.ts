@@ -43,7 +43,7 @@ const reject: ErrorRequestHandler = (error, _request, response, next) =>
 
 const app = express();
 app.use("/v1/branches", service.handler);
-app.use(joining.forward);
+app.use(joining.forward); // passes a repeated call on to the replica that has its part
 app.use(express.json());
 app.post("/credit", joining.endpoint(credit));
 app.use(joining.rejectOthers); // routes that do not join follow here

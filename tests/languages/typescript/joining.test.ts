@@ -107,6 +107,8 @@ function withUnwrappedRoute(
   app.route("/get").get(writing, endpoint).post(ok);
   app.route("/chain").all(writing).post(ok);
   app.use("/use", writing, ok);
+  // Like an old body-parser, it goes on in an event of the request.
+  app.post("/parsed", (request, _response, next) => void request.on("end", next).resume(), writing, ok);
   app.post("/unwrapped/:id", (request, response) => {
     withTransaction(store, () => insert(request.params.id)).then(
       () => response.send("ok"),
@@ -154,6 +156,13 @@ test("only the handlers for the request's method tell whether a route joins", ()
     assert.equal(await statusOf("HEAD", "/head"), 500);
     assert.equal(await statusOf("HEAD", "/get"), 409);
     assert.equal(await ids(), "/get");
+  }));
+
+test("strict refuses the write of an unwrapped route behind a parser that loses the context", () =>
+  withUnwrappedRoute({ strict: true, hasForward: true }, async (base) => {
+    const text = await (await fetch(`${base}/parsed`, { ...IN_TRANSACTION, body: "{}" })).text();
+    assert.match(text, /^bypass: a route/);
+    assert.equal(await ids(), "");
   }));
 
 test("strict only reports a handler that use() has mounted", () =>

@@ -278,7 +278,7 @@ class Joining {
   /** @type {Declared["forward"]} */
   forward = (request, response, next) => {
     if (xidOf(request) === undefined) return next();
-    this.forwardToOwner(request, response, () => watchRoutes(request, response, this.#doubtsOf(request), next));
+    this.forwardToOwner(request, response, () => watchRoutes(request, response, this.#doubtsOf, next));
   };
 
   /** `forward` for Nest, whose interceptor rejects the routes that do not join. @type {Declared["forward"]} */

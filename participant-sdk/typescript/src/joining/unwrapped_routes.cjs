@@ -11,7 +11,7 @@ const { inUnwrappedRoute } = require("../shared/lending/watch.cjs");
 /** @typedef {(request: IncomingMessage) => Doubts} DoubtsOf */
 
 const UNWRAPPED =
-  "a route that does not join serves a request of a transaction, and commits by itself: " +
+  "a route that does not join serves a request of a transaction, so its writes would commit by themselves: " +
   "wrap its handler with endpoint() outermost, or mount it after rejectOthers. " +
   "Middleware can write in outsideTransaction()";
 
@@ -68,16 +68,21 @@ function isUnwrapped({ route, method }) {
  * Middleware, such as authentication, may write.
  * @param {Routed} request
  * @param {ServerResponse} response
- * @param {Doubts} doubts
+ * @param {DoubtsOf} doubtsOf
  * @param {() => void} next
  */
-function watchRoutes(request, response, doubts, next) {
+function watchRoutes(request, response, doubtsOf, next) {
   const isActive = () => !taken.has(request) && !response.writableEnded && isUnwrapped(request);
   const raise = () => {
     doubted.add(request);
-    doubts.raise("bypass", UNWRAPPED);
+    doubtsOf(request).raise("bypass", UNWRAPPED); // only now does the request know its route
   };
-  within({ ...currentContext(), watch: inUnwrappedRoute(isActive, raise, doubts.isStrict) }, next);
+  const watch = inUnwrappedRoute(isActive, raise, doubtsOf(request).isStrict);
+  const emit = request.emit.bind(request);
+  // An old body parser goes on in an event of the request, which lacks this context.
+  request.emit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
+    taken.has(request) ? emit(event, ...args) : within({ ...currentContext(), watch }, () => emit(event, ...args));
+  within({ ...currentContext(), watch }, next);
 }
 
 exports.addEndpoint = addEndpoint;
