@@ -75,3 +75,11 @@ def coordinators(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]
     with Cluster(1, tmp_path_factory.mktemp("coordinator"), {"log.fsync": "false"}) as cluster:
         cluster.start()
         yield cluster.urls
+
+
+@pytest.fixture(scope="session")
+def secret(tmp_path_factory):
+    """Services with one `instance_url` check each other's tickets, so this file must outlive a test's service."""
+    file = tmp_path_factory.mktemp("secret") / "secret"
+    file.write_text("0123456789abcdef\n", encoding="ascii")
+    return str(file)

@@ -55,12 +55,6 @@ TENANT = "SELECT coalesce(current_setting('app.tenant', true), '')"
 
 
 @pytest.fixture
-def secret(tmp_path):
-    (tmp_path / "secret").write_text("0123456789abcdef\n", encoding="ascii")
-    return str(tmp_path / "secret")
-
-
-@pytest.fixture
 def second(empty_url):
     with psycopg.connect(empty_url, autocommit=True) as connection:
         connection.execute(schema_sql())

@@ -514,11 +514,10 @@ def test_the_example_commits_its_first_transaction(server, lamps, coordinators):
         wait_until(lambda: (lamps(), server.undecided("stock")) == (9, []), "the branch is committed")
 
 
-def test_mysql_is_the_second_database_of_a_service_on_postgresql(store, lamps, url, tmp_path):
+def test_mysql_is_the_second_database_of_a_service_on_postgresql(store, lamps, url, secret):
     """The pool's one connection serves both blocks, and then the next transaction."""
-    (tmp_path / "secret").write_text("0123456789abcdef", encoding="ascii")
     orders = orders_on(url, name="orders")
-    stock = Participants(store, name="stock", instance_url="http://127.0.0.1:1", secret_file=str(tmp_path / "secret"))
+    stock = Participants(store, name="stock", instance_url="http://127.0.0.1:1", secret_file=secret)
 
     @orders.transaction()
     def take_two(divisor):
