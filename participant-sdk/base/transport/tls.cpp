@@ -4,6 +4,8 @@
 #include "participant-sdk/base/transport/tls_session.hpp"
 #include "participant-sdk/base/transport/tls_state.hpp"
 
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 #include <utility>
@@ -50,6 +52,10 @@ std::expected<Authorities, std::string> load_authorities(const std::string& file
         return std::unexpected(certificates.error());
     }
     for (const auto& certificate : *certificates) {
+        // Decodes the extensions now. Otherwise the first handshakes do, and OpenSSL orders them by
+        // an atomic flag that ThreadSanitizer cannot see.
+        X509_check_purpose(certificate.get(), -1, 0);
+        ERR_clear_error();
         X509_STORE_add_cert(own.store.get(), certificate.get());
         std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
         unsigned size = 0;
