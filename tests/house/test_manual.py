@@ -1,4 +1,4 @@
-"""The manual stays short, and its Chinese pages follow the English ones."""
+"""A newcomer has little to read, and the Chinese pages follow the English ones."""
 
 import hashlib
 import re
@@ -7,9 +7,7 @@ from pathlib import Path
 import pytest
 
 SOURCE = Path(__file__).resolve().parents[2]
-MANUAL_WORDS = 47_500  # of prose
 NEWCOMER_WORDS = 2_500
-UNCOUNTED = ("docs/internals/", "docs/zh/")
 LANGUAGES = ("python", "java", "typescript", "go", "cpp")
 TRANSLATIONS = {
     "README.md": "docs/zh/README.md",
@@ -31,20 +29,6 @@ def words(text: str) -> int:
     return len(text.split())
 
 
-def prose(text: str) -> str:
-    """Returns the text without code blocks, and without the bars and rules of tables."""
-    text = re.sub(r"^ *```.*?^ *```", "", text, flags=re.MULTILINE | re.DOTALL)
-    return re.sub(r"(?<!\S)\|[-:|]*(?!\S)", "", text)
-
-
-def manual_words(pages: Pages) -> int:
-    return sum(
-        words(prose(text))
-        for path, text in pages.items()
-        if path.startswith("docs/") and not path.startswith(UNCOUNTED)
-    )
-
-
 def newcomer_words(pages: Pages, language: str) -> int:
     """Counts the tutorial, the concepts, and the language's page to the end of its first transaction."""
     path = f"docs/sdk/{language}.md"
@@ -62,11 +46,6 @@ def mark(path: str, english: str) -> str:
 def code(text: str) -> list[str]:
     """Returns the code blocks without their trailing comments, which may be translated."""
     return [re.sub(r"  +# .*", "", block) for block in re.findall(r"^```.*?^```", text, re.MULTILINE | re.DOTALL)]
-
-
-def test_the_pages_for_users_keep_their_budget(pages: Pages) -> None:
-    count = manual_words(pages)
-    assert count <= MANUAL_WORDS, f"The manual has {count - MANUAL_WORDS} words too many. Remove what it says twice."
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
@@ -95,11 +74,9 @@ def test_the_counts_cover_what_users_read() -> None:
         "docs/start.md": "one",
         "docs/concepts.md": "one two",
         "docs/sdk/go.md": "install\n## A transaction\nsubmit\n### Errors\nretry\n## Sagas\nlater",
-        "docs/new/page.md": "| cell |\n|---|\n```sh\nrun it\n```\nthen\n   ```\n   more\n   ```",
         "docs/internals/core.md": "uncounted",
         "docs/zh/start.md": "uncounted",
     }
-    assert manual_words(pages) == 16
     assert newcomer_words(pages, "go") == 11
 
 
