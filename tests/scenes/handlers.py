@@ -239,6 +239,12 @@ def setting_in_writer(run):
 
 
 @on_postgres(is_function=True)
+def setting_in_dynamic_sql(run):
+    lift = ["write", "DO $$ BEGIN EXECUTE 'SET LOCAL app.system = ' || quote_literal('on'); END $$"]
+    return run.block(lift, keep_setting("app.system")), run.block(keep_setting("app.system"))
+
+
+@on_postgres(is_function=True)
 def setting_in_function(run):
     return run.block(["read", "SELECT lift()"], NOTE), run.block(keep_setting("app.lifted"))
 

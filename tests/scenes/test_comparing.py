@@ -159,6 +159,27 @@ def test_once_records_nothing_after_its_doubt(play_both, node, peer):
             assert request(twin, None, *actions, path="/handler").member("value") == "ran"
 
 
+@pytest.mark.sample("databases")
+def test_a_computed_name_of_a_setting_is_reported(play_both, node, peer):
+    """Each transaction sets the value anew, so the handler is correct. What 0.6.0 has accepted gets only a warning."""
+    refused_by = {
+        "SELECT set_config(lower('app.system'), 'on', true)": ("go", "python"),
+        "DO $$ BEGIN EXECUTE 'SET LOCAL ' || 'app.system = 1'; END $$": ("go",),
+    }
+
+    @play_both
+    def _(store, twin):
+        if store.kind != POSTGRES or "block" in store.declared.get("lacks", {}):
+            return
+        for sql, languages in refused_by.items():
+            xid, run, before = node.open(), Run(store, peer, POSTGRES), doubts(twin, "unclear-setting")
+            block = run.block(["read" if sql.startswith("SELECT") else "write", sql], NOTE)
+            answer = request(twin, xid, *run.with_key([block, block]), path="/handler")
+            node.abort(xid)
+            assert doubts(twin, "unclear-setting") > before, sql
+            assert (answer.status != 200) == store.name.startswith(languages), (sql, answer.text)
+
+
 def test_a_setting_that_is_reset_stays_out_of_the_pool(play_both, node, peer):
     """The first transaction really commits its SET. The rollback of the part undoes the RESET."""
 

@@ -23,6 +23,7 @@ func TestStatementsAreReadAsTheVectorsSay(t *testing.T) {
 	var vectors struct {
 		Statements []struct {
 			SQL, Effect    string
+			Dialect        string
 			Parameters     []any
 			Local, Session []string
 			Unlocks        bool
@@ -34,7 +35,7 @@ func TestStatementsAreReadAsTheVectorsSay(t *testing.T) {
 	equal(t, len(vectors.Statements) > 0, true)
 	sorted := func(names []string) []string { return slices.Sorted(slices.Values(names)) }
 	for _, one := range vectors.Statements {
-		read := inner.Read(one.SQL, one.Parameters, false)
+		read := inner.Read(one.SQL, one.Parameters, one.Dialect == "mysql")
 		effect := []string{"none", "unknown", "locks", "writes"}[read.Effect]
 		equal(t, []any{one.SQL, effect, sorted(read.Local), sorted(read.Session), read.Unlocks},
 			[]any{one.SQL, one.Effect, sorted(one.Local), sorted(one.Session), one.Unlocks})

@@ -20,9 +20,10 @@ def in_each_style(sql, values):
 def test_the_vectors():
     for vector in VECTORS:
         for sql, values in in_each_style(vector["sql"], vector.get("parameters", [])):
-            read = read_statement(sql, values)
+            read = read_statement(sql, values, is_mysql=vector.get("dialect") == "mysql")
             assert read.effect.name.lower() == vector["effect"], sql
-            assert [{*read.local}, {*read.session}] == [{*vector.get(one, ())} for one in ("local", "session")], sql
+            assert {*read.local, *read.unclear} == {*vector.get("local", ())}, sql
+            assert {*read.session} == {*vector.get("session", ())}, sql
             assert (read.level, read.is_read_only) == (vector.get("level"), vector.get("read_only", False)), sql
             assert read.unlocks == vector.get("unlocks", False), sql
 

@@ -9,14 +9,14 @@ const { readStatement } = load("./shared/lending/statement.cjs");
 const { statements } = JSON.parse(readFileSync(new URL("../statement-vectors.json", import.meta.url), "utf8"));
 
 test("the vectors of statements", () => {
-  for (const { sql, parameters, effect, local = [], session = [], level, read_only, unlocks } of statements) {
-    const found = readStatement(sql, "postgresql", parameters);
+  for (const { sql, dialect, parameters, effect, local = [], session = [], level, read_only, unlocks } of statements) {
+    const found = readStatement(sql, dialect ?? "postgresql", parameters);
     assert.deepEqual(
       [found.effect, found.local.sort(), found.session.sort(), found.level, found.isReadOnly, found.unlocks],
       [effect, local.sort(), session.sort(), level, read_only, unlocks],
       sql,
     );
-    if (!sql.includes("$$")) assert.equal(readStatement(sql, "mysql").effect, effect, sql);
+    if (!dialect) assert.equal(readStatement(sql, "mysql").effect, effect, sql);
   }
 });
 

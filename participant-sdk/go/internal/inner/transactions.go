@@ -361,7 +361,7 @@ func (t *Transactions) Watch(ctx context.Context, text string, values []any, pee
 	switch {
 	case statement.Unlocks && seen.doubtsUnlock:
 		err = cmp.Or(t.doubt(earlyUnlock), err)
-	case statement.LocksTable && seen.doubtsLock, t.isMySQL && statement.Effect == Unknown && seen.doubtsRead:
+	case statement.LocksTable && seen.doubtsLock, t.isMySQL && statement.readsSnapshot() && seen.doubtsRead:
 		seen.doubtsRead = false
 		err = cmp.Or(t.doubt(oldSnapshot), err)
 	}
@@ -370,7 +370,7 @@ func (t *Transactions) Watch(ctx context.Context, text string, values []any, pee
 	}
 	seen.isDirty = seen.isDirty || statement.Effect >= Locks
 	seen.showsWrite = seen.showsWrite || statement.Effect == Writes
-	seen.hasRead = seen.hasRead || statement.Effect == Unknown
+	seen.hasRead = seen.hasRead || statement.readsSnapshot()
 	seen.doubtsLock = seen.doubtsLock && statement.Effect == None
 	t.watchErr = cmp.Or(t.watchErr, err)
 }

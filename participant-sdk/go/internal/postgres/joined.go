@@ -131,7 +131,7 @@ func (s *session) Begin(ctx context.Context, _ bool) (err error) {
 }
 
 func (s *session) Observe(ctx context.Context, statement inner.Statement, peek adapters.PeekFunc) error {
-	s.hasHidden = s.hasHidden || statement.HidesSetting
+	s.hasHidden = s.hasHidden || statement.HidesSetting || statement.HidesScope
 	if err := remember(ctx, s.original, statement.Session, peek); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ const OLD_SNAPSHOT = "a transaction reads the snapshot of an earlier one: use RE
 const READ_ONLY = "a read-only transaction writes: remove the write or the mode";
 const EARLY_UNLOCK = "a session lock ends before the writes under it commit: lock a row with FOR UPDATE instead";
 const HIDDEN_SETTING = "a local setting of an earlier request may still hold: give set_config a plain name";
+const COMPUTED_NAME = "a local setting with a computed name may outlive its transaction: give it a constant name";
 const STILL_OPEN = "the function has ended while a nested transaction is still open: await it";
 const UNDOES_OTHERS = "the rollback of a nested transaction has also undone other statements: run nothing beside it";
 
@@ -408,6 +409,9 @@ class Lender {
     inner.isUnsure ||= effect === "unknown" || effect === "locks";
     inner.hasSavepoints ||= statement.setsSavepoint === true;
     this.seen.notifies ||= statement.notifies === true;
+    // This only warns, also with `strict`, because a handler that sets the value in each transaction is correct.
+    if (statement.buildsSetting || (statement.hidesSetting && inner.endsSettings))
+      this.doubts?.report("unclear-setting", COMPUTED_NAME);
     this.#isFresh = false;
     this.#isHeld ||= statement.session.length > 0; // a restart would commit a SET, and a rollback undo its RESET
     if (effect === "writes") for (const other of this.#above(inner)) other.hasForeignWrites = true;

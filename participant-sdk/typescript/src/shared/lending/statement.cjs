@@ -15,6 +15,7 @@
  * @property {boolean} [isReadOnly]
  * @property {boolean} [unlocks] it releases a lock of the session
  * @property {boolean} [hidesSetting] it computes the name of a local setting
+ * @property {boolean} [buildsSetting] the same in a form that version 0.6.0 has accepted, so it only causes a warning
  * @property {boolean} [locksTable]
  * @property {boolean} [notifies]
  * @property {boolean} [setsSavepoint]
@@ -37,7 +38,7 @@ const TOKENS = {
   ),
   // The server runs the content of a comment that begins with "!".
   mysql: anyOf(
-    /(?:#|--\s)[^\n\r]*|\/\*M?!\d*|\/\*[^]*?(?:\*\/|$)|\*\//,
+    /(?:#|--(?=\s))[^\n]*|\/\*M?!\d*|\/\*[^]*?(?:\*\/|$)|\*\/(?!\*)/,
     /'(?:[^'\\]+|\\[^])*'?|"(?:[^"\\]+|\\[^])*"?|`[^`]*`?/,
     WORD,
   ),
@@ -50,13 +51,15 @@ const NO_EFFECT = /^(show|savepoint|release|rollback|set|reset)$/;
 const ROW_LOCK = /^(for (update|share|no key|key share)|lock in share)\b/;
 const ADVISORY_LOCK = /^pg_(try_)?advisory_xact_lock(_shared)?$/;
 const UNLOCK = /^(pg_advisory_unlock(_shared|_all)?|release_lock|release_all_locks)$/;
-const SETTING = /^(?!transaction_)\w+(\.\w+)*$/;
+const SETTING = /^[\w\x80-\uffff][\w$\x80-\uffff]*(\.[\w$\x80-\uffff]+)*$/;
+const NOT_RESTORED = /^(all|characteristics|constraints|transaction(_isolation|_read_only|_deferrable)?)$/;
+const LONGEST_CONSTANT = 16; // tokens, with its cast
 /** @type {[RegExp, string[]][]} */
 const SPECIAL_SETTINGS = [
   [/^(session authorization|authorization)\b/, ["session_authorization", "role"]],
   [/^time zone\b/, ["timezone"]],
-  [/^schema '/, ["search_path"]],
-  [/^(all|characteristics|constraints)\b/, []],
+  [/^schema\b/, ["search_path"]],
+  [/^names\b/, ["client_encoding"]],
 ];
 
 /** Returns the position after a comment that opens before `from`. Comments nest. @param {string} sql */
@@ -90,7 +93,7 @@ function tokensOf(sql, dialect) {
       const end = found < 0 ? sql.length : found;
       tokens.push(`'${sql.slice(pattern.lastIndex, end)}'`);
       pattern.lastIndex = Math.min(end + token.length, sql.length);
-    } else if (/^e?['"`]/i.test(token)) tokens.push(token.replace(/^e/i, ""));
+    } else if (/^e?['"`]/i.test(token)) tokens.push(token.replace(/^e/i, "").replace(/(?!^)''/g, "'"));
     else if (!/^(--|\/\*|\*\/)/.test(token) && (isPostgres || token[0] !== "#")) tokens.push(token.toLowerCase());
   }
   return statements.filter((tokens) => tokens.length > 0);
@@ -101,13 +104,33 @@ const phrase = (tokens, at, count) => tokens.slice(at, at + count).join(" ");
 
 /** Notes the setting of a SET or RESET that begins at a position. @param {Statement} into @param {string[]} tokens */
 function readSet(into, tokens, at = 0) {
-  const scope = tokens[at + 1];
+  const scope = tokens[at + 2] === "." ? "" : tokens[at + 1];
   const start = at + (scope === "local" || scope === "session" ? 2 : 1);
   let name = tokens[start] ?? "";
-  for (let dot = start + 1; tokens[dot] === "."; dot += 2) name += `.${tokens[dot + 1]}`;
+  for (let dot = start + 1; tokens[dot] === "."; dot += 2) name += `.${tokens[dot + 1] ?? ""}`;
   const special = SPECIAL_SETTINGS.find(([pattern]) => pattern.test(phrase(tokens, start, 2)))?.[1];
   const names = (!name.includes(".") && special) || [name.replaceAll('"', "").toLowerCase()];
-  (scope === "local" ? into.local : into.session).push(...names.filter((one) => SETTING.test(one)));
+  for (const one of names) {
+    if (SETTING.test(one)) noteSetting(into, one, scope === "local");
+    else if (scope === "local") into.buildsSetting = true;
+  }
+}
+
+/** @param {Statement} into @param {string} name @param {boolean} isLocal */
+function noteSetting(into, name, isLocal) {
+  if (!NOT_RESTORED.test(name)) (isLocal ? into.local : into.session).push(name);
+}
+
+/**
+ * Returns the first token of an argument, and whether the argument has nothing else but a cast.
+ * @param {string[]} tokens
+ * @param {number} start
+ * @param {number} end
+ */
+function argumentOf(tokens, start, end) {
+  const at = tokens[start] === "cast" ? start + 2 : start;
+  const isSingle = end - at <= LONGEST_CONSTANT && /^((:|as) [^|=<>]*)?$/.test(phrase(tokens, at + 1, end - at - 1));
+  return { token: tokens[at] ?? "", isSingle };
 }
 
 /**
@@ -118,27 +141,50 @@ function readSet(into, tokens, at = 0) {
  */
 function readSetConfig(into, tokens, values) {
   const valueOf = (token = "") => String(/^\$\d/.test(token) ? values?.[Number(token.slice(1)) - 1] : token);
-  /** The first token of each argument, for each open call. @type {(string[] | undefined)[]} */
-  const calls = [];
+  /** For each open bracket, where its arguments start. @type {number[][]} */
+  const open = [];
   for (const [at, token] of tokens.entries()) {
-    if (token === "(" || token === "[") calls.push(tokens[at - 1] === "set_config" ? [] : undefined);
-    if (token === "(" || token === ",") calls.at(-1)?.push(tokens[at + 1] ?? "");
-    const [first, , flag] = ((token === ")" || token === "]") && calls.pop()) || [];
-    const name = /^['$]/.test(first ?? "") ? valueOf(first).replaceAll("'", "").toLowerCase() : "";
-    const isLocal = !/^'?(f|false|off|no|0)'?$/i.test(valueOf(flag));
-    if (SETTING.test(name)) (isLocal ? into.local : into.session).push(name);
-    else if (flag && isLocal && !name.startsWith("transaction_")) into.hidesSetting = true;
+    if (token === "(" || token === "[") open.push([at + 1]);
+    if (token === ",") open.at(-1)?.push(at + 1);
+    const [first, second, third] = ((token === ")" || token === "]") && open.pop()) || [];
+    if (!first || !second || !third || tokens[first - 2] !== "set_config") continue;
+    const [given, scope] = [argumentOf(tokens, first, second - 1), argumentOf(tokens, third, at)];
+    const name = /^['$]/.test(given.token) ? valueOf(given.token).replaceAll("'", "").toLowerCase() : "";
+    const isLocal = !(scope.isSingle && /^'?(f|false|off|no?|0)'?$/i.test(valueOf(scope.token)));
+    if (!SETTING.test(name)) into.hidesSetting ||= isLocal;
+    else if (!given.isSingle || name === "undefined") into.buildsSetting ||= isLocal;
+    else noteSetting(into, name, isLocal);
   }
 }
 
-/** Notes the settings in the body of DO. @param {Statement} into @param {string} body */
+/** Returns the contents of the strings among the tokens. @param {string[]} tokens */
+const stringsOf = (tokens) => tokens.filter((token) => token[0] === "'").map((token) => token.slice(1, -1));
+
+/** Notes the settings and the calls in the body of DO. @param {Statement} into @param {string} body */
 function readBlock(into, body) {
   for (const tokens of tokensOf(body, "postgresql")) {
+    readCalls(into, tokens);
     readSetConfig(into, tokens, []);
+    for (const text of stringsOf(tokens)) readDynamic(into, text);
     for (const [at, token] of tokens.entries())
       if (/^(re)?set$/.test(token) && /^(begin|then|else|loop)$/.test(tokens[at - 1] ?? "begin"))
         readSet(into, tokens, at);
   }
+}
+
+/**
+ * Reads a string that EXECUTE may run. It may also be a mere message, so only local settings count.
+ * @param {Statement} into
+ * @param {string} text
+ */
+function readDynamic(into, text) {
+  /** @type {Statement} */
+  const dynamic = { effect: "none", local: into.local, session: [] };
+  for (const tokens of tokensOf(text, "postgresql")) {
+    if (tokens[0] === "set") readSet(dynamic, tokens);
+    else readSetConfig(dynamic, tokens, []);
+  }
+  if ((dynamic.buildsSetting || dynamic.hidesSetting) && /^set local /i.test(text)) into.buildsSetting = true;
 }
 
 /** Returns false unless the statement begins or ends a transaction, or sets its mode. @param {Statement} into */
@@ -155,6 +201,20 @@ function readControl(into, /** @type {string[]} */ tokens) {
   return true;
 }
 
+/** Keeps the strongest effect. @param {Statement} into @param {Effect} effect */
+function show(into, effect) {
+  if (EFFECTS.indexOf(effect) > EFFECTS.indexOf(into.effect)) into.effect = effect;
+}
+
+/** Notes the functions that notify, lock or unlock. @param {Statement} into @param {string[]} tokens */
+function readCalls(into, tokens) {
+  for (const name of tokens.filter((_, at) => tokens[at + 1] === "(")) {
+    if (name === "pg_notify") [into.effect, into.notifies] = ["writes", true];
+    if (UNLOCK.test(name)) into.unlocks = true;
+    if (ADVISORY_LOCK.test(name)) show(into, "locks");
+  }
+}
+
 /** @param {Statement} into @param {string[]} tokens @param {Dialect} dialect @returns {Effect} */
 function readEffect(into, tokens, dialect) {
   const first = tokens.find((token) => token !== "(") ?? "";
@@ -162,13 +222,13 @@ function readEffect(into, tokens, dialect) {
   if (locks) into.locksTable = true;
   if (first === "notify") into.notifies = true;
   if (first === "savepoint") into.setsSavepoint = true;
+  if (first === "copy") writes = tokens[1] !== "(" && tokens.includes("from");
+  // MariaDB runs the statement after FOR.
+  if (first === "set" && tokens[1] === "statement") writes = WRITES.test(tokens[tokens.indexOf("for") + 1] ?? "");
   for (const [at, token] of tokens.entries()) {
-    if (tokens[at + 1] === "(") {
-      if (token === "pg_notify") writes = into.notifies = true;
-      if (UNLOCK.test(token)) into.unlocks = true;
-      locks ||= ADVISORY_LOCK.test(token);
-    } else if (token === "for" || token === "lock") locks ||= ROW_LOCK.test(phrase(tokens, at, 3));
-    else if (first === "with") writes ||= CHANGES_ROWS.test(token) && /^[()]$/.test(tokens[at - 1] ?? "");
+    if (token === "for" || token === "lock") locks ||= ROW_LOCK.test(phrase(tokens, at, 3));
+    else if (first === "with" && CHANGES_ROWS.test(token))
+      writes ||= /^[()] \w+ [\w"`\x80-\uffff]/.test(phrase(tokens, at - 1, 3));
   }
   if (writes || locks) return writes ? "writes" : "locks";
   const mayCall = dialect === "mysql" && first === "set" && tokens.includes("(");
@@ -182,13 +242,13 @@ function readStatement(sql, dialect, values) {
   if (PLAIN_WRITE.test(sql) && !NEEDS_TOKENS.test(sql)) return Object.assign(statement, { effect: "writes" });
   for (const tokens of tokensOf(sql, dialect)) {
     if (readControl(statement, tokens)) continue;
-    const effect = readEffect(statement, tokens, dialect);
+    show(statement, readEffect(statement, tokens, dialect));
+    readCalls(statement, tokens);
     statement.hasWork = true;
-    if (EFFECTS.indexOf(effect) > EFFECTS.indexOf(statement.effect)) statement.effect = effect;
     if (dialect === "mysql") continue;
     if (phrase(tokens, 0, 2) === "set constraints") statement.constraints = tokens.join(" ");
     else if (tokens[0] === "set" || tokens[0] === "reset") readSet(statement, tokens);
-    else if (tokens[0] === "do") readBlock(statement, tokens.find((token) => token[0] === "'")?.slice(1, -1) ?? "");
+    else if (tokens[0] === "do") for (const body of stringsOf(tokens)) readBlock(statement, body);
     else readSetConfig(statement, tokens, values);
   }
   return statement;

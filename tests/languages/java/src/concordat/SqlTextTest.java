@@ -41,7 +41,8 @@ class SqlTextTest {
                                                         .asText());
                                         return "?";
                                     });
-            SqlText text = SqlText.of(sql, false, number -> values.get(number - 1));
+            boolean isMysql = vector.path("dialect").asText().equals("mysql");
+            SqlText text = SqlText.of(sql, isMysql, number -> values.get(number - 1));
             Map<String, Boolean> settings = new HashMap<>();
             vector.path("local").forEach(name -> settings.put(name.asText(), true));
             vector.path("session").forEach(name -> settings.put(name.asText(), false));
@@ -54,9 +55,11 @@ class SqlTextTest {
                     .isEqualTo(Levels.ofName(vector.path("level").asText("default")));
             assertThat(text.has(Trait.READ_ONLY)).as(sql).isEqualTo(vector.has("read_only"));
             assertThat(text.has(Trait.UNLOCKS)).as(sql).isEqualTo(vector.has("unlocks"));
-            assertThat(SqlText.of(sql, true, number -> null).effect())
-                    .as(sql)
-                    .isEqualTo(text.effect());
+            if (!vector.has("dialect")) {
+                assertThat(SqlText.of(sql, true, number -> null).effect())
+                        .as(sql)
+                        .isEqualTo(text.effect());
+            }
         }
     }
 

@@ -30,4 +30,5 @@ UNSEEN = (
     "this statement uses another connection than the transaction, and cannot see its writes: "
     "use the store's connection, or concordat_sdk.outside()"
 )
+BUILT_SETTING = "a local setting with a computed name may outlive its transaction: give it a constant name"
 WAITED = "this transaction has waited 5 s for another one of the same work: run them one after the other"

@@ -101,7 +101,7 @@ class PostgresServer(Server):
         self._handle_has_written |= statement.effect is Effect.WRITES
 
     async def observe(self, tx: Transaction, statement: Statement, work: WorkState, *, is_asked: bool) -> None:
-        tx.has_settings |= bool(statement.local or statement.session or statement.calls)
+        tx.has_settings |= statement.has_set or bool(statement.local or statement.calls)
         if self._opened:
             names = [name for name in statement.session if name not in self._session]
             self._session |= {name: tx.restored.get(name, value) for name, value in (await self._values(names)).items()}

@@ -18,15 +18,18 @@ _ROW_WRITES = ("insert", "update", "delete", "merge")
 _WRITES = (*_ROW_WRITES, "replace", "notify", "truncate", "load", "create", "alter", "drop", "grant", "revoke")
 _CONTROLS = {"begin": "begin", "start": "begin", "commit": "commit", "end": "commit", "abort": "rollback"}
 _ALIASES = {"time": ["timezone"], "schema": ["search_path"], "names": ["client_encoding"]}
-_TRUTH = dict.fromkeys(("true", "t", "on", "yes", "1"), True) | dict.fromkeys(("false", "f", "off", "no", "0"), False)
+_NOT_RESTORED = ("all", "transaction", "transaction_isolation", "transaction_read_only", "transaction_deferrable")
+_TRUTH = dict.fromkeys(("true", "t", "on", "yes", "y", "1"), True)
+_TRUTH |= dict.fromkeys(("false", "f", "off", "no", "n", "0"), False)
+_LONGEST_CONSTANT = 16  # tokens, with its cast
 _ROW_LOCK = re.compile(r" for (?:update|share|no key update|key share) | lock in share mode ")
 _LOCK = re.compile(r"pg_(?:try_)?advisory_xact_lock|concordat_fenced")
 _UNLOCK = re.compile(r"pg_advisory_unlock|release_lock$|release_all_locks$")
 _LEVEL_SETTING = re.compile(r" (default_transaction|transaction|tx)_isolation (?:=|to) (\w+(?: \w+)?) ")
-_SETTING = re.compile(r"\w+(?:\.\w+)*")
+_SETTING = re.compile(r"\w[\w$]*(?:\.[\w$]+)*")
 _PLAIN_WRITE = re.compile(r"\s*+(?:insert|update|delete)\s", re.IGNORECASE)
 _NOTABLE = re.compile(r";|set_config|pg_advisory_unlock|release_|pg_notify|concordat_", re.IGNORECASE)
-_OPEN, _CLOSE, _COMMA, _CAST, _END = (Token(SIGN, sign) for sign in ("(", ")", ",", "::", ";"))
+_OPEN, _CLOSE, _END = (Token(SIGN, sign) for sign in "();")
 
 
 class Effect(enum.IntEnum):
@@ -53,6 +56,8 @@ class Statement:
     session: list[str] = field(default_factory=list)
     unclear: list[str] = field(default_factory=list)  # settings that may be either
     hides_setting: bool = False  # it computes the name of a setting that may be local
+    builds_setting: bool = False  # the same in a form that version 0.6.0 has accepted, so it only causes a warning
+    has_set: bool = False  # it has a SET or RESET that a rollback undoes
     sets_constraints: bool = False
     unlocks: bool = False
     locks_table: bool = False
@@ -116,13 +121,15 @@ def _read_part(statement: Statement, tokens: list[Token], is_mysql: bool) -> Non
         statement.control = "rollback" if first == "rollback" else _CONTROLS[first]
         statement.ends |= statement.control != "begin" and not (is_mysql and first == "end")
         _read_level(statement, words)
+    elif _writes(tokens, words):
+        effect = Effect.WRITES
+    elif first == "lock" or _ROW_LOCK.search(words):
+        effect = Effect.LOCKS
     elif first in ("set", "reset"):
         _read_set(statement, tokens, words, is_mysql)
         effect = Effect.UNKNOWN if is_mysql and _OPEN in tokens else Effect.NONE
-    elif first in _WRITES or (first == "copy" and " to stdout " not in words) or _has_inner_write(tokens):
-        effect = Effect.WRITES
     elif first != "show":
-        effect = Effect.LOCKS if first == "lock" or _ROW_LOCK.search(words) else Effect.UNKNOWN
+        effect = Effect.UNKNOWN
     statement.locks_table |= first == "lock"
     statement.notifies |= first == "notify"
     statement.opens_cursor |= first == "declare"
@@ -131,6 +138,15 @@ def _read_part(statement: Statement, tokens: list[Token], is_mysql: bool) -> Non
     if first == "do" and not is_mysql:
         for body in (one.value for one in tokens if one.kind == TEXT):
             _read_body(statement, body)
+
+
+def _writes(tokens: list[Token], words: str) -> bool:
+    first = tokens[0].value
+    if first == "copy":
+        return " from " in words and tokens[1] != _OPEN
+    if words.startswith(" set statement "):  # MariaDB runs the statement after FOR
+        first = words.partition(" for ")[2].partition(" ")[0]
+    return first in _WRITES or _has_inner_write(tokens)
 
 
 def _has_inner_write(tokens: list[Token]) -> bool:
@@ -160,12 +176,18 @@ def _read_set(statement: Statement, tokens: list[Token], words: str, is_mysql: b
     elif not is_mysql and len(tokens) > 1:
         if found and tokens[1].value != "local":
             statement.level, statement.is_for_session = found[2], True
-        names = statement.local if tokens[1].value == "local" else statement.session
+        statement.has_set = True
+        scope = _dotted(tokens[1:])
+        name = _dotted(tokens[2:]) if scope in ("local", "session") else scope
+        names = statement.local if scope == "local" else statement.session
         if " session authorization " in words:
             names += ["session_authorization", "role"]
-        elif name := _dotted(tokens[2:] if tokens[1].value in ("local", "session") else tokens[1:]):
+        elif not name:  # EXECUTE 'SET LOCAL ' || name
+            statement.builds_setting |= scope == "local"
+        elif not _SETTING.fullmatch(name):
+            statement.hides_setting |= scope == "local"
+        elif name not in _NOT_RESTORED:
             names += _ALIASES.get(name, [name])
-            statement.hides_setting |= names is statement.local and not _SETTING.fullmatch(name)
 
 
 def _level_setting(tokens: list[Token]) -> re.Match[str] | None:
@@ -184,9 +206,8 @@ def _dotted(tokens: list[Token]) -> str:
 def _read_body(statement: Statement, body: str) -> None:
     for tokens in _split(body, False):
         _read_calls(statement, tokens)
-        for text in (one.value for one in tokens if one.kind == TEXT and one.value.lower().startswith("set local ")):
-            dynamic = list(tokens_of(text.replace("%s", "%"), False))  # for EXECUTE
-            _read_set(statement, dynamic, f" {' '.join(one.value for one in dynamic)} ", False)
+        for text in (one.value for one in tokens if one.kind == TEXT):
+            _read_dynamic(statement, text)
         for position, token in enumerate(tokens):
             begins = not position or tokens[position - 1].value in ("begin", "then", "else", "loop")
             if begins and token.kind == WORD and token.value in ("set", "reset"):
@@ -195,22 +216,35 @@ def _read_body(statement: Statement, body: str) -> None:
                 break
 
 
+def _read_dynamic(statement: Statement, text: str) -> None:
+    """Reads a string that EXECUTE may run. It may also be a mere message, so only local settings count."""
+    dynamic = Statement()
+    for tokens in _split(text.replace("%s", "%"), False):
+        _read_calls(dynamic, tokens)
+        if tokens[0] == Token(WORD, "set"):
+            _read_set(dynamic, tokens, f" {' '.join(one.value for one in tokens)} ", False)
+    named = _with_parameters(dynamic, None)
+    statement.local += named.local + named.unclear
+    if text.lower().startswith("set local "):
+        statement.hides_setting |= dynamic.hides_setting
+        statement.builds_setting |= dynamic.builds_setting or named.hides_setting
+
+
 def _read_calls(statement: Statement, tokens: list[Token]) -> None:
-    opened: list[list[list[Token]] | None] = []  # for each open parenthesis, the arguments if it is set_config()
-    for before, token in zip([_END, *tokens], tokens, strict=False):
+    opened: list[tuple[str, list[int]]] = []  # for each open bracket, the function and where its arguments start
+    for position, (before, token) in enumerate(zip([_END, *tokens], tokens, strict=False)):
         statement.is_own |= token.kind == WORD and token.value.startswith("concordat_")
-        arguments = opened[-1] if opened else None
-        if token == _CLOSE and opened:
-            if opened.pop() and arguments and len(arguments) == 3:
-                statement.calls.append((_only(arguments[0]), _only(arguments[2])))
-        elif arguments and token == _COMMA:
-            arguments.append([])
-        elif arguments:
-            arguments[-1].append(token)
-        if token == _OPEN:
+        sign = token.value if token.kind == SIGN else ""
+        if sign in ("(", "["):
             name = before.value if before.kind == WORD else ""
-            opened.append([[]] if name == "set_config" else None)
+            opened.append((name, [position + 1]))
             _read_function(statement, name)
+        elif sign == "," and opened:
+            opened[-1][1].append(position + 1)
+        elif sign in (")", "]") and opened:
+            name, starts = opened.pop()
+            if name == "set_config" and len(starts) == 3:
+                statement.calls.append((_only(tokens, starts[0], starts[1] - 1), _only(tokens, starts[2], position)))
 
 
 def _read_function(statement: Statement, name: str) -> None:
@@ -222,10 +256,13 @@ def _read_function(statement: Statement, name: str) -> None:
         statement.effect = max(statement.effect, Effect.LOCKS)
 
 
-def _only(argument: list[Token]) -> Token | None:
+def _only(tokens: list[Token], start: int, end: int) -> Token | None:
     """Returns the token of an argument that is a single one, with or without a cast."""
-    is_single = len(argument) == 1 or (len(argument) > 1 and all(one.kind == WORD for one in argument[2:]))
-    return argument[0] if is_single and argument[1:2] in ([], [_CAST]) else None
+    start += 2 if tokens[start] == Token(WORD, "cast") else 0
+    if not 0 < end - start <= _LONGEST_CONSTANT:
+        return None
+    rest = [one.value for one in tokens[start + 1 : end]]
+    return tokens[start] if not rest or (rest[0] in ("::", "as") and not {*rest} & {*"|=<>"}) else None
 
 
 def _with_parameters(shared: Statement, parameters: Any) -> Statement:
@@ -235,7 +272,8 @@ def _with_parameters(shared: Statement, parameters: Any) -> Statement:
         is_local = _TRUTH.get(str(_value(scope_token, parameters)).lower())
         if isinstance(name, str):
             names = {True: statement.local, False: statement.session, None: statement.unclear}[is_local]
-            names.append(name.lower())
+            if name.lower() not in _NOT_RESTORED:
+                names.append(name.lower())
         else:
             statement.hides_setting |= is_local is not False
     return statement

@@ -10,12 +10,12 @@ WORD, NAME, TEXT, PARAMETER, SIGN = "word", "name", "text", "parameter", "sign"
 
 _SHARED = r"(?P<word>[^\W\d][\w$]*+|\d++) | %\((?P<named>[^()]*+)\)[sbt] | (?P<next>%[sbt]) | (?P<sign>%%|::|\S)"
 _POSTGRES = re.compile(
-    rf"""--[^\n]*+ | (?P<comment>/\*) | [eE]'(?P<escaped>(?:[^'\\]++|\\.|'')*+)'? | '(?P<text>(?:[^']++|'')*+)'?
+    rf"""--[^\n\r]*+ | (?P<comment>/\*) | [eE]'(?P<escaped>(?:[^'\\]++|\\.|'')*+)'? | '(?P<text>(?:[^']++|'')*+)'?
     | "(?P<name>(?:[^"]++|"")*+)"? | (?P<dollar>\$(?:[^\W\d]\w*+)?\$) | \$(?P<number>\d{{1,5}}) | {_SHARED}""",
     re.VERBOSE | re.DOTALL,
 )
 _MYSQL = re.compile(
-    rf"""(?:--\s|\#)[^\n]*+ | /\*M?!\d*+ | /\*.*?(?:\*/|\Z) | '(?P<text>(?:[^'\\]++|\\.|'')*+)'?
+    rf"""(?:--(?=\s)|\#)[^\n]*+ | /\*M?!\d*+ | \*/(?!\*) | /\*.*?(?:\*/|\Z) | '(?P<text>(?:[^'\\]++|\\.|'')*+)'?
     | "(?P<escaped>(?:[^"\\]++|\\.|"")*+)"? | `(?P<name>[^`]*+)`? | {_SHARED}""",
     re.VERBOSE | re.DOTALL,
 )
@@ -37,7 +37,7 @@ def tokens_of(sql: str, is_mysql: bool) -> Iterator[Token]:
         if kind in (WORD, NAME, SIGN):
             yield Token(kind, found[kind].lower())
         elif kind in (TEXT, "escaped"):
-            yield Token(TEXT, found[kind])
+            yield Token(TEXT, found[kind].replace("''", "'"))
         elif kind == "named":
             yield Token(PARAMETER, found[kind])
         elif kind == "number":

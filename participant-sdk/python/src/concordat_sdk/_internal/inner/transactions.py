@@ -354,6 +354,8 @@ class InnerTransactions:
         tx.may_have_written |= bool(statement.effect)
         tx.keeps_real |= statement.opens_cursor
         self.has_notified |= statement.notifies
+        if statement.builds_setting:
+            self.work.doubts.note("unclear-setting", messages.BUILT_SETTING)
         if self._reads(statement):
             tx.has_read, self._first_reader = True, self._first_reader or tx
         if statement.unlocks and (self.has_written or self._has_unclear_commit):  # it had to run, or the lock stays

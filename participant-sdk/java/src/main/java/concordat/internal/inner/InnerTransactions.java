@@ -674,11 +674,18 @@ public final class InnerTransactions {
         inner.keepsTurn |= effect == Effect.LOCKS || text.has(Trait.SAVEPOINT);
         hasLocked |= effect == Effect.LOCKS;
         hasHiddenSetting |= text.has(Trait.HIDES_SETTING);
+        // This only warns, because a handler that sets the value in each transaction is correct.
+        if (text.has(Trait.BUILDS_SETTING)
+                || (text.has(Trait.HIDES_SETTING) && endsSomething(inner))) {
+            doubts.warn(
+                    Kind.UNCLEAR_SETTING,
+                    "a local setting with a computed name may outlive its transaction: give it a constant name");
+        }
         hasNotified |= text.has(Trait.NOTIFIES);
         hasBareControl |=
                 inner.isBare && (text.has(Trait.SAVEPOINT) || text.has(Trait.CONSTRAINTS));
         // A restart would commit a SET for the session, and a rollback would undo its RESET.
-        isHeld |= text.settings().containsValue(false);
+        isHeld |= text.has(Trait.CHANGES_SESSION);
         isHeld |=
                 hasLocked
                         || hasBareControl

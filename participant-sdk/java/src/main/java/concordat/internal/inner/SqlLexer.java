@@ -49,7 +49,16 @@ final class SqlLexer {
         if (Character.isWhitespace(first)) {
             at++;
         } else if (startsLineComment()) {
-            at = after("\n", at);
+            while (at < sql.length() && peek(0) != '\n' && (isMysql || peek(0) != '\r')) {
+                at++;
+            }
+        } else if (isMysql && (sql.startsWith("/*!", at) || sql.startsWith("/*M!", at))) {
+            at = after("!", at); // the server runs what follows the optional version
+            while (Character.isDigit(peek(0))) {
+                at++;
+            }
+        } else if (isMysql && first == '*' && peek(1) == '/' && peek(2) != '*') {
+            at += 2;
         } else if (first == '/' && peek(1) == '*') {
             skipComment();
         } else if (first == '\'' || (first == '"' && isMysql)) {

@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.IntFunction;
+import java.util.regex.Pattern;
 
 /**
  * What the text of a statement shows. participant-sdk/contract/statement-vectors.json has the
@@ -41,15 +42,27 @@ public final class SqlText {
         READ_ONLY,
         /** It computes the name of a local setting. */
         HIDES_SETTING,
+        /** The same in a form that version 0.6.0 has accepted, so it only causes a warning. */
+        BUILDS_SETTING,
+        /** It changes something that lasts for the session, also on MySQL. */
+        CHANGES_SESSION,
         /** The text is one SET TRANSACTION. */
         SETS_TRANSACTION
     }
 
-    private static final Set<String> CHANGES = words("insert update delete replace merge");
-    private static final Set<String> OTHER_WRITES = words("notify truncate create alter drop load");
+    private static final Set<String> CHANGES = words("insert update delete merge");
+    private static final Set<String> OTHER_WRITES =
+            words("replace notify truncate create alter drop load grant revoke");
     private static final Set<String> QUIET = words("show savepoint release rollback set reset");
     private static final Set<String> BEFORE_STATEMENT = words("; begin then else loop");
-    private static final Set<String> LOCK_STRENGTHS = words("update share no key");
+    private static final Set<String> OPERATORS = words("| = < >");
+    private static final Set<String> NOT_RESTORED =
+            words(
+                    "all characteristics transaction_isolation transaction_read_only transaction_deferrable");
+    private static final Pattern ROW_LOCK =
+            Pattern.compile("for (update |share |no key|key share)|lock in share");
+    private static final Pattern SETTING = Pattern.compile("(?U)\\w[\\w$.]*+(?<!\\.)");
+    private static final int LONGEST_CONSTANT = 16; // tokens, with its cast
     private static final Set<String> FALSE = words("false f off no n 0");
     private static final Set<String> UNLOCKING =
             words(
@@ -81,7 +94,13 @@ public final class SqlText {
                     text.readStatement(tokens.subList(start, end), isMysql, parameters);
                 }
                 start = end + 1;
+            } else if (end == start && tokens.get(end).is("(")) {
+                start++;
             }
+        }
+        if (isMysql) { // it has no settings that end with a transaction
+            text.settings.clear();
+            text.traits.remove(Trait.BUILDS_SETTING);
         }
         if (statements > 1) {
             text.traits.remove(Trait.SETS_TRANSACTION);
@@ -134,9 +153,10 @@ public final class SqlText {
     private void readStatement(
             List<Token> tokens, boolean isMysql, IntFunction<Object> parameters) {
         String first = word(tokens, 0);
-        if (CHANGES.contains(first) || OTHER_WRITES.contains(first)) {
+        if (writes(tokens)) {
             show(Effect.WRITES);
-        } else if (!QUIET.contains(first) || tokens.stream().anyMatch(one -> one.is("("))) {
+        } else if (!QUIET.contains(first)
+                || (isMysql && first.equals("set") && tokens.contains(new Token(Type.SIGN, "(")))) {
             show(Effect.UNKNOWN);
         }
         switch (first) {
@@ -157,31 +177,66 @@ public final class SqlText {
         readCalls(tokens, parameters);
     }
 
+    private static boolean writes(List<Token> tokens) {
+        String first = word(tokens, 0);
+        if (first.equals("copy")) {
+            return !at(tokens, 1).is("(") && tokens.contains(new Token(Type.WORD, "from"));
+        }
+        if (first.equals("set") && at(tokens, 1).is("statement")) {
+            // MariaDB runs the statement after FOR.
+            first = word(tokens, tokens.indexOf(new Token(Type.WORD, "for")) + 1);
+        }
+        return CHANGES.contains(first) || OTHER_WRITES.contains(first);
+    }
+
     /** The statements of a DO block may not run, so they show no effect. */
     private void readBlock(List<Token> tokens) {
         for (int i = 0; i < tokens.size(); i++) {
             if ((tokens.get(i).is("set") || tokens.get(i).is("reset"))
                     && BEFORE_STATEMENT.contains(word(tokens, i - 1))) {
                 readSet(tokens, i);
+            } else if (tokens.get(i).type() == Type.STRING) {
+                readDynamic(tokens.get(i).text());
             }
         }
         readCalls(tokens, number -> null);
         traits.remove(Trait.SETS_TRANSACTION);
     }
 
+    /**
+     * Reads a string that EXECUTE may run. It may also be a mere message, so only local settings
+     * count.
+     */
+    private void readDynamic(String sql) {
+        SqlText dynamic = new SqlText();
+        List<Token> tokens = SqlLexer.tokens(sql, false);
+        for (int i = 0; i < tokens.size(); i++) {
+            if (tokens.get(i).is("set") && at(tokens, i - 1).is(";")) {
+                dynamic.readSet(tokens, i);
+            }
+        }
+        dynamic.readCalls(tokens, number -> null);
+        dynamic.settings.values().removeIf(isLocal -> !isLocal);
+        settings.putAll(dynamic.settings);
+        if ((dynamic.has(Trait.BUILDS_SETTING) || dynamic.has(Trait.HIDES_SETTING))
+                && sql.toLowerCase(Locale.ROOT).startsWith("set local ")) {
+            traits.add(Trait.BUILDS_SETTING);
+        }
+    }
+
     private void readClauses(List<Token> tokens) {
-        boolean hasWith = false;
+        boolean hasWith = at(tokens, 0).is("with");
         for (int i = 0; i < tokens.size(); i++) {
             String word = word(tokens, i);
             String next = word(tokens, i + 1);
-            hasWith |= word.equals("with");
             if (hasWith
                     && (word.equals("(") || word.equals(")"))
                     && CHANGES.contains(next)
-                    && !at(tokens, i + 2).is("(")) {
+                    && at(tokens, i + 2).type() != Type.SIGN) {
                 show(Effect.WRITES);
-            } else if ((word.equals("for") && LOCK_STRENGTHS.contains(next))
-                    || (word.equals("lock") && next.equals("in"))) {
+            } else if ((word.equals("for") || word.equals("lock"))
+                    && ROW_LOCK.matcher(word + " " + next + " " + word(tokens, i + 2))
+                            .lookingAt()) {
                 show(Effect.LOCKS);
             }
         }
@@ -200,15 +255,29 @@ public final class SqlText {
             } else if ((token.is(")") || token.is("]")) && !open.isEmpty()) {
                 List<Integer> starts = open.pop();
                 if (starts.size() == 3 && at(tokens, starts.get(0) - 2).is("set_config")) {
-                    String name = value(tokens, starts.get(0), parameters);
-                    boolean isLocal = !FALSE.contains(value(tokens, starts.get(2), parameters));
-                    if (!name.isEmpty()) {
-                        settings.put(name, isLocal);
-                    } else if (isLocal) {
-                        traits.add(Trait.HIDES_SETTING);
-                    }
+                    readSetConfig(
+                            argument(tokens.subList(starts.get(0), starts.get(1) - 1), parameters),
+                            argument(tokens.subList(starts.get(2), i), parameters));
                 }
             }
+        }
+    }
+
+    private void readSetConfig(Argument name, Argument scope) {
+        boolean isLocal = scope.isComputed() || !FALSE.contains(scope.value());
+        if (!name.isComputed()) {
+            noteSetting(name.value(), isLocal);
+        } else if (isLocal) {
+            traits.add(name.value().isEmpty() ? Trait.HIDES_SETTING : Trait.BUILDS_SETTING);
+        }
+    }
+
+    private void noteSetting(String name, boolean isLocal) {
+        if (!NOT_RESTORED.contains(name)) {
+            settings.put(name, isLocal);
+        }
+        if (!isLocal) {
+            traits.add(Trait.CHANGES_SESSION);
         }
     }
 
@@ -224,28 +293,37 @@ public final class SqlText {
         }
     }
 
-    /** Returns a constant or a parameter in lower case, or an empty text for an expression. */
-    private static String value(List<Token> tokens, int start, IntFunction<Object> parameters) {
-        int index = at(tokens, start).is("cast") ? start + 2 : start;
+    /**
+     * `value` is a constant or a parameter in lower case. It is empty for an expression, unless
+     * that begins with a cast of one.
+     */
+    private record Argument(String value, boolean isComputed) {}
+
+    private static Argument argument(List<Token> tokens, IntFunction<Object> parameters) {
+        int index = at(tokens, 0).is("cast") ? 2 : 0;
         Token token = at(tokens, index);
-        if (!List.of(",", ")", ":", "as").contains(word(tokens, index + 1))) {
-            return "";
+        if (!List.of(";", ":", "as").contains(word(tokens, index + 1))) {
+            return new Argument("", true);
         }
-        return switch (token.type()) {
-            case PARAMETER ->
-                    Objects.toString(parameters.apply(Integer.parseInt(token.text())), "")
-                            .toLowerCase(Locale.ROOT);
-            case STRING -> token.text().toLowerCase(Locale.ROOT);
-            default -> token.is("false") ? "false" : "";
-        };
+        String value =
+                switch (token.type()) {
+                    case PARAMETER ->
+                            Objects.toString(parameters.apply(Integer.parseInt(token.text())), "");
+                    case STRING -> token.text();
+                    default -> token.is("false") || token.is("0") ? "false" : "";
+                };
+        boolean isComputed =
+                value.isEmpty()
+                        || tokens.size() - index > LONGEST_CONSTANT
+                        || tokens.stream().map(Token::text).anyMatch(OPERATORS::contains);
+        return new Argument(value.toLowerCase(Locale.ROOT), isComputed);
     }
 
     private void readSet(List<Token> tokens, int start) {
-        boolean isLocal = at(tokens, start + 1).is("local");
+        String scope = at(tokens, start + 2).is(".") ? "" : word(tokens, start + 1);
+        boolean isLocal = scope.equals("local");
         boolean hasScope =
-                isLocal
-                        || (at(tokens, start + 1).is("session")
-                                && !at(tokens, start + 2).is("authorization"));
+                isLocal || (scope.equals("session") && !at(tokens, start + 2).is("authorization"));
         int index = start + (hasScope ? 2 : 1);
         StringBuilder name = new StringBuilder(at(tokens, index).text());
         for (; at(tokens, index + 1).is("."); index += 2) {
@@ -258,14 +336,21 @@ public final class SqlText {
                 }
             }
             case "constraints" -> traits.add(Trait.CONSTRAINTS);
-            case "time" -> settings.put("timezone", isLocal);
-            case "schema" -> settings.put("search_path", isLocal);
+            case "time" -> noteSetting("timezone", isLocal);
+            case "schema" -> noteSetting("search_path", isLocal);
+            case "names" -> noteSetting("client_encoding", isLocal);
             case "session" -> {
-                settings.put("session_authorization", isLocal);
-                settings.put("role", isLocal);
+                noteSetting("session_authorization", isLocal);
+                noteSetting("role", isLocal);
             }
             case "transaction_isolation", "transaction_read_only", "transaction_deferrable" -> {}
-            default -> settings.put(name.toString(), isLocal);
+            default -> {
+                if (isLocal && !SETTING.matcher(name).matches()) {
+                    traits.add(Trait.BUILDS_SETTING);
+                } else {
+                    noteSetting(name.toString(), isLocal);
+                }
+            }
         }
     }
 

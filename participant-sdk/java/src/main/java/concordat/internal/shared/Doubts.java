@@ -78,11 +78,10 @@ public final class Doubts {
         return noted.contains(kind);
     }
 
-    /** Records a doubt, and returns its message. The text ends with the remedy. */
-    public String note(Kind kind, String text) {
+    /** Counts and logs a doubt, and returns its message. The work goes on, also with `strict`. */
+    public String warn(Kind kind, String text) {
         String name = kind.name().toLowerCase(Locale.ROOT).replace('_', '-');
         String message = name + ": " + text;
-        noted.add(kind);
         counter.accept(name);
         if (logged.size() < MOST_PLACES) {
             String place = place();
@@ -90,6 +89,13 @@ public final class Doubts {
                 Log.LOG.log(Level.WARNING, message + place);
             }
         }
+        return message;
+    }
+
+    /** Records a doubt, and returns its message. The text ends with the remedy. */
+    public String note(Kind kind, String text) {
+        noted.add(kind);
+        String message = warn(kind, text);
         if (isStrict) {
             fail(new PartFailure(PartFailure.Code.PART_FAILED, message));
         }
