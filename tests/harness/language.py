@@ -23,27 +23,29 @@ RELEASE = "8b047cc"  # 0.5.0
 
 
 class Language:
-    """tests/languages/README.md lists the variants."""
+    """tests/languages/README.md lists the variants. The released ones take their files from the commit `release`."""
 
-    def __init__(self, name: str, variant: str = "current") -> None:
+    def __init__(self, name: str, variant: str = "current", release: str = RELEASE) -> None:
         self.name = name
         self.variant = variant
+        self.release = release
+        self.label = f"{name}-{variant}" + (f"-{release}" if variant.startswith("released-") else "")
         self.folder = FOLDER / name
         self.told = json.loads((self.folder / "language.json").read_text(encoding="utf-8"))
         self.title = self.told["title"]
 
     def _inputs(self) -> dict[str, bytes]:
         inputs, examples = self.told["inputs"], self.told["examples"]
-        files = files_of_commit(RELEASE, inputs) if self.variant == "released-library" else files_of_tree(inputs)
+        files = files_of_commit(self.release, inputs) if self.variant == "released-library" else files_of_tree(inputs)
         if self.variant == "released-examples":
             files = {name: content for name, content in files.items() if not name.startswith(f"{examples}/")}
-            files |= files_of_commit(RELEASE, [examples])
+            files |= files_of_commit(self.release, [examples])
         return files | files_of_tree([self.told["install"][-1].removeprefix("{copy}/")])
 
     @cached_property
     def _build(self) -> Build:
         version = subprocess.check_output(self.command("version"), cwd="/", text=True)
-        return Build(f"{self.name}-{self.variant}", self._inputs(), repr((version, self.told)))
+        return Build(self.label, self._inputs(), repr((version, self.told)))
 
     @property
     def build(self) -> Path:

@@ -20,10 +20,11 @@ from pathlib import Path
 
 import needs
 
-VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0", "8b047cc": "0.5.0"}
+VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0", "8b047cc": "0.5.0",
+            "a9d3697": "0.6.0"}
 PROGRAMS = ("concordatd", "order-service", "inventory-service", "concordat-relay", "shipping-service")
 # The job `upgrades` runs all programs of these versions, the node of two older ones, and a test program of 0.5.0.
-INSTALLED = ("e141d34", "8b047cc")
+INSTALLED = ("e141d34", "8b047cc", "a9d3697")
 _TESTED = {"f02bd46": ("concordatd",), "825b72f": ("concordatd",), **dict.fromkeys(INSTALLED, PROGRAMS)}
 _TESTED["8b047cc"] += ("branch_service",)
 
@@ -39,6 +40,7 @@ _TOGETHER = {
     "825b72f": ("-DCONCORDAT_TOGETHER=16",),
     "e141d34": ("-DCONCORDAT_TOGETHER=16",),
     "8b047cc": ("-DCONCORDAT_TOGETHER=16",),
+    "a9d3697": ("-DCONCORDAT_TOGETHER=16",),
 }
 # Sources with a name that another one of their folder has, too.
 _ALONE = {"aa1b374": (

@@ -12,7 +12,7 @@ from stack import SOURCE, program
 def run_suite(language, suite, **variables):
     """Runs one of the `suites` of language.json. Its JUnit files stay in CONCORDAT_REPORTS, if that is set."""
     language.install()
-    name = f"{language.name}-{language.variant}-{suite}"
+    name = f"{language.label}-{suite}"
     with tempfile.TemporaryDirectory() as scratch:
         reports = Path(os.environ.get("CONCORDAT_REPORTS") or scratch).resolve() / name
         reports.mkdir(exist_ok=True)

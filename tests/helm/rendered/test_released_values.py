@@ -9,10 +9,11 @@ from pathlib import Path
 
 import needs
 import pytest
+import released
 import yaml
 from rendering import CHART, SOURCE, of_kind, render, run, settings_of
 
-RELEASED = {"0.1.0": "aa1b374", "0.2.0": "f02bd46", "0.3.0": "825b72f", "0.4.0": "e141d34", "0.5.0": "8b047cc"}
+RELEASED = {version: commit for commit, version in released.VERSIONS.items()}
 CHANGEABLE = {"replicas", "template", "updateStrategy", "persistentVolumeClaimRetentionPolicy", "minReadySeconds", "ordinals"}
 
 
@@ -87,7 +88,7 @@ def test_old_values_keep_the_settings_of_nodes(upgrades):
         assert after["node"]["cluster_name"] == before["node"]["cluster_name"]
 
 
-@pytest.mark.parametrize("version", ["0.3.0", "0.4.0", "0.5.0"])
+@pytest.mark.parametrize("version", [version for version in RELEASED if version >= "0.3.0"])
 def test_values_that_are_reused_do_not_need_those_of_this_version(version, tmp_path):
     """`helm upgrade --reuse-values` takes the old defaults in the place of the new ones."""
     needs.history(RELEASED[version])

@@ -21,7 +21,7 @@ def definitions(database):
     return tables, {name: re.sub(r"CALL \w+", lambda call: plain[call[0]], bodies[newest[name]]) for name in newest}
 
 
-@pytest.mark.parametrize("commit", ["e141d34", "8b047cc"])
+@pytest.mark.parametrize("commit", ["e141d34", "8b047cc", "a9d3697"])
 def test_an_upgraded_database_equals_the_sources(new_database, commit):
     upgraded, fresh = new_database(), new_database()
     for path in released.paths(commit, "migrations/participant-mysql"):

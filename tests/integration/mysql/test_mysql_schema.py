@@ -4,6 +4,7 @@ import re
 import subprocess
 
 import pymysql
+import pytest
 import released
 from mysql_branches import new_name, work
 from mysql_server import PASSWORD, SCHEMA
@@ -90,9 +91,10 @@ def test_apply_completes_the_tables_of_a_service_beside_its_branches(database):
     assert [page.answer("commit", xid)["outcome"] for xid in "abc"] == ["committed"] * 3
 
 
-def test_a_database_of_0_5_0_keeps_its_rows_and_works(database):
+@pytest.mark.parametrize("commit", ["8b047cc", "a9d3697"])
+def test_a_released_database_keeps_its_rows_and_works(database, commit):
     """The released procedures write the rows. Two branches stay undecided during the upgrade."""
-    run_whole(database, released.text("8b047cc", "migrations/participant-mysql.sql"))
+    run_whole(database, released.text(commit, "migrations/participant-mysql.sql"))
     before = installed(database)
     page = Participant(database.server, database.name, reserves=database.style != "xa")
     assert [page.answer("prepare", xid, payload=work(xid))["vote"] for xid in "abcd"] == ["yes"] * 4

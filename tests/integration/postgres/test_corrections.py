@@ -79,7 +79,8 @@ def test_no_older_installer_puts_a_function_back(database, tmp_path):
     """The application's own tool has run the numbered files, so the table of versions knows nothing of them."""
     sources = CorrectedSql(tmp_path)
     first, _ = sources.edit(*ONE_LINE).generate()
-    older = [first, sources.bundle(), BUNDLE, released.text("8b047cc", "migrations/participant.sql")]
+    older = [first, sources.bundle(), BUNDLE]
+    older += [released.text(commit, "migrations/participant.sql") for commit in ("8b047cc", "a9d3697")]
     second, _ = sources.edit(ONE_LINE[0], '"corrected"', '"again"').generate()
     for name in NAMES:
         run(database, name, "up")

@@ -53,11 +53,12 @@ def test_who_asks_for_nothing_but_tables_hears_why_there_are_none(database):
 
 
 @pytest.mark.parametrize("tool", ["command", "script"])
-def test_a_database_of_0_5_0_keeps_its_rows_and_works(empty_database, cluster, with_tables, tool):
+@pytest.mark.parametrize(("commit", "last_migration"), [("8b047cc", 22), ("a9d3697", 30)])
+def test_a_released_database_keeps_its_rows_and_works(empty_database, cluster, with_tables, tool, commit, last_migration):
     """The released functions write the rows. This version finishes a prepared branch, and then upgrades."""
     database = empty_database
-    database.execute(released.text("8b047cc", "migrations/participant.sql"))
-    assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(22,)]
+    database.execute(released.text(commit, "migrations/participant.sql"))
+    assert database.execute("SELECT max(version) FROM concordat_schema_version") == [(last_migration,)]
     work = "INSERT INTO item VALUES ('a', 1)"
     calls = Calls(database.url)
     with calls.connection:

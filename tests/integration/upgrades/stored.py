@@ -4,12 +4,14 @@
 
 As a program it makes the archives of the versions that follow the command anew, with programs of their commits:
 
-    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.5.0
+    PYTHONPATH=scripts:tests/harness build/venv/bin/python tests/integration/upgrades/stored.py 0.6.0
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
+import socket
 import sys
 import tarfile
 import tempfile
@@ -35,6 +37,9 @@ POLL = {"path": "{/headers/location}", "at": "/state", "done": ["ready"], "wait"
 FILMS = {"do": {"path": "/do", "repeats": True, "answers": {"202": "wait"}, "poll": POLL, "result": {"$": "/body/url"}}}
 TICKETS = {"do": {"path": "/do", "repeats": True}, "undo": {"path": "/undo", "seals": True, **REPEATS}}
 JOINED = {"callers": ["shop", "orders"], "endpoint": "POST /debit"}
+SHARDS = ["north", "south"]
+DATABASE = "d" * 16
+FOREIGN_STAMP = f"{'a' * 16}-{'b' * 16}"
 
 
 def unpack(version: str, folder: Path) -> dict:
@@ -63,6 +68,83 @@ def register_level_5(cluster, suffix: str, orders_url: str, plain_url: str, call
     register_participant(cluster, f"paused{suffix}", orders_url)
     register_participant(cluster, f"films{suffix}", plain_url, call_timeout=call_timeout, plain=FILMS)
     register_participant(cluster, f"tickets{suffix}", plain_url, call_timeout=call_timeout, plain=TICKETS)
+
+
+def add_callers(cluster, folder: Path) -> None:
+    """Runs the node with an access file, so that it stores the caller of a transaction and a forbidden request."""
+    from stack import call, wait_until
+
+    (node,), access = cluster.nodes, folder / "callers"
+    roles = {"shop": "client", "audit": "operator"}
+    lines = [f"token {role} {name} {hashlib.sha256(name.encode()).hexdigest()}\n" for name, role in roles.items()]
+    access.write_text("".join(lines), encoding="utf-8")
+    node.command += ["--set", f"api.access_file={access}"]
+    node.start()
+    node.wait_for_url(f"{node.url}/healthz")
+
+    def ask(caller: str, method: str, path: str, body: dict | None = None):
+        return call(method, f"{node.url}/v1/{path}", body, headers={"Authorization": f"Bearer {caller}"})
+
+    assert ask("shop", "PUT", "transactions/owned", {"mode": "interactive"}).status == 201
+    assert ask("shop", "DELETE", "participants/orders").status == 403
+    wait_until(lambda: "refused" in ask("audit", "GET", "audit").text, "the audit trail has the forbidden request")
+    assert node.terminate() == 0
+    del node.command[-2:]
+
+
+def add_level_6(cluster, suffix: str) -> None:
+    """Stores a pinned database, a lost and a repaired commit, a resolution and a restore point."""
+    from fake_participant import FakeParticipant
+    from stack import call, wait_until
+
+    def ask(method: str, path: str, body: dict | None = None) -> dict:
+        told = call(method, f"{cluster.urls[0]}/v1/{path}", body)
+        assert told.status in (200, 201, 202), told
+        return told.json
+
+    name, xids = f"stock{suffix}", (f"lost{suffix}", f"repaired{suffix}")
+    with FakeParticipant() as stock:
+        ask("PUT", f"participants/{name}?renew=true", {"base_url": stock.url})
+        for xid in xids:
+            branches = [{"participant": one, "payload": {}} for one in (name, "orders")]
+            ask("PUT", f"transactions/{xid}", {"branches": branches, "wait_for": "completion"})
+        stock.lost.update(xids)
+        ask("POST", f"participants/{name}/recheck")
+        wait_until(lambda: ask("GET", f"participants/{name}/recheck")["state"] == "finished", "the losses are listed")
+        ask("POST", f"participants/{name}/repairs", {"xid": xids[1], "reason": "booked again"})
+        inquiry = f"{cluster.urls[0]}/v1/g/{FOREIGN_STAMP}/v1/inquiry/resolved{suffix}"
+        assert call("GET", inquiry, headers={"Concordat-Branch": f"0 {name}"}).status == 421
+        ask("POST", f"transactions/resolved{suffix}/resolve", {"outcome": "committed", "reason": "paid", "force": True})
+        gone = stock.url.replace("127.0.0.1", "127.0.4.1")
+        ask("PUT", f"participants/{name}", {"base_url": gone, "database": DATABASE})
+    ask("PUT", "restore-point", {"name": f"nightly{suffix}", "databases": [{"participants": [name]}]})
+
+
+def make_shard(program: str, folder: Path) -> Path:
+    """Returns a data directory with a list of groups. It is separate, because such a node routes requests elsewhere."""
+    from stack import Cluster, call, wait_until
+
+    folder.mkdir()
+    with Cluster(1, folder, SETTINGS) as cluster, socket.socket() as absent:
+        absent.bind(("127.0.4.1", 0))  # it refuses connections, and no later test listens at this address
+        (node,) = cluster.nodes
+        node.command[0] = program
+        cluster.start()
+        ids = call("GET", f"{node.url}/v1/groups").json["id"], "b" * 16
+        urls = node.url.replace("127.0.0.1", "127.0.4.1"), f"http://127.0.4.1:{absent.getsockname()[1]}"
+        groups = [{"name": name, "id": one, "urls": [url]} for name, one, url in zip(SHARDS, ids, urls, strict=True)]
+        assert call("PUT", f"{node.url}/v1/groups", {"groups": groups}).status == 200
+
+        def has_snapshot() -> bool:
+            point = {"name": "filling", "databases": [{"participants": [f"p{number:020}" for number in range(50)]}]}
+            told = call("PUT", f"{node.url}/v1/restore-point", point)
+            assert told.status in (200, 503), told  # the node stores it, although the other group is absent
+            return any(node.data.glob("snapshot-*"))
+
+        if folder.name.endswith("-snapshot"):
+            wait_until(has_snapshot, "the node has written a snapshot")
+        assert node.terminate() == 0
+    return node.data
 
 
 def add_level_5(cluster, orders, plain, suffix: str) -> None:
@@ -141,6 +223,8 @@ def make(commit: str, version: str) -> None:
         with Cluster(1, folder, SETTINGS) as cluster:
             (node,) = cluster.nodes
             node.command[0] = str(released.program(commit, "concordatd"))
+            if version >= "0.6.0":
+                add_callers(cluster, folder)
             cluster.start()
             register_participant(cluster, "orders", orders.url)
 
@@ -155,6 +239,9 @@ def make(commit: str, version: str) -> None:
             if version >= "0.5.0":
                 known["group_id"] = call("GET", f"{node.url}/v1/cluster").json["group_id"]
                 add_level_5(cluster, account, cards, "-snapshot")
+            if version >= "0.6.0":
+                known["stamp"] = call("GET", f"{node.url}/v1/cluster").json["stamp"]
+                add_level_6(cluster, "-snapshot")
             branches = {"branches": [{"participant": "orders", "payload": {"filling": "x" * 20_000}}] * 2}
             for number in range(12):
                 submit(f"kept-{number}", {**branches, "metadata": {"order": str(number)}})
@@ -170,6 +257,8 @@ def make(commit: str, version: str) -> None:
                 known["level_4"]["-log"] = add_level_4(node.url, cards, "-log")
             if version >= "0.5.0":
                 add_level_5(cluster, account, cards, "-log")
+            if version >= "0.6.0":
+                add_level_6(cluster, "-log")
             orders.script("commit", answer(503))
             submit(UNHEARD, branches)
             wait_until(lambda: any(one.xid == UNHEARD and one.operation == "commit" for one in orders.calls), "the decision was sent")
@@ -186,6 +275,8 @@ def make(commit: str, version: str) -> None:
         with tarfile.open(ARCHIVES / f"{version}.tar.xz", "w:xz") as archive:
             for part in ("known.json", node.data.name):
                 archive.add(folder / part, arcname=part)
+            for part in ("shard-snapshot", "shard-log") if version >= "0.6.0" else ():
+                archive.add(make_shard(node.command[0], folder / part), arcname=f"{part}/{node.data.name}")
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ def test_plain_sagas_and_locks_of_a_released_version_go_on(version, tmp_path):
 def test_what_a_released_version_has_stored_at_level_5_goes_on(version, suffix, tmp_path):
     known = stored.unpack(version, tmp_path)
     snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
-    assert b"CCS5" in snapshot
+    assert (b"CCS5" if version == "0.5.0" else b"CCS6") in snapshot
     for name in ("joined", "paused", "/jobs/7"):
         assert (f"{name}{suffix}".encode() in snapshot) == (suffix == "-snapshot")
     with (FakeParticipant() as account, PlainService() as films, PlainService() as tickets,
@@ -90,6 +90,41 @@ def test_what_a_released_version_has_stored_at_level_5_goes_on(version, suffix, 
         register_participant(cluster, f"tickets{suffix}", tickets.url, plain=read(f"participants/tickets{suffix}")["plain"])
         ends_as("tickets", "aborted")
         assert {seen.target for seen in tickets.calls} == {"/undo"}
+
+
+@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.6.0"])
+def test_what_a_released_version_has_stored_at_level_6_is_kept(version, tmp_path):
+    known = stored.unpack(version, tmp_path)
+    snapshot = max(tmp_path.glob("node-1/snapshot-*")).read_bytes()
+    with Cluster(1, tmp_path, stored.SETTINGS) as cluster:
+        cluster.start()
+
+        def read(path):
+            return call("GET", f"{cluster.urls[0]}/v1/{path}").json
+
+        for suffix in ("-snapshot", "-log"):
+            for name in ("stock", "lost", "resolved", "nightly"):
+                assert (f"{name}{suffix}".encode() in snapshot) == (suffix == "-snapshot")
+            assert read(f"participants/stock{suffix}").items() >= {"database": stored.DATABASE, "pinned": True}.items()
+            assert [one["xid"] for one in read(f"participants/stock{suffix}/recheck")["lost"]] == [f"lost{suffix}"]
+            assert read(f"transactions/resolved{suffix}")["outcome"] == "committed"
+        assert read("cluster")["level"] == 6
+        assert read(f"g/{known['stamp']}/v1/inquiry/{stored.UNHEARD}")["outcome"] == "committed"
+        assert read("restore-point")["name"] == "nightly-log"
+        assert read("transactions/owned")["caller"] == "shop"
+        assert {"refused", "resolve"} <= {one["action"] for one in read("audit?limit=200")["actions"]}
+
+
+@pytest.mark.parametrize("shard", ["shard-snapshot", "shard-log"])
+@pytest.mark.parametrize("version", [version for version in stored.VERSIONS if version >= "0.6.0"])
+def test_the_list_of_groups_of_a_released_version_is_kept(version, shard, tmp_path):
+    stored.unpack(version, tmp_path)
+    snapshots = b"".join(path.read_bytes() for path in tmp_path.glob(f"{shard}/node-1/snapshot-*"))
+    assert (stored.SHARDS[1].encode() in snapshots) == (shard == "shard-snapshot")
+    with Cluster(1, tmp_path / shard, stored.SETTINGS) as cluster:
+        cluster.start()
+        groups = call("GET", f"{cluster.urls[0]}/v1/groups").json["groups"]
+        assert [one["name"] for one in groups] == stored.SHARDS
 
 
 def test_there_is_a_disk_of_each_released_version():
