@@ -103,8 +103,10 @@ const interceptorOf = (joining) => ({
     if (context.getType() !== "http") return next.handle();
     const [request, response] = context.getArgs();
     const options = Reflect.getMetadata(JOINS, context.getHandler());
-    if (xidOf(request) === undefined) return runUnjoined(request, () => next.handle());
+    const isWrapped = !request.emit; // Fastify keeps the request of node:http in `raw`
+    if (xidOf(request) === undefined) return runUnjoined(isWrapped ? request.raw : request, () => next.handle());
     if (!options) throw asException(notListed());
+    if (isWrapped) throw asException(new Rejection("endpoint-does-not-join", "routes of NestJS join only on Express"));
     return join(joining, [request, response], next, options);
   },
 });

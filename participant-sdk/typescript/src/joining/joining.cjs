@@ -55,11 +55,13 @@ const notListed = () => new Rejection("endpoint-does-not-join", "this endpoint d
 /**
  * Runs a handler whose request has no transaction.
  * @template T
- * @param {IncomingMessage} request
+ * @param {IncomingMessage | undefined} request
  * @param {() => T} task
  */
 function runUnjoined(request, task) {
-  const [scope, emit] = [{ opened: 0 }, request.emit.bind(request)];
+  const scope = { opened: 0 };
+  if (!request?.emit) return runInScope(scope, task); // a unit test may pass a plain object
+  const emit = request.emit.bind(request);
   // This costs less than bindEvents().
   request.emit = (/** @type {string} */ event, /** @type {unknown[]} */ ...args) =>
     runInScope(scope, () => emit(event, ...args));
