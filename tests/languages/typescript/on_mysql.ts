@@ -7,10 +7,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
+import { PrismaMariaDb } from "@prisma/adapter-mariadb";
 import {
   Participants,
   Refused,
+  ambient,
   currentBranch,
   installSchema,
   mysqlSchemaStatements,
@@ -33,7 +35,7 @@ import { TypeOrmStore, initializeWithRecovery } from "concordat-sdk/typeorm";
 import knexOf, { type Knex } from "knex";
 import { createPool, type PoolConnection, type ResultSetHeader } from "mysql2/promise";
 import { Sequelize, Transaction } from "sequelize";
-import { DataSource, type MigrationInterface, type QueryRunner } from "typeorm";
+import { DataSource, EntitySchema, type MigrationInterface, type QueryRunner } from "typeorm";
 import { nobody, recorder, until } from "./database.js";
 import { testEvents } from "./event_cases.js";
 import { assertRefuses, without } from "./lost_hooks.js";
@@ -338,6 +340,87 @@ await test("without XA no write follows a procedure that has rolled back, howeve
     assert.deepEqual(await items(id), []);
   }
   await pool.query("DROP PROCEDURE give_up");
+});
+
+/** Runs a handler as a joined endpoint. Rejects with the response's text if it fails. */
+async function joined(t: TestContext, store: Store<any>, handler: () => Promise<unknown>, strict = true) {
+  const joining = serviceOn(store, { strict }).joining("shop");
+  const endpoint = joining.endpoint((_, response) => handler().then(() => response.end()));
+  const server = createServer((request, response) =>
+    endpoint(request, response).catch((error) => response.writeHead(500).end(error.stack)),
+  ).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await rehearseJoining([joining], (caller) =>
+    caller.transaction(async () => {
+      const response = await wrapFetch()(base, { method: "POST" });
+      assert.ok(response.ok, await response.text());
+    }),
+  );
+}
+
+await test("half a save() of TypeORM never commits", async (t) => {
+  const id = { type: "int", primary: true, generated: true } as const;
+  const receipts = { type: "one-to-many", target: "receipt", inverseSide: "payment", cascade: true } as const;
+  const entities = [
+    new EntitySchema<any>({ name: "payment", columns: { id }, relations: { receipts } }),
+    new EntitySchema<any>({
+      name: "receipt",
+      columns: { id, code: { type: "varchar", unique: true } },
+      relations: { payment: { type: "many-to-one", target: "payment" } },
+    }),
+  ];
+  const source = await new DataSource({ type: "mysql", url, entities, synchronize: true }).initialize();
+  t.after(() => source.destroy());
+  const typeorm = new TypeOrmStore(source);
+  const pay = (manager = source.manager, code = "a") => manager.getRepository("payment").save({ receipts: [{ code }] });
+  const catching = (save: () => Promise<unknown>) => joined(t, typeorm, () => assert.rejects(save, /Duplicate/));
+  await joined(t, typeorm, pay);
+  for (const save of [pay, () => pay(source.createQueryRunner().manager)])
+    await assert.rejects(catching(save), /save\(\) has failed after a write/);
+
+  // These failures leave no write behind, so the transaction commits.
+  await catching(() => source.transaction((manager) => pay(manager)));
+  await catching(() => source.manager.save("receipt", { code: "a" }));
+  assert.deepEqual(await column("SELECT COUNT(*) FROM payment"), [1]);
+
+  // If save() began an inner transaction, this subscriber's statement would overlap it, which `strict` refuses.
+  source.subscribers.push({ afterInsert: () => source.query(insert(randomUUID())) });
+  await joined(t, typeorm, () => pay(source.manager, "b"));
+  assert.deepEqual(await column("SELECT COUNT(*) FROM payment"), [2]);
+});
+
+await test("the implicit transactions of Knex and Prisma roll back in an endpoint", async (t) => {
+  const [id, knex] = [randomUUID(), knexOf({ client: "mysql2", connection: url })];
+  const prisma = prismaOnMysql(url);
+  t.after(() => Promise.all([knex.destroy(), prisma.$disconnect()]));
+  const [knexStore, prismaStore] = [new KnexStore(knex), new PrismaStore(prisma, { timeout: 60_000 })];
+  for (const db of [knex, ambient(knexStore, knex)])
+    await joined(t, knexStore, () => assert.rejects(db.batchInsert("item", [{ id }, { id }], 1), /Duplicate/));
+
+  // With a limit of three parameters, Prisma sends one statement for each row.
+  const driver = await new PrismaMariaDb(url).connect();
+  const info = { ...driver.getConnectionInfo(), maxBindValues: 3 };
+  t.mock.method(Object.getPrototypeOf(driver), "getConnectionInfo", () => info);
+  await driver.dispose();
+  const data = [id, id].map((id) => ({ id, quantity: 1, version: 1 }));
+  for (const db of [prisma, ambient(prismaStore, prisma)])
+    await joined(t, prismaStore, () => assert.rejects(async () => db.item.createMany({ data }), { code: "P2002" }));
+  assert.deepEqual(await items(id), []);
+
+  // Parallel operations take turns, so the rollback of one does not undo another.
+  const db = ambient(prismaStore, prisma);
+  const create = (key: string) => db.item.create({ data: { id: id + key } });
+  const inParallel = () =>
+    Promise.allSettled([
+      create("a"),
+      create("a"),
+      create("b").then(() => db.$executeRawUnsafe(insert(`${id}c`))),
+      create("a"),
+    ]);
+  await joined(t, prismaStore, inParallel, false);
+  assert.deepEqual(await items(id), ["a", "b", "c"]);
 });
 
 await test("a redirect fails a joined POST", async (t) => {

@@ -86,6 +86,8 @@ class PrismaStore extends DriverStore {
     this.#timeout = timeout;
     addTraits(this, {
       isAutocommit: (tx) => !this.#handles.has(tx) && typeof tx.$connect === "function",
+      // On the handle, Prisma would skip the transaction that makes a nested write atomic.
+      modelOf: (name, tx) => (tx[name]?.createMany ? this.#handles.get(tx)?.extended[name] : undefined),
       openerOf: (name, tx, lender) => {
         const extended = this.#handles.get(tx)?.extended;
         return name === "$extends" || (name === "$transaction" && lender) ? extended?.[name].bind(extended) : undefined;

@@ -13,6 +13,7 @@ const { DriverStore } = require("../shared/stores/driver_store.cjs");
 const { PrivateHooks } = require("../shared/stores/private_hooks.cjs");
 const { addTraits, isPoolOrIdle } = require("../shared/stores/traits.cjs");
 const { ignore } = require("../shared/waiting.cjs");
+const { guardSaves } = require("./typeorm_saves.cjs");
 
 /** @import { Hooks, ParticipantOptions, Store, Value } from "../index.cjs" */
 /** @import { Lender } from "../shared/lending/lender.cjs" */
@@ -63,6 +64,10 @@ function joinBranches(dataSource) {
     const { tx, lender } = ambient(dataSource) ?? {};
     return lender ? runnerInWork(dataSource, tx.queryRunner, lender) : create(mode);
   };
+  guardSaves(dataSource, dataSource.manager, () => {
+    const lender = ambient(dataSource)?.lender;
+    return lender && { runner: dataSource.createQueryRunner(), lender };
+  });
   const transaction = dataSource.manager.transaction.bind(dataSource.manager);
   dataSource.manager.transaction = (/** @type {unknown[]} */ ...args) =>
     ambient(dataSource) ? inBlock({}, () => transaction(...args)) : transaction(...args);
@@ -82,10 +87,12 @@ function runnerInWork(dataSource, shared, lender) {
     if (current === shared) current = innerRunner(dataSource, lender, runner);
     return current.startTransaction(level);
   };
+  const findWork = () => (current === shared ? { runner, lender } : undefined);
   /** @type {any} */
   const runner = new Proxy(shared, {
     get(_, name) {
-      if (name === "manager") return (manager ??= dataSource.createEntityManager(runner));
+      if (name === "manager")
+        return (manager ??= guardSaves(dataSource, dataSource.createEntityManager(runner), findWork));
       return name === "startTransaction" ? startTransaction : current[name];
     },
     set: (_, name, value) => (name === "manager" ? Boolean((manager = value)) : Reflect.set(current, name, value)),

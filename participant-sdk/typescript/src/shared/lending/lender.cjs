@@ -128,9 +128,10 @@ class Lender {
 
   /** Returns a connection for the application. @param {{ refusesLevels?: boolean, mustEnd?: boolean }} [traits] */
   lend(traits) {
-    const found = currentContext()?.block;
+    const { block: found, lendsAll } = currentContext() ?? {};
     const block = found?.loan ? undefined : found;
-    const { adopts, refusesLevels, hasNoCallback = !block } = block ?? {};
+    // No code of the application runs inside an implicit transaction of Prisma, so other statements can wait for it.
+    const { adopts, refusesLevels, hasNoCallback = !block && !lendsAll } = block ?? {};
     const loan = new Loan(this, { adopts, refusesLevels, ...traits, isMarked: !hasNoCallback });
     if (block) block.loan = loan;
     this.#hasLent = true;

@@ -16,6 +16,8 @@
  * @property {(tx: any) => Lender | undefined} [lenderOf]
  * @property {(client: any, work: (tx: any) => Promise<void>) => Promise<unknown>} [inner] runs a transaction on a loan
  * @property {(tx: any, level: Isolation) => Promise<void> | undefined} [setLevel] of a transaction that is still empty
+ * @property {(name: string | symbol, tx: any) => unknown} [modelOf] returns a model whose operations begin inner
+ *   transactions, for ambient() in an endpoint
  * @property {(name: string | symbol, tx: any, lender: Lender | undefined) => Opener | undefined} [openerOf]
  *   returns what ambient() calls in place of a method of the handle, such as the one for transactions. `lender`
  *   is set if the running code is directly in a function or a part
