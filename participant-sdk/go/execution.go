@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.org/concordat.git/participant-sdk/go/internal/adapters"
+	"example.org/concordat.git/participant-sdk/go/internal/inner"
 	"example.org/concordat.git/participant-sdk/go/internal/participant"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
 )
@@ -15,11 +16,16 @@ var (
 	errClaimed  = errors.New("another delivery of the call has the branch")
 )
 
+var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "a write through the pool stays even if the transaction " +
+	"aborts: use the function's tx, or give the statement concordat.Outside(ctx)"}
+
 // plan has the parts of one transaction in which a participant's function runs.
 type plan[Tx any] struct {
 	claim func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error)
 	run   func(ctx context.Context, tx Tx) error
 	leave func(ctx context.Context, tx adapters.TxAccess) error // nil if the ending prepares the transaction
+
+	hasOutsideEffects bool // the application itself undoes what the function does outside its transaction
 
 	bare adapters.TransactFunc[Tx] // nil if the driver begins and ends the transaction
 	// confirm is nil unless the claim may travel with the function's first statement. It tells whether the claim holds.
@@ -113,7 +119,7 @@ func (e *execution[Tx]) runIn(ctx context.Context, tx adapters.Transaction[Tx]) 
 // On MySQL the rollback is that statement.
 func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) error {
 	e.stage = working
-	err := e.call(ctx, tx, e.run)
+	err := e.call(e.watchPools(ctx, tx.TxAccess), tx, e.run)
 	if e.confirm != nil {
 		if err := e.confirm(); err != nil {
 			return err
@@ -125,6 +131,28 @@ func (e *execution[Tx]) work(ctx context.Context, tx adapters.Transaction[Tx]) e
 		e.stage = broken
 	}
 	return err
+}
+
+// watchPools returns a context that notices when the function writes through a watched pool. Strict refuses only a
+// certain write to the service's own pool. The rest is a warning, because a correct function may read through its pool,
+// or reserve something in another database.
+func (e *execution[Tx]) watchPools(ctx context.Context, tx adapters.TxAccess) context.Context {
+	if _, isBuiltin := e.protocol.store.(*adapters.Store[Tx]); !isBuiltin {
+		return ctx // the transaction of any other store would look like a use of the pool
+	}
+	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func(use adapters.PoolUse) error {
+		statement, doubts := inner.Read(use.Statement, nil, tx.MySQL != nil), e.protocol.doubts
+		writes := statement.Effect == inner.Writes && !statement.Notifies
+		if e.nested.HasEnded() || use.Statement != "" && !writes {
+			return nil
+		}
+		doubts.Report(functionOnPool)
+		if doubts.IsStrict && use.Pool != nil && use.Pool == tx.Watch.Pool && !e.hasOutsideEffects {
+			// This fails the function even if it ignores the error.
+			return e.nested.Run("a statement", func() error { return functionOnPool })
+		}
+		return nil
+	}))
 }
 
 // isEffectUnknown is true if the server may have prepared or committed the transaction in spite of the error.

@@ -57,7 +57,7 @@ type outermostKey struct{}
 // contextOfWork returns the context for the application's work.
 func (w *joinedWork) contextOfWork(ctx context.Context) context.Context {
 	ctx = context.WithValue(ctx, outermostKey{}, true)
-	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func() error {
+	return context.WithValue(ctx, adapters.PoolUserKey{}, adapters.PoolUser(func(adapters.PoolUse) error {
 		if w.part.Blocks.HasEnded() {
 			return nil
 		}

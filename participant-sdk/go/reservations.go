@@ -111,6 +111,7 @@ func (r reservationCall[Tx]) run(
 		stored = shared.NilIfEmpty(string(payload))
 	}
 	hooks, err := r.execute(ctx, describe(r.Call, r.name), plan[Tx]{
+		hasOutsideEffects: r.funcs[r.name].reservation.ReleaseWhenBegun,
 		claim: func(ctx context.Context, tx adapters.TxAccess) (participant.WorkEnding, error) {
 			end, reserved, err := r.db.ClaimReservation(ctx, tx, operation, r.Call)
 			if operation != shared.Prepare {

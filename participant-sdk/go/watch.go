@@ -33,7 +33,7 @@ func Driver(name string) string {
 
 // Connector is [Driver] for [sql.OpenDB].
 func Connector(connector driver.Connector) driver.Connector {
-	return adapters.WatchedConnector{Connector: connector}
+	return &adapters.WatchedConnector{Connector: connector}
 }
 
 // WatchPgx is [Driver] for a *pgxpool.Config of pgx 5.7.6 or later. Call it last before pgxpool.NewWithConfig.

@@ -75,7 +75,7 @@ type pgxStore[
 func watchPool(ctx context.Context) (context.Context, *Watch) {
 	watch := &Watch{SeesStatements: true}
 	ctx = context.WithValue(ctx, watchKey{}, watch)
-	return context.WithValue(ctx, PoolUserKey{}, PoolUser(func() error {
+	return context.WithValue(ctx, PoolUserKey{}, PoolUser(func(PoolUse) error {
 		watch.SeesPool = true
 		return nil
 	})), watch

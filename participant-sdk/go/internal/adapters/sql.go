@@ -148,6 +148,7 @@ func (t *sqlTransaction) start(ctx context.Context, isBare bool) (err error) {
 	}
 	if t.watched != nil {
 		t.watch.SeesStatements, t.watch.SeesPool, t.watch.BorrowingHook = true, true, t.watched.borrowingHook
+		t.watch.Pool = t.watched.pool
 		t.watched.owner.Store(&t.watch)
 	}
 	if isBare && t.watched != nil && (t.isMySQL || t.canBeBare()) {

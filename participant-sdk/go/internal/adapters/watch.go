@@ -19,7 +19,8 @@ type Watcher func(ctx context.Context, statement string, values []any, peek Peek
 // Watch connects a handle to its Watcher.
 type Watch struct {
 	SeesStatements bool
-	SeesPool       bool // a use of the pool reaches the PoolUser of its context
+	SeesPool       bool              // a use of the pool reaches the PoolUser of its context
+	Pool           *WatchedConnector // identifies a watched pool of database/sql, and is nil for any other
 	// BorrowingHook names code of the application that may have prepared the connection for this request.
 	BorrowingHook string
 	watcher       atomic.Pointer[Watcher]
@@ -36,14 +37,20 @@ func (w *Watch) see(ctx context.Context, statement string, values []any, peek Pe
 }
 
 // PoolUser hears that a context takes a connection of a watched pool. Its error prevents that.
-type PoolUser func() error
+type PoolUser func(PoolUse) error
+
+// PoolUse is what a pool knows about one use. It is empty for a pgxpool, which sees no statements.
+type PoolUse struct {
+	Pool      *WatchedConnector
+	Statement string
+}
 
 // PoolUserKey is the key of a context's PoolUser.
 type PoolUserKey struct{}
 
-func tellPoolUser(ctx context.Context) error {
+func tellPoolUser(ctx context.Context, use PoolUse) error {
 	if user, exists := shared.Lookup(ctx, PoolUserKey{}).(PoolUser); exists {
-		return user()
+		return user(use)
 	}
 	return nil
 }
@@ -58,7 +65,7 @@ func WatchPgx(config any) bool {
 	beforeAcquire := shared.Field(reflect.ValueOf(config), "BeforeAcquire") // pgx ignores it beside PrepareConn
 	field.Set(reflect.MakeFunc(field.Type(), func(arguments []reflect.Value) []reflect.Value {
 		ctx := arguments[0].Interface().(context.Context)
-		err := tellPoolUser(ctx)
+		err := tellPoolUser(ctx, PoolUse{})
 		results := []reflect.Value{reflect.ValueOf(true), reflect.ValueOf(&err).Elem()}
 		switch {
 		case err != nil:

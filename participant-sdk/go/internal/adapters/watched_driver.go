@@ -24,10 +24,10 @@ func (d WatchedDriver) Open(name string) (driver.Conn, error) { return watched(d
 func (d WatchedDriver) OpenConnector(name string) (driver.Connector, error) {
 	withContext, hasConnector := d.Driver.(driver.DriverContext)
 	if !hasConnector {
-		return WatchedConnector{namedConnector{d.Driver, name}}, nil
+		return &WatchedConnector{namedConnector{d.Driver, name}}, nil
 	}
 	connector, err := withContext.OpenConnector(name)
-	return WatchedConnector{connector}, err
+	return &WatchedConnector{connector}, err
 }
 
 type namedConnector struct {
@@ -42,17 +42,18 @@ func (c namedConnector) Driver() driver.Driver { return c.driver }
 // WatchedConnector opens the connections of a WatchedDriver.
 type WatchedConnector struct{ driver.Connector }
 
-func (c WatchedConnector) Connect(ctx context.Context) (driver.Conn, error) {
+func (c *WatchedConnector) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := watched(c.Connector.Connect(ctx))
 	if own, isOpen := conn.(*watchedConn); isOpen {
+		own.pool = c
 		own.borrowingHook = cmp.Or(own.borrowingHook, hookOfConnector(c.Connector))
 	}
 	return conn, err
 }
 
-func (c WatchedConnector) Driver() driver.Driver { return WatchedDriver{c.Connector.Driver()} }
+func (c *WatchedConnector) Driver() driver.Driver { return WatchedDriver{c.Connector.Driver()} }
 
-func (c WatchedConnector) Close() error {
+func (c *WatchedConnector) Close() error {
 	if closer, canClose := c.Connector.(io.Closer); canClose {
 		return closer.Close()
 	}
@@ -69,6 +70,7 @@ type contextConn interface {
 
 type watchedConn struct {
 	contextConn
+	pool          *WatchedConnector
 	borrowingHook string
 	owner         atomic.Pointer[Watch]   // nil unless a store's transaction has the connection
 	barrier       atomic.Pointer[barrier] // nil unless the *sql.Tx of that transaction is open
@@ -111,7 +113,7 @@ func unwrapped(driverConn any) any {
 func (c *watchedConn) see(ctx context.Context, statement string, named []driver.NamedValue) error {
 	owner := c.owner.Load()
 	if owner == nil {
-		return tellPoolUser(ctx)
+		return tellPoolUser(ctx, PoolUse{c.pool, statement})
 	}
 	if err := c.barrier.Load().check(); err != nil {
 		return err
@@ -171,7 +173,7 @@ func (c *watchedConn) BeginTx(ctx context.Context, options driver.TxOptions) (dr
 		return kept, nil
 	}
 	if c.owner.Load() == nil {
-		if err := tellPoolUser(ctx); err != nil {
+		if err := tellPoolUser(ctx, PoolUse{c.pool, "BEGIN"}); err != nil {
 			return nil, err
 		}
 	}

@@ -36,16 +36,21 @@ type Doubts struct {
 
 // Raise returns the doubt if it is an error, and otherwise nil.
 func (d *Doubts) Raise(doubt *Doubt) error {
+	d.Report(doubt)
+	if d.IsStrict {
+		return doubt
+	}
+	return nil
+}
+
+// Report counts and logs a doubt that is no error even in strict mode.
+func (d *Doubts) Report(doubt *Doubt) {
 	if d.Count != nil {
 		d.Count(doubt.Kind)
 	}
 	if place := placeInApplication(); d.isNew(doubt.Kind + place) {
 		d.Log.Warn("concordat: "+doubt.Error(), "place", place)
 	}
-	if d.IsStrict {
-		return doubt
-	}
-	return nil
 }
 
 func (d *Doubts) isNew(key string) bool {
