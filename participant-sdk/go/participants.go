@@ -62,6 +62,9 @@ func New[Tx any](store Store[Tx], options Options) *Participants[Tx] {
 	p.decisions = adapters.NewDecisionPool(queryOf(store, nil))
 	if builtin, isBuiltin := store.(*adapters.Store[Tx]); isBuiltin {
 		p.lender = builtin.Lender
+		for _, warning := range builtin.Warnings { // not in Start, which a consumer never calls
+			options.Log.Warn("concordat: " + warning)
+		}
 	}
 	p.protocol = &protocol[Tx]{
 		store:   store,

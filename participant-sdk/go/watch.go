@@ -15,6 +15,9 @@ var registering sync.Mutex
 // takes it as DriverName. The wrapper shows the package the statements of joined work, and each use of the pool beside
 // it. Strict joined work needs that. If a tracer wraps the driver too, this wrapper must be the outer one.
 //
+// With any DriverName, GORM on PostgreSQL ignores PreferSimpleProtocol, and reads timestamp columns as UTC even if the
+// DSN has a TimeZone. If you need either setting, configure pgx yourself and use [Connector].
+//
 // In [sql.Conn.Raw], the method Unwrap of the connection returns the driver's own. Driver panics for an unknown name.
 func Driver(name string) string {
 	registering.Lock()

@@ -18,6 +18,8 @@ var endingStatement = regexp.MustCompile(`(?i)^\s*(COMMIT\b|START\s+TRANSACTION\
 	`(ALTER|RENAME|TRUNCATE|LOCK|GRANT|REVOKE|FLUSH|OPTIMIZE|REPAIR|CHECK)\b|ANALYZE\s+(\w+\s+)?TABLES?\b|` +
 	`(CREATE|DROP)\s+(OR\s+REPLACE\s+)?(UNIQUE\s+)?(TABLE|INDEX|VIEW)\b)`)
 
+var timeZoneInDSN = regexp.MustCompile(`(?i)\btime_?zone=([^&\s]+)`)
+
 // GORMDB describes *gorm.DB without an import.
 type GORMDB[DB any] interface {
 	DB() (*sql.DB, error)
@@ -45,7 +47,28 @@ func NewGORMStore[DB GORMDB[DB]](db DB, refuse refuseFunc, mark savepointMarker)
 	if dialect, isNamed := any(db).(interface{ Name() string }); isNamed && dialect.Name() == "mysql" {
 		return NewMySQLStore(mysqlPoolOfGORM(db, pool), handleOf, queryIn, refuse).unless(checkGORM(db))
 	}
-	return NewSQLStore(pool, handleOf, queryIn, refuse).unless(checkGORM(db))
+	store := NewSQLStore(pool, handleOf, queryIn, refuse)
+	if _, isWatched := pool.Driver().(WatchedDriver); isWatched {
+		store.Warnings = ignoredByGORM(db)
+	}
+	return store.unless(checkGORM(db))
+}
+
+// ignoredByGORM warns of the settings that GORM applies to pgx only if it has no DriverName.
+func ignoredByGORM(db any) (warnings []string) {
+	config := shared.Field(reflect.ValueOf(db), "Dialector", "Config")
+	if shared.TextOf(shared.Field(config, "DriverName")) == "" {
+		return nil
+	}
+	const remedy = ": configure pgx yourself, and give GORM a Conn that is opened with concordat.Connector"
+	zone := timeZoneInDSN.FindStringSubmatch(shared.TextOf(shared.Field(config, "DSN")))
+	if zone != nil && zone[1] != "UTC" {
+		warnings = append(warnings, "with a DriverName, GORM reads timestamp columns as UTC despite TimeZone"+remedy)
+	}
+	if isSimple, _ := shared.As[bool](shared.Field(config, "PreferSimpleProtocol")); isSimple {
+		warnings = append(warnings, "with a DriverName, GORM ignores PreferSimpleProtocol"+remedy)
+	}
+	return warnings
 }
 
 // mysqlPoolOfGORM reads the settings with which GORM has opened the pool. GORM ignores them if it was given a Conn.

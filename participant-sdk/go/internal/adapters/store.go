@@ -44,6 +44,8 @@ type TransactFunc[Tx any] func(ctx context.Context, work func(Transaction[Tx]) e
 
 // Store is what SQL, Pgx and GORM have in common.
 type Store[Tx any] struct {
+	Warnings []string // about the configuration of the pool
+
 	Transact    TransactFunc[Tx]
 	bare        atomic.Pointer[TransactFunc[Tx]]
 	queryPool   QueryFunc
