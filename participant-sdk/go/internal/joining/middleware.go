@@ -65,10 +65,10 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 		switch xids := request.Header.Values(transactionHeader); {
 		case len(xids) == 0 && isListed:
 			ctx := context.WithValue(m.traced(request), scopeContextKey{}, &ordinaryRequest{IsListed: true})
-			next.ServeHTTP(response, request.WithContext(ctx))
+			serveWithContext(ctx, next, response, request)
 		case len(xids) == 0:
 			ctx := context.WithValue(request.Context(), scopeContextKey{}, &ordinaryRequest{})
-			next.ServeHTTP(response, request.WithContext(ctx))
+			serveWithContext(ctx, next, response, request)
 		case len(xids) > 1 || !shared.ValidXID.MatchString(xids[0]) || xids[0] == "." || xids[0] == "..":
 			writeProblem(response, errInvalidHeader)
 		case !isListed:
@@ -79,6 +79,16 @@ func (m Middleware) Wrap(next http.Handler) http.Handler {
 			}
 		}
 	})
+}
+
+// serveWithContext gives the handler a copy of the request, and passes back what others read from the original. The
+// server deletes the temporary files of MultipartForm, and outer middleware labels metrics and spans with Pattern.
+func serveWithContext(ctx context.Context, next http.Handler, response http.ResponseWriter, request *http.Request) {
+	copied := request.WithContext(ctx)
+	next.ServeHTTP(response, copied)
+	if copied.Pattern != request.Pattern || copied.MultipartForm != request.MultipartForm {
+		request.Pattern, request.MultipartForm = copied.Pattern, copied.MultipartForm
+	}
 }
 
 // readTickets returns false if it has answered the request, or has forwarded it.
@@ -124,7 +134,7 @@ func (m Middleware) newPart(request *http.Request, endpoint listing) *Part {
 func (m Middleware) serve(response http.ResponseWriter, request *http.Request, part *Part, next http.Handler) {
 	ctx, held := m.traced(request), holdResponse(response)
 	err := m.RunPart(ctx, part, func(ctx context.Context) error {
-		next.ServeHTTP(held, request.WithContext(ctx))
+		serveWithContext(ctx, next, held, request)
 		part.IsRedirect = held.status >= http.StatusMultipleChoices && held.status < http.StatusBadRequest
 		part.FindsNothing = held.status == http.StatusNotFound && IsRead(request.Method) && !held.isTooLarge
 		return held.failure()
