@@ -43,10 +43,11 @@ func (p *Participants[Tx]) answerInPlace(ctx context.Context, c *participant.Cal
 	return "", participant.Busy()
 }
 
-// placeForPart waits for the place of a joined part.
-func (p *Participants[Tx]) placeForPart(ctx context.Context, xid string) (participant.Place, error) {
-	if place := p.places.TakeForRequest(ctx, xid); place != participant.NoPlace {
-		if p.takesWork() {
+// placeForPart waits for the place of a joined part. A stop refuses only the requests of other services, because the
+// application may still be draining the requests and records for which it begins parts itself.
+func (p *Participants[Tx]) placeForPart(ctx context.Context, part *joining.Part) (participant.Place, error) {
+	if place := p.places.TakeForRequest(ctx, part.XID); place != participant.NoPlace {
+		if p.takesWork() || part.IsLocal && p.canTrackMore() {
 			return place, nil
 		}
 		p.places.Release(place)
@@ -56,7 +57,7 @@ func (p *Participants[Tx]) placeForPart(ctx context.Context, xid string) (partic
 	p.protocol.metrics.Count(participant.NotDoneMetric, "overloaded")
 	const remedy = ": try again, or raise MaxPrepares and the size of the pool"
 	cause := "the service is busy" + remedy
-	if p.isStopping.Load() {
+	if p.isStopping.Load() && !part.IsLocal {
 		cause = "the service is stopping"
 	} else if p.places.AreAllOpen() {
 		cause = "the service is busy with open parts" + remedy
@@ -65,7 +66,11 @@ func (p *Participants[Tx]) placeForPart(ctx context.Context, xid string) (partic
 }
 
 func (p *Participants[Tx]) takesWork() bool {
-	return !p.isStopping.Load() && p.protocol.tracker.Size() < participant.MaxTrackedBranches
+	return !p.isStopping.Load() && p.canTrackMore()
+}
+
+func (p *Participants[Tx]) canTrackMore() bool {
+	return p.protocol.tracker.Size() < participant.MaxTrackedBranches
 }
 
 // roomOfPool keeps a connection for decisions, and then one for a blocker. The spare place comes last, because its

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"runtime"
 
+	"example.org/concordat.git/participant-sdk/go/internal/adapters"
 	"example.org/concordat.git/participant-sdk/go/internal/client"
 	"example.org/concordat.git/participant-sdk/go/internal/joining"
 	"example.org/concordat.git/participant-sdk/go/internal/shared"
@@ -38,7 +39,17 @@ func (p *Participants[Tx]) Transaction(
 	case outer != nil:
 		return p.enter(ctx, outer, joining.WriteAccess, call.function, inPart)
 	}
+	defer p.fetchDecisionsIfStopping(ctx)
 	return call.transact(ctx, options)
+}
+
+// fetchDecisionsIfStopping ends a caller's branch when recovery may have ended and the port may be closed.
+func (p *Participants[Tx]) fetchDecisionsIfStopping(ctx context.Context) {
+	if p.isStopping.Load() {
+		ctx, cancel := context.WithTimeout(Outside(context.WithoutCancel(ctx)), adapters.DecisionTimeout)
+		defer cancel()
+		p.newRecovery().FetchAllDecisions(ctx)
+	}
 }
 
 // Transaction is [Participants.Transaction] for a caller without a database.
@@ -75,7 +86,7 @@ type caller struct {
 func (c caller) newPart(xid string, callers []string) *joining.Part {
 	return &joining.Part{
 		Nodes: c.groups.joinedOwner(xid).nodes, XID: xid, Endpoint: c.function,
-		Access: joining.WriteAccess, Callers: callers, Doubts: c.doubts,
+		Access: joining.WriteAccess, Callers: callers, Doubts: c.doubts, IsLocal: true,
 	}
 }
 

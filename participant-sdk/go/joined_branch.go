@@ -42,7 +42,7 @@ func (p *Participants[Tx]) runPart(ctx context.Context, part *joining.Part, work
 	if part.Ticket != nil {
 		return p.continuePart(ctx, local, part, work)
 	}
-	place, err := p.placeForPart(ctx, part.XID)
+	place, err := p.placeForPart(ctx, part)
 	if err != nil {
 		return err
 	}

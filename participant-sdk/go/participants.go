@@ -216,6 +216,8 @@ func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Con
 // Stop puts new work off. It waits up to Options.StopTimeout for the branches that this process has prepared or keeps
 // open, and for their hooks. Then it rolls back what is still open, ends recovery and releases its connections. Call it
 // before the HTTP server shuts down, so that further requests and the decisions can still arrive.
+//
+// [Participants.Transaction] works during and after Stop, for the requests that the server is still draining.
 func (p *Participants[Tx]) Stop() {
 	if !p.isStopping.Swap(true) {
 		p.drain()

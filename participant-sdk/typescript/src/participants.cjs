@@ -146,8 +146,9 @@ class Participants {
     const local = new JoinedWork(
       this.#protocol,
       this.#owner,
-      (xid, task) => this.#inPlace(xid, task),
+      (part, task) => this.#inPlace(part, task),
       (path, headers, body) => this.#serveCarried(path, headers, body),
+      () => this.#recovery.fetchDecisionsIfStopping(),
     );
     const joining = new Joining(name, group, this.#protocol, local);
     this.#protocol.functions.addJoined(name);
@@ -164,9 +165,16 @@ class Participants {
     return (await this.#protocol.identity.rejection(headers)) ?? this.#serveCall("POST", path, headers, body, true);
   }
 
-  /** Runs joined work in a place. @template T @param {string} xid @param {(whileOpen: WhileOpen) => Promise<T>} task */
-  async #inPlace(xid, task) {
-    const place = this.#unlessStopping(await this.#places.takeForPart(xid));
+  /**
+   * Runs joined work in a place. A stop refuses only the requests of other services, because the application may still
+   * be draining the requests and records for which it begins parts itself.
+   * @template T
+   * @param {{ xid: string, isLocal: boolean }} part
+   * @param {(whileOpen: WhileOpen) => Promise<T>} task
+   */
+  async #inPlace({ xid, isLocal }, task) {
+    const taken = await this.#places.takeForPart(xid);
+    const place = isLocal ? taken : this.#unlessStopping(taken);
     if (!place) throw new Unavailable(this.#overload() + (this.#places.isFullOfOpenParts ? `, and ${ALL_OPEN}` : ""));
     return this.#work(place, () => task((waiting) => this.#places.whileOpen(place, waiting)));
   }
@@ -236,10 +244,12 @@ class Participants {
     const { prepared, database, log } = this.#protocol;
     this.#recovery.isStopping = true;
     const drain = async () => {
+      do {
       await this.#works.drained();
       await this.#owner?.ended();
       await prepared.drained();
       await prepared.running.drained();
+} while (this.#works.size + prepared.size > 0); // a caller has begun meanwhile
     };
     if (!(await settlesWithin(drain(), this.#options.stopTimeout ?? 10_000)) && prepared.size > 0)
       log.warn(`concordat: the service stops with prepared branches (${prepared.size}): recovery will end them`);

@@ -145,6 +145,14 @@ def test_a_stop_refuses_waiting_calls_and_waits_for_those_that_have_passed(proce
     assert process.idle == 1
 
 
+def test_a_caller_keeps_waiting_during_a_stop(process):
+    other, caller = process.request("other", 5), process.request("caller", 5, is_local=True)
+    process.is_stopping = True
+    process.places.refuse_waiting()
+    process.leave(process.first)
+    assert (states(other), caller.right, process.idle) == (["refused"], Right.PLACE, 0)
+
+
 @pytest.mark.parametrize(("count", "rights"), [(1, [None, None]), (2, [Right.SPARE, Right.PASS])])
 def test_no_call_passes_a_single_place(url, count, rights):
     branches = orders_on(url, max_prepares=count)._runtime.branches

@@ -51,6 +51,7 @@ type Part struct {
 	Level                 sql.IsolationLevel // that the endpoint declares
 	Doubts                *shared.Doubts
 	IsCaller              bool     // the part has opened the transaction
+	IsLocal               bool     // this process has begun the part, as a caller or on a second database
 	Tickets               *Tickets // nil if the request has not allowed parts to stay open
 	Ticket                *Ticket  // of the open part that this request continues, or nil
 	// FindsNothing says that a reader has answered with 404. A PartRunner resets it if the work has written.

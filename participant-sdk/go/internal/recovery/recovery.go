@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -120,14 +121,21 @@ func (r *Recovery) RecoverPrepared(ctx context.Context) {
 // FetchDecisions ends the joined parts of this process. Requests that wait for their rows can keep the coordinator's
 // call from getting through. RecoverPrepared reports the errors, and takes the parts that are older than Grace.
 func (r *Recovery) FetchDecisions(ctx context.Context) {
+	r.fetchDecisions(ctx, PartInterval, r.options.Grace)
+}
+
+// FetchAllDecisions is FetchDecisions for parts of any age.
+func (r *Recovery) FetchAllDecisions(ctx context.Context) { r.fetchDecisions(ctx, 0, math.MaxInt64) }
+
+func (r *Recovery) fetchDecisions(ctx context.Context, minAge, maxAge time.Duration) {
 	defer clear(r.silentHosts)
-	if len(r.OwnParts(PartInterval)) == 0 || r.SettleEnded(ctx, PartInterval) != nil {
+	if len(r.OwnParts(minAge)) == 0 || r.SettleEnded(ctx, minAge) != nil {
 		return
 	}
-	own := r.OwnParts(PartInterval)
+	own := r.OwnParts(minAge)
 	branches, _ := r.db.InDoubt(ctx, 0, DoubtsPerRound)
 	for _, branch := range branches {
-		if branch.Age() < r.options.Grace && slices.Contains(own, branch.BranchKey) {
+		if branch.Age() < maxAge && slices.Contains(own, branch.BranchKey) {
 			_ = r.end(ctx, branch)
 		}
 	}

@@ -67,13 +67,13 @@ class Recovery:
                 await self._attempt("tasks", "the decisions of parts", self._end_parts(parts))
                 self._runtime.database.store.release_thread()
 
-    async def _end_parts(self, parts: list[tuple[str, int]]) -> None:
+    async def _end_parts(self, parts: list[tuple[str, int]], *, at_any_age: bool = False) -> None:
         runtime, inquiry, waiting = self._runtime, self._inquiry(), set(parts)
         for branch in await runtime.database.in_doubt(0):
             if (key := (branch["xid"], branch["branch"])) not in waiting:
                 continue
             waiting.remove(key)
-            if branch["age_ms"] < runtime.settings.grace * 1000:  # afterwards it is in doubt
+            if at_any_age or branch["age_ms"] < runtime.settings.grace * 1000:  # afterwards it is in doubt
                 await self._end(branch, inquiry, runtime.protocol.end_prepared, is_in_doubt=False)
         for ended in await runtime.database.outcomes(list(waiting)) if waiting else ():
             runtime.branches.settle(ended["xid"], ended["branch"], ended["outcome"])

@@ -51,10 +51,12 @@ class JoinedWork {
   /**
    * @param {Protocol} protocol
    * @param {Owner | undefined} owner none without `instanceUrl`
-   * @param {(xid: string, task: (whileOpen: WhileOpen) => Promise<Attempt>) => Promise<Attempt>} inPlace
+   * @param {(part: Part, task: (whileOpen: WhileOpen) => Promise<Attempt>) => Promise<Attempt>} inPlace
    * @param {Serve} serve
+   * @param {() => Promise<void>} afterCaller runs when a caller's transaction has ended, and never rejects
    */
-  constructor(protocol, owner, inPlace, serve) {
+  constructor(protocol, owner, inPlace, serve, afterCaller) {
+    this.afterCaller = afterCaller;
     this.#serve = serve;
     this.protocol = protocol;
     this.owner = owner;
@@ -165,7 +167,7 @@ class JoinedWork {
     const { part } = step;
     const run = (/** @type {WhileOpen} */ whileOpen) =>
       this.#attempt(step, { ...this.#plan(step, (attempt) => addStep(attempt, whileOpen)), work, mayStayOpen });
-    const attempt = await this.#inPlace(part.xid, run).catch((error) => {
+    const attempt = await this.#inPlace(part, run).catch((error) => {
       throw error instanceof Unavailable ? new Rejection("unavailable", error.message) : error;
     });
     if (attempt.stage === "prepared") {

@@ -125,6 +125,7 @@ class Joining {
       return await inSpan("joined transaction", { "concordat.xid": xid }, {}, () => this.#call(xid, work, options));
     } finally {
       if (scope?.opened !== undefined) scope.opened -= 1;
+      await this.local?.afterCaller();
     }
   }
 

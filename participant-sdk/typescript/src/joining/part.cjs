@@ -91,6 +91,8 @@ class Part {
     /** Its work is one transaction, and no series of them. */
     this.isOne = method === undefined || isolation !== undefined || surroundings !== undefined;
     this.isCaller = method === undefined;
+    /** This process has begun it, as a caller or on a second database. */
+    this.isLocal = this.isCaller || surroundings !== undefined;
     this.isFurther = isFurther;
     this.mayStayOpen = tickets !== undefined && !this.isCaller;
     this.tickets = tickets;

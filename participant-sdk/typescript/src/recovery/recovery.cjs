@@ -75,6 +75,13 @@ class Recovery {
     await Promise.all(this.#loops.splice(0).map((stop) => stop()));
   }
 
+  /** Ends a caller's branch when the loops may have ended and the port may be closed. */
+  async fetchDecisionsIfStopping() {
+    if (!this.isStopping) return;
+    const { database, prepared } = this.#protocol;
+    await this.#try("decisions of parts", () => prepared.poll(database, true).then(() => this.#fetchDecisions(true)));
+  }
+
   /** A service with branches in doubt stays ready, because their outcomes must reach it. */
   problem() {
     if (this.#allInDoubt().length > 0) return undefined;
@@ -130,15 +137,15 @@ class Recovery {
   }
 
   /** Requests that wait for the rows of a part can keep the coordinator's call from being served. */
-  async #fetchDecisions() {
+  async #fetchDecisions(isForCaller = false) {
     const { database, prepared } = this.#protocol;
-    const own = prepared.partsOlderThan(PART_PAUSE);
+    const own = prepared.partsOlderThan(isForCaller ? 0 : PART_PAUSE);
     if (own.size === 0) return;
     const inquiry = new Inquiry(this.#protocol, this.#settings);
     /** @type {Doubt[]} */
     const listed = JSON.parse(await database.inDoubt(0));
     for (const part of listed) {
-      if (this.#loops.length === 0 || !own.has(nameOf(part)) || !prepared.has(part)) continue;
+      if ((this.#loops.length === 0 && !isForCaller) || !own.has(nameOf(part)) || !prepared.has(part)) continue;
       const outcome = await inquiry.decisionOf(part);
       if (outcome) await this.#protocol.finish(outcome === "committed" ? "commit" : "abort", part);
     }

@@ -47,6 +47,7 @@ class Ticket:
     seconds: float = 0
     is_queued: bool = False  # it counts against max_queued
     is_joined: bool = False
+    is_local: bool = False  # the application has begun this work, so a stop does not refuse it
     is_open: bool = False  # an open part has this place
 
 
@@ -54,7 +55,7 @@ class Places:
     """Any thread may call it.
 
     `ask` returns the future of an Answer. `holds` tells whether this process has a prepared branch of an xid.
-    While `is_closed`, no work begins. `on_idle` hears that the last work has ended.
+    While `is_closed`, only local work begins. `on_idle` hears that the last work has ended.
     """
 
     def __init__(
@@ -93,11 +94,11 @@ class Places:
         self._is_watched = False
         self._watcher: Any = None  # a loop keeps only weak references
 
-    def request(self, xid: str, seconds: float | None = None) -> Ticket:
+    def request(self, xid: str, seconds: float | None = None, *, is_local: bool = False) -> Ticket:
         """Returns at once. Call `leave` afterwards in any case. `seconds` replaces the limits of the queue."""
-        ticket = Ticket(xid, is_joined=seconds is not None)
+        ticket = Ticket(xid, is_joined=seconds is not None, is_local=is_local)
         with self._lock:
-            if self._is_closed() or self._grant(ticket):
+            if (self._is_closed() and not is_local) or self._grant(ticket):
                 return ticket
             self._enqueue(ticket, seconds)
             needs_watcher, self._is_watched = not self._is_watched, True
@@ -105,9 +106,9 @@ class Places:
             self._start_watcher()
         return ticket
 
-    async def take(self, xid: str, seconds: float | None = None) -> Ticket | None:
+    async def take(self, xid: str, seconds: float | None = None, *, is_local: bool = False) -> Ticket | None:
         """Requests and waits. Returns None after a refusal. Otherwise call `leave` afterwards."""
-        ticket = self.request(xid, seconds)
+        ticket = self.request(xid, seconds, is_local=is_local)
         try:
             if ticket.decided is not None:
                 await self._scheduler._result(ticket.decided)
@@ -148,10 +149,10 @@ class Places:
         """Whether open parts have all places. They may be waiting for the very callers that wait here."""
         return 0 < self._count <= self._open
 
-    def refuse_waiting(self) -> None:
-        """Ends all waits."""
+    def refuse_waiting(self, *, spares_local: bool = True) -> None:
+        """Ends the waits that a stop refuses, or all of them."""
         with self._deciding() as decided:
-            decided += self._refuse_all()
+            decided += self._refuse(spares_local=spares_local)
 
     def _grant(self, ticket: Ticket) -> bool:
         """A place is free only while nothing waits, so a new ticket overtakes none."""
@@ -187,14 +188,15 @@ class Places:
             del self._waiting[ticket]
             self._queued -= ticket.is_queued
 
-    def _refuse_all(self) -> list[Ticket]:
-        refused, self._waiting, self._queued = list(self._waiting), {}, 0
+    def _refuse(self, *, spares_local: bool) -> list[Ticket]:
+        refused = [ticket for ticket in self._waiting if not (spares_local and ticket.is_local)]
+        for ticket in refused:
+            self._remove(ticket)
         return refused
 
     def _decide(self) -> list[Ticket]:
         """Returns the tickets that no longer wait."""
-        if self._is_closed():
-            return self._refuse_all()
+        refused = self._refuse(spares_local=True) if self._is_closed() else []
         granted = []
         holds, named = self._holds, self._answer.blocking | self._answer.prepared
         candidates = list(itertools.islice(self._waiting, self._free))
@@ -205,7 +207,7 @@ class Places:
             if self._grant(ticket):
                 self._remove(ticket)
                 granted.append(ticket)
-        return granted
+        return refused + granted
 
     @contextlib.contextmanager
     def _deciding(self) -> Iterator[list[Ticket]]:
@@ -223,7 +225,7 @@ class Places:
             self._watcher = contextvars.Context().run(self._scheduler.spawn, self._watch)
         except RuntimeError:  # the interpreter is shutting down, and starts no threads
             self._is_watched = False
-            self.refuse_waiting()
+            self.refuse_waiting(spares_local=False)
 
     async def _watch(self) -> None:
         while (seconds := self._tick()) is not None:

@@ -164,7 +164,7 @@ class Member:
             if scope._rehearsal:
                 scope._rehearsal._include(self)
             with outside(), own_rows.unlimited():
-                part = self.part(replace(entry, _tickets=tickets))
+                part = self.part(replace(entry, _tickets=tickets, _is_second=True))
                 part.scope._work.is_strict |= scope._work.is_strict
                 async with part.running():
                     scope._work.others += filter(None, [part.scope._work.inner])

@@ -22,6 +22,7 @@ from concordat_sdk.calls import Call, member, read_call
 from concordat_sdk.database import Attempt
 from concordat_sdk.interactive import Interactive
 from concordat_sdk.joining.scope import CannotPrepare, PartFailed, Scope
+from concordat_sdk.recovery import Recovery
 from concordat_sdk.runtime import Runtime
 from concordat_sdk.work import RollBack
 
@@ -51,6 +52,7 @@ class Entry:
     is_caller: bool = False
     _tickets: Tickets | None = None  # None if the caller knows no open parts
     _is_reachable: bool = True  # instance_url leads to this process alone
+    _is_second: bool = False  # a block on a second database, in the process of the enclosing work
 
 
 class Part:
@@ -135,6 +137,8 @@ class DatabasePart(Part):
         branches, key = self._runtime.branches, (self._entry.xid, self._state.branch.branch)
         if branches.is_kept(*key):
             with contextlib.suppress(Exception):  # recovery asks again
+                if branches.is_stopping and not self._is_rehearsed:  # recovery may have ended, and the port be closed
+                    await Recovery(self._runtime, serves=False)._end_parts([key], at_any_age=True)
                 for ended in await self._database.outcomes([key]):
                     branches.settle(*key, ended["outcome"])
         if self._state.hook_job is not None:
@@ -165,7 +169,8 @@ class DatabasePart(Part):
     @contextlib.asynccontextmanager
     async def _place(self) -> AsyncIterator[None]:
         branches = self._runtime.branches
-        ticket = await branches._places.take(self._entry.xid, PLACE_SECONDS)
+        is_local = self._entry.is_caller or self._entry._is_second
+        ticket = await branches._places.take(self._entry.xid, PLACE_SECONDS, is_local=is_local)
         if ticket is None:
             raise self._busy("max_prepares" + ": open parts have all places" * branches._places.are_all_open)
         self._place_ticket = ticket
