@@ -21,6 +21,7 @@ const { TryLater, Unavailable, describe } = require("./shared/errors.cjs");
 const { explain, isPermanent, summarize, unavailable } = require("./shared/failures.cjs");
 const { validate } = require("./shared/json.cjs");
 const { prometheusText } = require("./shared/metrics.cjs");
+const { warnOfMisspellings } = require("./shared/options.cjs");
 const { hookProblem } = require("./shared/stores/private_hooks.cjs");
 const { inSpan } = require("./shared/tracing.cjs");
 const { Pending, settlesWithin } = require("./shared/waiting.cjs");
@@ -83,6 +84,7 @@ class Participants {
 
   /** @param {Store<Tx>} store @param {ParticipantOptions} [options] */
   constructor(store, options = {}) {
+    warnOfMisspellings("service", options, options.log);
     const available = (store.connections ?? Infinity) - SPARE_CONNECTIONS;
     this.#options = { ...options, coordinators: [...(options.coordinators ?? [])] };
     this.#groups = options.groups?.length ? new GroupList(options.groups) : undefined;
@@ -129,6 +131,7 @@ class Participants {
 
   /** @param {string} name @param {Reservation<Tx, any>} reservation */
   reservation(name, reservation) {
+    warnOfMisspellings("reservation", reservation, this.#options.log);
     if ([reservation.reserve, reservation.confirm, reservation.release].some((one) => typeof one !== "function"))
       throw new TypeError("a reservation needs the functions reserve, confirm and release");
     const { functions } = this.#protocol;
@@ -245,11 +248,11 @@ class Participants {
     this.#recovery.isStopping = true;
     const drain = async () => {
       do {
-      await this.#works.drained();
-      await this.#owner?.ended();
-      await prepared.drained();
-      await prepared.running.drained();
-} while (this.#works.size + prepared.size > 0); // a caller has begun meanwhile
+        await this.#works.drained();
+        await this.#owner?.ended();
+        await prepared.drained();
+        await prepared.running.drained();
+      } while (this.#works.size + prepared.size > 0); // a caller has begun meanwhile
     };
     if (!(await settlesWithin(drain(), this.#options.stopTimeout ?? 10_000)) && prepared.size > 0)
       log.warn(`concordat: the service stops with prepared branches (${prepared.size}): recovery will end them`);

@@ -9,6 +9,7 @@ import json
 import runpy
 import uuid
 from typing import Any
+from unittest import mock
 
 import django
 import psycopg
@@ -149,3 +150,21 @@ def test_the_system_check_warns_if_no_database_can_take_part(url: str, monkeypat
     assert apps.check_settings() == apps.check_databases(["default", "sqlite"]) == []
     monkeypatch.setattr(apps.schema, "has_tables", lambda alias: alias == "manual")
     assert [warning.id for warning in apps.check_settings()] == ["concordat.W001"]
+
+
+def test_django_warns_of_settings_that_are_nearly_right(url: str, caplog: pytest.LogCaptureFixture) -> None:
+    django_store(url)
+    import concordat_sdk.django
+    from concordat_sdk.django import apps
+    from django.test import override_settings
+
+    harmless = {"CONCORDAT": {"token": "a"}, "CONCORDAT_TOKEN": "a", "CONCORDAT_DASHBOARD": "", "CONCORDAT_JOINS": []}
+    with (
+        override_settings(CONCORDAT_ISOLATIONS={}, CONCORDAT_SECRET_FILE="secret", **harmless),
+        mock.patch.multiple(apps, checks=mock.DEFAULT, signals=mock.DEFAULT),  # they would outlive the test
+    ):
+        apps.ConcordatConfig("concordat_sdk.django", concordat_sdk.django).ready()
+    assert caplog.messages == [
+        "the library ignores the setting CONCORDAT_ISOLATIONS: did you mean CONCORDAT_ISOLATION?",
+        "the library ignores the setting CONCORDAT_SECRET_FILE: did you mean CONCORDAT['secret_file']?",
+    ]

@@ -1,6 +1,7 @@
 // A consumer on KafkaJS that gives each record one effect in the database.
 const { outsideTransaction } = require("../shared/context.cjs");
 const { metricsOf, prometheusText } = require("../shared/metrics.cjs");
+const { warnOfMisspellings } = require("../shared/options.cjs");
 const { Pending, deferred, ignore, repeat } = require("../shared/waiting.cjs");
 const { withoutAborted } = require("./kafkajs_aborted.cjs");
 const { Partition, SHORTEST_PAUSE } = require("./kafkajs_partition.cjs");
@@ -27,6 +28,7 @@ class Consumer {
   /** @param {Store<any>} store @param {Kafka} kafka @param {ConsumerOptions} options */
   constructor(store, kafka, options) {
     const { name = options.groupId, maxAttempts = 10, fromBeginning = true, log = console } = options;
+    warnOfMisspellings("consumer", options, log);
     if (!(maxAttempts >= 1)) throw new TypeError("maxAttempts must be at least 1, or Infinity");
     const client = withoutAborted(kafka).consumer({
       maxWaitTimeInMs: LONGEST_FETCH,

@@ -5,6 +5,7 @@ const { Exchange, backOff, duration, isAccepted, reasonOf } = require("../shared
 const { Interactive } = require("../shared/coordinators/interactive.cjs");
 const { mayHaveLongInteger } = require("../shared/integers.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { warnOfMisspellings } = require("../shared/options.cjs");
 const { Aborted, NotBegun, OutcomeUnknown, XID, checkXid, hasConflictMark } = require("../shared/outcomes.cjs");
 const { inSpan } = require("../shared/tracing.cjs");
 const { runCut } = require("./cuts.cjs");
@@ -44,6 +45,7 @@ class Client {
     coordinators,
     { json = DEFAULT_JSON, reserveRetryXids = false, requireOutside = false, ...options } = {},
   ) {
+    warnOfMisspellings("client", options);
     this.#exchange = new Exchange(coordinators, options);
     this.#deadline = this.#exchange.deadline;
     this.#json = json;
@@ -75,6 +77,7 @@ class Client {
   async saga(xid, work, options = {}) {
     checkXid(xid);
     this.#checkNew(xid);
+    warnOfMisspellings("transaction", options);
     const run = new SagaRun(xid, new Interactive(this.#exchange), this.#json);
     return inSpan("run saga", { "concordat.xid": xid }, {}, () => run.run(work, options));
   }

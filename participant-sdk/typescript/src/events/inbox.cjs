@@ -4,12 +4,13 @@ const { HAS_FUNCTION, PING, PROBE_NAME, READ_PROBE, SET_PROBE } = require("../po
 const { Doubts } = require("../shared/doubts.cjs");
 const { explain } = require("../shared/failures.cjs");
 const { metricsOf } = require("../shared/metrics.cjs");
+const { warnOfMisspellings } = require("../shared/options.cjs");
 const { contextOf, inOpenTransaction, withTransaction } = require("../shared/stores/ambient.cjs");
 const { traitsOf } = require("../shared/stores/traits.cjs");
 const { awaitQueries } = require("../shared/waiting.cjs");
+const { warnOnce } = require("../shared/warnings.cjs");
 const { Delivery } = require("./records.cjs");
 const { inSavepoint } = require("./savepoints.cjs");
-const { warnOnce } = require("./warnings.cjs");
 
 /** @import { OnceOptions, Store, Value } from "../index.cjs" */
 
@@ -172,6 +173,7 @@ function inboxOf(store) {
 
 /** @type {typeof import("../index.cjs").once} */
 async function once(store, consumer, record, effect, options = {}) {
+  warnOfMisspellings("once", options, options.log);
   const [inbox, delivery] = [inboxOf(store), new Delivery(consumer, record, options)];
   return (await inbox.counted(consumer, inbox.once(delivery, effect, options))) === "handled";
 }

@@ -5,11 +5,12 @@ const { randomUUID } = require("../shared/builtins.cjs");
 const { currentContext, currentPart } = require("../shared/context.cjs");
 const { Doubts } = require("../shared/doubts.cjs");
 const { DEFAULT_JSON } = require("../shared/json.cjs");
+const { warnOfMisspellings } = require("../shared/options.cjs");
 const { traceHeaders } = require("../shared/tracing.cjs");
+const { warnOnce } = require("../shared/warnings.cjs");
 const { askForAutocommit, knownAutocommit } = require("./autocommit.cjs");
 const { Payload, asBytes, toBytes } = require("./payload.cjs");
 const { TOPIC } = require("./records.cjs");
-const { warnOnce } = require("./warnings.cjs");
 
 /** @import { EventOptions, Store } from "../index.cjs" */
 
@@ -19,6 +20,7 @@ const ENVELOPE = 500; // what the relay and Kafka add to a record
 const RESERVED = ["id", "ce_id", "outbox-created-at"];
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const AUTOCOMMIT = "publish() got a pool or a connection in autocommit mode: pass an open transaction";
+const OBJECT_KEY = 'publish() turns each object into the same key, "[object Object]": pass a string or bytes';
 const BARE_BYTES = "publish() turns bare bytes into JSON: use Payload.bytes(), or Payload.json() to keep that";
 
 /** The stores whose server was asked about autocommit for a warning. @type {WeakSet<object>} */
@@ -41,6 +43,7 @@ class OutboxEvent {
     const { id, key = null, headers = {}, json = DEFAULT_JSON } = options;
     this.#store = store;
     this.#log = options.log ?? console;
+    warnOfMisspellings("event", options, this.#log);
     const { store: ofWork, work } = currentContext() ?? {};
     const doubts = ofWork === store ? (currentPart()?.doubts ?? work?.doubts) : undefined;
     this.#doubts = doubts ?? new Doubts(store, options, "publish()");
@@ -55,6 +58,7 @@ class OutboxEvent {
     this.#row = { id, topic, value, key, type: options.type ?? "", headers: count > 0 ? JSON.stringify(all) : null };
     const isBinary = [value, key].some((one) => (typeof one === "string" ? one.includes("\0") : asBytes(one)));
     this.#isText = store.dialect !== "mysql" && !this.#isStrict && id === undefined && !isBinary;
+    if (!this.#isText && key?.toString() === "[object Object]") warnOnce(store, this.#log, OBJECT_KEY);
     this.#checkSize(options.maxPayloadBytes);
     // The servers add a space after each colon and comma of JSON.
     if (!this.#isText) this.#checkRow(this.#isStrict ? 2 * count - 1 : 0);

@@ -2,6 +2,7 @@
 const { AsyncLocalStorage, randomUUID } = require("../shared/builtins.cjs");
 const { currentPart } = require("../shared/context.cjs");
 const { Exchange, backOff, duration, isFinal, reasonOf } = require("../shared/coordinators/exchange.cjs");
+const { warnOfMisspellings } = require("../shared/options.cjs");
 const { ignore, unlessAborted } = require("../shared/waiting.cjs");
 const { Lease, sleepAwareClock } = require("./lease.cjs");
 const { Lock, LockError } = require("./lock.cjs");
@@ -60,6 +61,7 @@ class Locks {
 
   /** @param {Iterable<string>} coordinators @param {LocksOptions} options */
   constructor(coordinators, options) {
+    warnOfMisspellings("locks", options);
     const { owner, ttl = 15_000, deadline = 30_000, token, tokenFile, tls } = options ?? {};
     if (typeof owner !== "string" || !NAME.test(owner)) throw new TypeError("owner must match [A-Za-z0-9._:/-]{1,128}");
     if (!(ttl >= 1000 && ttl <= 60_000)) throw new TypeError("ttl must be from 1000 to 60000 milliseconds");
@@ -131,7 +133,9 @@ class Locks {
    * @param {(lock: Held) => unknown} work
    * @param {AcquireOptions} [options]
    */
-  once(name, key, work, options) {
+  async once(name, key, work, options) {
+    // The query would turn any value into text, and the node would reject the key only after the work.
+    if (typeof key !== "string") throw new TypeError(`a key is a string, not ${typeof key}`);
     const path = `${pathOf(name)}/done`;
     const unlessDone = async (/** @type {Held} */ lock) => {
       const { done } = await this.#request({

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import difflib
+import logging
 from collections.abc import Sequence
 from typing import Any
 
@@ -13,7 +15,10 @@ from django.db.models import signals  # type: ignore[import-untyped]
 
 from concordat_sdk.django import schema
 from concordat_sdk.django.store import DjangoStore
+from concordat_sdk.options import Options
 from concordat_sdk.participants import Participants
+
+_SETTINGS = ("SERVICE", "JOINS", "INDEPENDENT", "ISOLATION")  # each follows CONCORDAT_
 
 
 class ConcordatConfig(AppConfig):  # type: ignore[misc]
@@ -29,11 +34,25 @@ class ConcordatConfig(AppConfig):  # type: ignore[misc]
 
     def ready(self) -> None:
         """Registers the checks, and the receivers for `migrate`."""
+        _warn_of_misspellings()
         checks.register(check_settings)
         checks.register(check_middleware)
         checks.register(check_databases, checks.Tags.database)
         signals.pre_migrate.connect(schema.before_migrate, sender=self)
         signals.post_migrate.connect(schema.after_migrate, sender=self)
+
+
+def _warn_of_misspellings() -> None:
+    """Logs instead of adding a system check, because gunicorn and uvicorn run no checks."""
+    unset = {name: f"CONCORDAT_{name}" for name in _SETTINGS if not hasattr(settings, f"CONCORDAT_{name}")}
+    if not hasattr(settings, "CONCORDAT_SERVICE"):  # a project's own service may read settings of any name
+        given = getattr(settings, "CONCORDAT", None) or {}
+        unset |= {name.upper(): f"CONCORDAT[{name!r}]" for name in Options.__annotations__ if name not in given}
+    for setting in dir(settings):
+        prefix, _, name = setting.partition("_")
+        if prefix == "CONCORDAT" and (similar := difflib.get_close_matches(name, unset, cutoff=0.85)):
+            text = "the library ignores the setting %s: did you mean %s?"
+            logging.getLogger("concordat").warning(text, setting, unset[similar[0]])
 
 
 def check_settings(**_: Any) -> list[Any]:

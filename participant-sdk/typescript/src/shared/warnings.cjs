@@ -1,4 +1,4 @@
-// Warnings that would otherwise come with every event.
+// Warnings that would otherwise come with every event or call.
 
 const MOST_SUBJECTS = 10_000;
 /** @type {WeakMap<object, Set<string>>} */
