@@ -5,6 +5,7 @@ import functools
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
+import open_transactions
 import pytest
 import stage
 from handlers import POSTGRES_TABLES
@@ -15,7 +16,7 @@ from replicas import create_template
 from stack import Cluster, free_ports, program
 from stub import Stub
 
-SHARED_OPTIONS = ("--max-connections=800", "--innodb-monitor-enable=trx_rw_commits")
+SHARED_OPTIONS = ("--max-connections=800", "--innodb-monitor-enable=trx_rw_commits", *open_transactions.MYSQL_OPTIONS)
 # No scene crashes a server. With these options a commit costs MySQL half the processor time.
 OPTIONS = {
     "mysql": (
@@ -200,7 +201,7 @@ def cast(request, stores):
 @pytest.fixture
 def play(request, cast):
     """A decorator that runs the function for each store. The scene has the name of the test, without `test_`."""
-    return lambda scene: stage.play(cast, request.node.originalname.removeprefix("test_"), scene)
+    return functools.partial(stage.play, cast, request.node.originalname.removeprefix("test_"))
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import open_transactions
 import pytest
 from dialects import DIALECTS
 from language import FOLDER, LANGUAGES, Language
@@ -260,8 +261,11 @@ def sample(stores, name):
     return [store for store in stores if store.name in SAMPLES[name]]
 
 
-def play(stores, name, scene):
-    """Runs `scene(store)` for all stores to which the scene applies, and reports every store that fails."""
+def play(stores, name, scene, leaves_transactions_open=False):
+    """Runs `scene(store)` for all stores to which the scene applies, and reports every store that fails.
+
+    A store also fails if one of its connections stays inside a transaction afterwards.
+    """
 
     def attempt(store):
         try:
@@ -275,6 +279,11 @@ def play(stores, name, scene):
     assert cast or os.environ.get("CONCORDAT_STORES"), "no store takes part in this scene"
     with ThreadPoolExecutor(max(len(cast), 1)) as pool:
         failures = {store: failure for store, failure in zip(cast, pool.map(attempt, cast), strict=True) if failure}
+    if not failures and not leaves_transactions_open:
+        leaks = open_transactions.find(store.dialect for store in cast)
+        failures = {store: f"---- {store.name}\n{leaks[store.dialect]}" for store in cast if store.dialect in leaks}
+        for database in leaks:
+            database.end_sessions()  # the session may belong to a replica that does not restart
     if failures:
         try:
             restart({service for store in failures for service in store.services()})

@@ -4,7 +4,7 @@ import threading
 
 import pytest
 from partners import LOST
-from stack import wait_until
+from stack import call, wait_until
 from stage import new_id, repeat
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -14,10 +14,11 @@ pytestmark = pytest.mark.timeout(func_only=True)
 def transaction(peer):
     """Runs actions at a store. On a busy machine the pool may time out before the work begins: that is repeated."""
 
-    def run(store, *actions, **options):
+    def run(store, *actions, headers=None, **options):
         for _ in range(10):
             begun = []
-            answer = store.post("/transaction", do=[peer.reads(begun.append), *actions], **options)
+            body = {"do": [peer.reads(begun.append), *actions], **options}
+            answer = call("POST", f"{store.url}/transaction", body, 120, headers)
             if begun:
                 assert (answer.status, answer.member("xid")) == (200, begun[0].xid), answer.text
                 return answer.json
@@ -59,6 +60,16 @@ def test_a_caller_needs_no_database(play, node, peer, transaction):
         for database in (False, True):
             told = transaction(store, peer.call(peer.writes), database=database)
             assert (told["result"], len(node.steps(told["xid"]))) == ("committed", 1), told
+
+
+@pytest.mark.parametrize(("last", "result"), [(["echo", 1], "committed"), (["fail", "text", "no"], "failed")])
+def test_a_caller_without_sql_leaves_no_transaction_open(play, peer, transaction, last, result):
+    """With open-in-view, the ORM's session outlives the transaction. `play` checks the connections afterwards."""
+
+    @play
+    def _(store):
+        told = transaction(store, peer.call(peer.writes), last, headers={"X-Open-In-View": "yes"})
+        assert told["result"] == result, told
 
 
 def test_an_error_of_the_caller_aborts_and_reaches_it(play, peer, aborts):

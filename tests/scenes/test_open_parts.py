@@ -501,12 +501,12 @@ def open_everywhere(play, node, **members):
     """Returns a chain with an open part, and its locked row, for each store."""
     opened = {}
 
-    @play
-    def _(store):
+    def scene(store):
         opened[store] = chain, key = Chain(node, **members), account(store)
         chain.send(store, debit(key))
         assert chain.tickets
 
+    play(scene, leaves_transactions_open=True)
     return opened
 
 

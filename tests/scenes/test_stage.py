@@ -2,8 +2,12 @@
 
 import json
 
+import needs
+import open_transactions
+import psycopg
 import pytest
 import stage
+from dialects import DIALECTS
 from language import FOLDER
 from samples import SAMPLES
 
@@ -24,6 +28,35 @@ def test_a_sample_has_each_library_on_each_database(sample):
         for name, store in json.loads(path.read_text(encoding="utf-8"))["stores"].items()
     }
     assert {pairs[name] for name in SAMPLES[sample]} == set(pairs.values())
+
+
+@pytest.mark.parametrize(
+    ("kind", "begin", "end"),
+    [
+        *((kind, ["BEGIN"], ["COMMIT"]) for kind in DIALECTS),
+        *((kind, ["SET autocommit = 0", "SELECT * FROM item"], ["ROLLBACK"]) for kind in ("mysql", "mariadb")),
+        ("mysql", ["XA START 'leak'"], ["XA END 'leak'", "XA ROLLBACK 'leak'"]),
+        ("mysql", ["XA START 'leak'", "INSERT INTO item VALUES (1)", "XA END 'leak'"], ["XA PREPARE 'leak'"]),
+    ],
+)
+def test_a_session_is_found_until_its_transaction_ends(server_of, monkeypatch, kind, begin, end):
+    if kind == "mysql":
+        needs.mysql()
+    server, name = server_of(kind), f"leak_{stage.new_id()}"
+    server.create_database(name)
+    database = DIALECTS[kind](server, name)
+    database.sql("CREATE TABLE item (id int)")
+    with psycopg.connect(database.url, autocommit=True) if kind == "postgresql" else server.connect(name) as session:
+        for statement in begin:
+            session.cursor().execute(statement)
+        with monkeypatch.context() as impatient:
+            impatient.setattr(open_transactions, "DEADLINE_SECONDS", 0)
+            stage.wait_until(lambda: open_transactions.find([database]), "the session is found")
+        for statement in end:
+            session.cursor().execute(statement)
+        assert open_transactions.find([database]) == {}
+    if "XA PREPARE 'leak'" in end:
+        database.end("ROLLBACK", "'leak'")
 
 
 def test_a_failed_scene_leaves_nothing_to_the_next(stores):

@@ -7,6 +7,8 @@ import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.Id;
 import jakarta.persistence.Version;
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServletRequest;
 
 import org.hibernate.Session;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
@@ -18,6 +20,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.orm.jpa.SharedEntityManagerCreator;
 import org.springframework.orm.jpa.persistenceunit.PersistenceManagedTypes;
+import org.springframework.orm.jpa.support.OpenEntityManagerInViewFilter;
 
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -40,6 +43,16 @@ class JpaStore extends SpringStore {
         @Bean
         PersistenceManagedTypes entities() {
             return PersistenceManagedTypes.of(Item.class.getName());
+        }
+
+        @Bean
+        Filter openInView() {
+            return new OpenEntityManagerInViewFilter() {
+                @Override
+                protected boolean shouldNotFilter(HttpServletRequest request) {
+                    return request.getHeader("X-Open-In-View") == null;
+                }
+            };
         }
 
         @Bean

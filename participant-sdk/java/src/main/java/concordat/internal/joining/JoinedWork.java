@@ -213,7 +213,7 @@ final class JoinedWork implements Attempt.Steps {
         Lending.Source unlent = () -> Lending.bypass(source);
         return new LazyConnection(
                 () ->
-                        isOver
+                        hasEnded()
                                 ? unlent.get()
                                 : opening(
                                         () -> {
@@ -221,7 +221,17 @@ final class JoinedWork implements Attempt.Steps {
                                             return PoolWait.connect(unlent);
                                         }),
                 store.hasAutoCommit(),
-                connection -> isOver || !isDeferred ? null : opening(() -> joinLate(connection)));
+                connection ->
+                        hasEnded() || !isDeferred ? null : opening(() -> joinLate(connection)));
+    }
+
+    /**
+     * A framework may first use the connection while it ends its own transaction. The connection
+     * must not join then: nothing would end that branch, and on MySQL it would return to the pool
+     * inside an XA transaction.
+     */
+    private boolean hasEnded() {
+        return isOver || attempt.hasSucceeded() || attempt.failure().isPresent();
     }
 
     /** The work may catch the exception, so this fails it for good. */
