@@ -272,6 +272,27 @@ class OnMysql implements EventCases, WallCases {
         }
     }
 
+    /** A claim after an abort returns an untyped NULL, and the driver caches that column type. */
+    @Test
+    void aLatePrepareDoesNotBreakAConnectionThatCachesMetadata() {
+        for (boolean onServer : List.of(false, true)) {
+            try (HikariDataSource pool = new HikariDataSource()) {
+                pool.setMaximumPoolSize(1);
+                pool.setJdbcUrl(
+                        url("shop", "owner")
+                                + "&cacheResultSetMetadata=true&cachePrepStmts=true&useServerPrepStmts="
+                                + onServer);
+                try (Participants service = noting(Participants.builder(pool))) {
+                    String id = "cached-" + onServer;
+                    assertThat(send(service, "abort", id, "notes").status()).isEqualTo(200);
+                    assertThat(send(service, "prepare", id, "notes").body()).contains("\"no\"");
+                    new Rehearsal(service).prepare("notes", id).commit();
+                    assertThat(count(SHOP, id)).isOne();
+                }
+            }
+        }
+    }
+
     @Test
     void anotherPoolNeedsASecondOne() {
         try (OtherPool pool = new OtherPool()) {

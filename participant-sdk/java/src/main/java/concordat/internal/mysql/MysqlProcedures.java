@@ -10,6 +10,7 @@ import concordat.internal.shared.Json;
 
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
@@ -72,7 +73,18 @@ final class MysqlProcedures {
         String parameters = String.join(", ", Collections.nCopies(values.length, "?"));
         int revision = revisions == null ? first : revisions.byName.getOrDefault(name, first);
         String sql = "CALL concordat_" + name + "_" + revision + "(" + parameters + ")";
-        return text(Database.query(connection, sql, values));
+        try (PreparedStatement statement = Database.own(connection).prepareStatement(sql)) {
+            Database.bind(statement, values);
+            try (ResultSet rows = statement.executeQuery()) {
+                if (!rows.next()) {
+                    return null;
+                }
+                // With cacheResultSetMetadata the driver keeps the column type of the first answer.
+                // If that was an untyped NULL, only getBytes() sees the later answers.
+                Object answer = rows.getObject(1);
+                return text(answer == null ? rows.getBytes(1) : answer);
+            }
+        }
     }
 
     /**
