@@ -1,0 +1,70 @@
+package concordat.spring;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.core.env.SystemEnvironmentPropertySource;
+
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.logging.Logger;
+
+/** A mistyped property gets a warning, and does not stop the application. */
+@Isolated("it filters the library's logger")
+class UnknownPropertiesTest {
+    private static List<String> warnings(Map<String, Object> variables, String... properties) {
+        List<String> logged = new CopyOnWriteArrayList<>();
+        var source = new SystemEnvironmentPropertySource("systemEnvironment", variables);
+        Logger logger = Logger.getLogger("concordat");
+        logger.setFilter(line -> logged.add(line.getMessage()));
+        try {
+            new ApplicationContextRunner()
+                    .withConfiguration(AutoConfigurations.of(ClientAutoConfiguration.class))
+                    .withInitializer(
+                            context ->
+                                    context.getEnvironment().getPropertySources().addLast(source))
+                    .withPropertyValues(properties)
+                    .run(context -> assertThat(context).hasNotFailed());
+        } finally {
+            logger.setFilter(null);
+        }
+        return logged.stream().filter(line -> line.startsWith("the property ")).toList();
+    }
+
+    @Test
+    void aWarningNamesTheNearestProperty() {
+        assertThat(
+                        warnings(
+                                Map.of("CONCORDAT_JOINING_CLIENT", "stock"),
+                                "concordat.secrets-file=x",
+                                "concordat.join.clients=stock"))
+                .containsExactlyInAnyOrder(
+                        "the property concordat.joining.client is unknown and has no effect: did you mean clients?",
+                        "the property concordat.secrets-file is unknown and has no effect: did you mean secret-file?",
+                        "the property concordat.join.clients is unknown and has no effect");
+    }
+
+    @Test
+    void validSpellingsAndVariablesOfOtherProgramsGetNoWarning() {
+        assertThat(
+                        warnings(
+                                Map.of(
+                                        "CONCORDAT_MAX_QUEUED",
+                                        "9",
+                                        "CONCORDAT_SERVICE_PORT",
+                                        "8700",
+                                        "CONCORDAT_JOINING_CLIENTS_0",
+                                        "stock"),
+                                "concordat.stopTimeout=1s",
+                                "concordat.max_prepares=3",
+                                "concordat.ignored-tables[0]=old",
+                                "concordat.groups[0].name=a",
+                                "concordat.groups[0].coordinators=http://127.0.0.1:1",
+                                "concordat.joining.databases.archive=old"))
+                .isEmpty();
+    }
+}
