@@ -1,5 +1,6 @@
 package store;
 
+import java.util.Map;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -150,6 +151,19 @@ class StoreTest {
         shop.step("orders", new PlaceOrder("A-2", 1));
         assertThat(callbacks.heard)
                 .containsExactly("before the commit of A-2", "after the commit of A-2");
+    }
+
+    @Test
+    void onlyNewWorkRefusesAFractionForAnInteger() {
+        Rehearsal shop = new Rehearsal(participants);
+        var fraction = Map.of("order", "A-1", "quantity", 1.9);
+        assertThatThrownBy(() -> shop.step("orders", fraction))
+                .isInstanceOf(Refused.class)
+                .hasMessageStartingWith("the payload does not fit PlaceOrder: quantity: ");
+        Rehearsal.Step placed = shop.step("orders", Map.of("order", "A-1", "quantity", 2.0));
+        assertThat(orders()).containsExactly("A-1 2");
+        placed.undo(fraction);
+        assertThat(orders()).isEmpty();
     }
 
     @Test

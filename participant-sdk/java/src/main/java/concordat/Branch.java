@@ -117,7 +117,7 @@ public final class Branch {
         if (result == null) {
             throw new Refused("the call has no result of the step " + step);
         }
-        return Json.readPayload(worker.codec(), result, type);
+        return Json.readPayload(worker.codec(), result, type, !call.isUndo());
     }
 
     /**

@@ -243,7 +243,8 @@ public final class Participants implements AutoCloseable {
                 name,
                 (connection, json, none) ->
                         Results.await(
-                                work.run(connection, Json.readPayload(codec, json, payload))));
+                                work.run(
+                                        connection, Json.readPayload(codec, json, payload, true))));
         return this;
     }
 
@@ -259,8 +260,8 @@ public final class Participants implements AutoCloseable {
                 (connection, json, done) -> {
                     undo.run(
                             connection,
-                            Json.readPayload(codec, json, payload),
-                            Json.readPayload(codec, done, result));
+                            Json.readPayload(codec, json, payload, false),
+                            Json.readPayload(codec, done, result, false));
                     return null;
                 });
         return this;
@@ -276,11 +277,11 @@ public final class Participants implements AutoCloseable {
         Map<String, Functions.Action> actions =
                 Map.of(
                         "prepare",
-                        action(payload, reservation::reserve),
+                        action(payload, true, reservation::reserve),
                         "commit",
-                        action(payload, reservation::confirm),
+                        action(payload, false, reservation::confirm),
                         "abort",
-                        action(payload, reservation::release));
+                        action(payload, false, reservation::release));
         functions.addReservation(
                 name, new Functions.Reserving(actions, reservation.releaseWhenBegun()));
         return this;
@@ -290,9 +291,10 @@ public final class Participants implements AutoCloseable {
         void run(Connection connection, P payload) throws Exception;
     }
 
-    private <P> Functions.Action action(Class<P> payload, Procedure<P> procedure) {
+    private <P> Functions.Action action(
+            Class<P> payload, boolean isNewWork, Procedure<P> procedure) {
         return (connection, json, none) -> {
-            procedure.run(connection, Json.readPayload(codec, json, payload));
+            procedure.run(connection, Json.readPayload(codec, json, payload, isNewWork));
             return null;
         };
     }

@@ -4,8 +4,8 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.util.RawValue;
 
 import concordat.PayloadCodec;
-import concordat.Refused;
 import concordat.Results;
+import concordat.internal.shared.Json;
 
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -17,7 +17,11 @@ import java.lang.reflect.Type;
 
 /** An annotated method of a bean. Calls go through the bean's proxy, if it has one. */
 record BeanMethod(
-        ConfigurableListableBeanFactory beans, PayloadCodec codec, String bean, Method method) {
+        ConfigurableListableBeanFactory beans,
+        PayloadCodec codec,
+        String bean,
+        Method method,
+        boolean isNewWork) {
     /** Passes as many values as the method has parameters, and returns its result. */
     Object call(JsonNode... values) throws Exception {
         Object target = beans.getBean(bean);
@@ -26,7 +30,7 @@ record BeanMethod(
         Type[] types = method.getGenericParameterTypes();
         Object[] arguments = new Object[types.length];
         for (int i = 0; i < types.length && i < values.length; i++) {
-            arguments[i] = read(values[i], types[i]);
+            arguments[i] = Json.readPayload(codec, values[i], types[i], isNewWork);
         }
         try {
             return Results.await(callable.invoke(target, arguments));
@@ -42,15 +46,5 @@ record BeanMethod(
     RawValue callForJson(JsonNode payload) throws Exception {
         Object result = call(payload);
         return result == null ? null : new RawValue(codec.write(result));
-    }
-
-    private Object read(JsonNode value, Type type) {
-        try {
-            return type == JsonNode.class ? value : codec.read(value.toString(), type);
-        } catch (IllegalArgumentException e) {
-            String name =
-                    type instanceof Class<?> plain ? plain.getSimpleName() : type.getTypeName();
-            throw new Refused("the payload does not fit " + name + ": " + e.getMessage());
-        }
     }
 }

@@ -2,12 +2,13 @@ package concordat.spring;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
-import concordat.PayloadCodec;
+import concordat.internal.shared.ExactCodec;
 
 import org.springframework.beans.factory.BeanFactory;
 
 import tools.jackson.core.JacksonException;
 import tools.jackson.core.JsonGenerator;
+import tools.jackson.databind.DeserializationFeature;
 import tools.jackson.databind.SerializationContext;
 import tools.jackson.databind.ValueSerializer;
 import tools.jackson.databind.json.JsonMapper;
@@ -18,7 +19,7 @@ import java.util.Objects;
 import java.util.StringJoiner;
 
 /** The codec for Jackson 3. This class is loaded only with Jackson 3. */
-record Jackson3Codec(JsonMapper mapper) implements PayloadCodec {
+record Jackson3Codec(JsonMapper mapper) implements ExactCodec {
     /** Writes the trees of Jackson 2, because a payload may contain results of an earlier saga. */
     private static final class TreeSerializer extends ValueSerializer<JsonNode> {
         @Override
@@ -28,7 +29,7 @@ record Jackson3Codec(JsonMapper mapper) implements PayloadCodec {
     }
 
     /** Returns null if the application has no such mapper. */
-    static PayloadCodec of(BeanFactory beans) {
+    static ExactCodec of(BeanFactory beans) {
         JsonMapper mapper = beans.getBeanProvider(JsonMapper.class).getIfUnique();
         if (mapper == null) {
             return null;
@@ -45,6 +46,17 @@ record Jackson3Codec(JsonMapper mapper) implements PayloadCodec {
     public Object read(String json, Type type) {
         try {
             return mapper.readValue(json, mapper.constructType(type));
+        } catch (JacksonException e) {
+            throw explained(e);
+        }
+    }
+
+    @Override
+    public Object readExactly(String json, Type type) {
+        try {
+            return mapper.readerFor(mapper.constructType(type))
+                    .without(DeserializationFeature.ACCEPT_FLOAT_AS_INT)
+                    .readValue(json);
         } catch (JacksonException e) {
             throw explained(e);
         }

@@ -156,19 +156,15 @@ final class ParticipantMethods
         for (String bean : beans.getBeanDefinitionNames()) {
             for (Method method :
                     annotatedMethods(AutoProxyUtils.determineTargetClass(beans, bean))) {
-                KINDS.forEach(
-                        kind ->
-                                annotationsOf(method)
-                                        .get(kind)
-                                        .getValue("value", String.class)
-                                        .ifPresent(
-                                                name ->
-                                                        add(
-                                                                kind,
-                                                                beans.resolveEmbeddedValue(name),
-                                                                new BeanMethod(
-                                                                        beans, codec, bean,
-                                                                        method))));
+                for (Class<? extends Annotation> kind : KINDS) {
+                    boolean isNewWork = kind == ConcordatParticipant.class || kind == Reserve.class;
+                    BeanMethod handler = new BeanMethod(beans, codec, bean, method, isNewWork);
+                    annotationsOf(method)
+                            .get(kind)
+                            .getValue("value", String.class)
+                            .ifPresent(
+                                    name -> add(kind, beans.resolveEmbeddedValue(name), handler));
+                }
             }
         }
     }

@@ -13,7 +13,7 @@ import java.util.StringJoiner;
 import java.util.function.Supplier;
 
 /** The codec for Jackson 2. */
-public record JacksonCodec(Supplier<ObjectMapper> mapper) implements PayloadCodec {
+public record JacksonCodec(Supplier<ObjectMapper> mapper) implements ExactCodec {
     public static final PayloadCodec DEFAULT = new JacksonCodec(() -> DefaultMapper.INSTANCE);
 
     /** Searches the class path for modules when the first payload needs them. */
@@ -29,6 +29,18 @@ public record JacksonCodec(Supplier<ObjectMapper> mapper) implements PayloadCode
     public Object read(String json, Type type) {
         try {
             return mapper.get().readValue(json, mapper.get().constructType(type));
+        } catch (JsonProcessingException e) {
+            throw new IllegalArgumentException(member(e) + e.getOriginalMessage(), e);
+        }
+    }
+
+    @Override
+    public Object readExactly(String json, Type type) {
+        try {
+            return mapper.get()
+                    .readerFor(mapper.get().constructType(type))
+                    .without(DeserializationFeature.ACCEPT_FLOAT_AS_INT)
+                    .readValue(json);
         } catch (JsonProcessingException e) {
             throw new IllegalArgumentException(member(e) + e.getOriginalMessage(), e);
         }

@@ -15,6 +15,7 @@ import com.fasterxml.jackson.databind.util.RawValue;
 import concordat.PayloadCodec;
 import concordat.Refused;
 
+import java.lang.reflect.Type;
 import java.util.Objects;
 
 /** The JSON of the protocol. The settings of the application's mapper do not affect it. */
@@ -71,14 +72,23 @@ public final class Json {
 
     /**
      * Reads a payload. One that does not fit now will not fit in a later call, so the branch is
-     * refused.
+     * refused. {@link ExactCodec} explains `isNewWork`.
      */
-    public static <T> T readPayload(PayloadCodec codec, JsonNode payload, Class<T> type) {
+    @SuppressWarnings("unchecked")
+    public static <T> T readPayload(
+            PayloadCodec codec, JsonNode payload, Type type, boolean isNewWork) {
+        if (type == JsonNode.class) {
+            return (T) payload;
+        }
         try {
-            return read(codec, payload, type);
+            return (T)
+                    (isNewWork
+                            ? ExactCodec.readNewWork(codec, payload, type)
+                            : codec.read(payload.toString(), type));
         } catch (IllegalArgumentException e) {
-            throw new Refused(
-                    "the payload does not fit " + type.getSimpleName() + ": " + e.getMessage());
+            String name =
+                    type instanceof Class<?> plain ? plain.getSimpleName() : type.getTypeName();
+            throw new Refused("the payload does not fit " + name + ": " + e.getMessage());
         }
     }
 }
