@@ -26,6 +26,7 @@ import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import org.springframework.transaction.annotation.Transactional;
 
 import java.util.List;
+import java.util.logging.LogManager;
 
 /** Listeners without error handlers, for test_spring_listeners.py. */
 @ImportAutoConfiguration({
@@ -116,5 +117,7 @@ public class Listeners {
         new SpringApplicationBuilder(Listeners.class)
                 .properties("spring.config.name=shipping", "logging.level.root=warn")
                 .run(args);
+        // The JVM does this when a shutdown begins. Dropped records must still be logged.
+        LogManager.getLogManager().reset();
     }
 }

@@ -39,7 +39,8 @@ public final class Databases {
     }
 
     /** Makes a coordinator's call for branch 0. */
-    static Reply send(Participants service, String operation, String xid, String participant) {
+    public static Reply send(
+            Participants service, String operation, String xid, String participant) {
         String body =
                 "{\"operation\": \"%s\", \"epoch\": 1, \"participant\": \"%s\", \"payload\": {}}"
                         .formatted(operation, participant);

@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import concordat.internal.client.Exchange;
 import concordat.internal.client.Exchange.Message;
 import concordat.internal.client.GroupList;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Requests.Response;
 
@@ -164,7 +165,7 @@ public final class Groups {
             Message claim = new Message("PUT", old.xid, "", claimFor(owner), 0);
             response = nodes.get(previous).exchange().request(claim, Exchange::isAccepted);
         } catch (TransactionException e) {
-            throw new NotBegun(xid, failure + e.reason());
+            throw Outages.mark(new NotBegun(xid, failure + e.reason()));
         }
         if (response.isRejection() && !TAKEN.contains(response.code())) {
             throw new NotBegun(xid, failure + response.detail());

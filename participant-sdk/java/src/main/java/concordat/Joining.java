@@ -3,6 +3,7 @@ package concordat;
 import concordat.internal.adapters.Pools;
 import concordat.internal.adapters.Routers;
 import concordat.internal.client.Coordination;
+import concordat.internal.events.Outages;
 import concordat.internal.inner.Levels;
 import concordat.internal.joining.Forwarder;
 import concordat.internal.joining.JoinedStore;
@@ -368,7 +369,7 @@ public final class Joining {
     private void runCaller(Part part, TransactionOptions options, Events.Effect work)
             throws Exception {
         if (unavailability != null) {
-            throw new NotBegun(part.xid(), unavailability);
+            throw Outages.mark(new NotBegun(part.xid(), unavailability));
         }
         Coordination group = coordinators.get();
         group.open(part.xid(), options.opening());
@@ -439,6 +440,6 @@ public final class Joining {
     private static Aborted aborted(String xid, PartFailure failure) {
         Aborted aborted = new Aborted(xid, failure.getMessage(), Failure.of(failure).isConflict());
         aborted.initCause(failure.getCause());
-        return aborted;
+        return failure.isUnavailable() ? Outages.mark(aborted) : aborted;
     }
 }

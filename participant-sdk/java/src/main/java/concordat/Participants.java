@@ -127,6 +127,7 @@ public final class Participants implements AutoCloseable {
     private final Map<String, Participants> seconds = new ConcurrentHashMap<>();
 
     private volatile boolean isStopped;
+    private boolean isClosed;
 
     /** `path` is empty, unless this is the participant of a further database. */
     private Participants(Builder options, DataSource pool, String path) {
@@ -433,15 +434,16 @@ public final class Participants implements AutoCloseable {
     }
 
     /**
-     * Puts off new work, and waits up to `stopTimeout` for open parts, and for the branches that
-     * this process has prepared. Then it ends recovery and closes the library's own connections.
-     * Call it before the server stops: commits and aborts are served until then.
+     * Answers new work of coordinators and other services with 503. Then it waits up to
+     * `stopTimeout` for the branches that are open or prepared in this process. The service's own
+     * transactions still run, and so does recovery. For a graceful shutdown, call it before the
+     * server stops, and {@link #stop} after the server has finished its requests.
      */
-    public synchronized void stop() {
-        if (isStopped) {
+    public synchronized void drain() {
+        if (isClosed) {
             return;
         }
-        List<Participants> all = Stream.concat(Stream.of(this), seconds.values().stream()).toList();
+        List<Participants> all = withSeconds();
         all.forEach(one -> one.isStopped = true);
         long deadline = System.nanoTime() + stopTimeout.toNanos();
         try {
@@ -454,12 +456,31 @@ public final class Participants implements AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            for (Participants one : all) {
-                one.openParts().close();
+            all.forEach(one -> one.openParts().close());
+        }
+    }
+
+    /**
+     * Calls {@link #drain}. Then it ends recovery and closes the library's own connections. Call
+     * one of the two before the server stops: commits and aborts are served until then.
+     */
+    public synchronized void stop() {
+        if (isClosed) {
+            return;
+        }
+        try {
+            drain();
+        } finally {
+            isClosed = true;
+            for (Participants one : withSeconds()) {
                 one.recovery.stop();
                 one.decisions.close();
             }
         }
+    }
+
+    private List<Participants> withSeconds() {
+        return Stream.concat(Stream.of(this), seconds.values().stream()).toList();
     }
 
     private void awaitWork(long deadline) throws InterruptedException {

@@ -3,9 +3,10 @@ package concordat.spring;
 import concordat.internal.events.InboxRecord;
 import concordat.internal.events.Outages;
 import concordat.internal.shared.Failure;
-import concordat.internal.shared.Log;
 import concordat.internal.shared.Reflection;
 
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -22,7 +23,6 @@ import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.listener.ListenerUtils;
 import org.springframework.kafka.listener.MessageListenerContainer;
 
-import java.lang.System.Logger.Level;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +34,9 @@ import java.util.Objects;
  */
 final class ListenerErrorHandler extends DefaultErrorHandler {
     private static final long PAUSE_MS = 1000;
+
+    /** The library's usual logger needs java.util.logging, which closes when a shutdown begins. */
+    private static final Log LOG = LogFactory.getLog("concordat");
 
     private ListenerErrorHandler(boolean isStrict) {
         super((record, thrown) -> drop(record, thrown, isStrict));
@@ -98,8 +101,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         if (Outages.isOutage(thrown)) { // it has begun during the retries of a batch
             throw notHandled(thrown);
         }
-        Log.LOG.log(
-                Level.ERROR,
+        LOG.error(
                 "the listener has failed, and Spring drops "
                         + InboxRecord.of(record)
                         + ". Rewind the group to process it, and "
@@ -129,9 +131,7 @@ final class ListenerErrorHandler extends DefaultErrorHandler {
         }
         first.forEach(consumer::seek);
         String reason = Failure.of(Objects.requireNonNullElse(thrown.getCause(), thrown)).reason();
-        Log.LOG.log(
-                Level.WARNING,
-                container.getGroupId() + " repeats the records from " + first + ": " + reason);
+        LOG.warn(container.getGroupId() + " repeats the records from " + first + ": " + reason);
         try {
             ListenerUtils.stoppableSleep(container, PAUSE_MS);
         } catch (InterruptedException e) {

@@ -16,6 +16,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.SmartLifecycle;
 import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.core.MethodIntrospector;
 import org.springframework.core.annotation.AnnotatedElementUtils;
@@ -32,10 +33,11 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
 
 /**
  * Finds the annotated methods and starts the participants, before the web server takes calls. When
- * the application begins to close, it stops them while the web server still runs.
+ * the application closes, it drains and stops them.
  */
 final class ParticipantMethods
         implements SmartInitializingSingleton, ApplicationListener<ContextClosedEvent> {
@@ -77,6 +79,7 @@ final class ParticipantMethods
     private final EarlyRecovery earlyRecovery;
     private final Map<Class<?>, Map<String, BeanMethod>> found = new HashMap<>();
     private Participants started;
+    private volatile boolean isClosing;
 
     ParticipantMethods(
             ConfigurableApplicationContext application,
@@ -145,9 +148,24 @@ final class ParticipantMethods
 
     @Override
     public void onApplicationEvent(ContextClosedEvent event) {
-        if (event.getApplicationContext() == application && started != null) {
-            started.stop();
+        if (event.getApplicationContext() == application) {
+            isClosing = true;
         }
+    }
+
+    /**
+     * Runs the action in a phase of the shutdown. Spring also stops the phases of a context that it
+     * only pauses, but participants cannot start again.
+     */
+    SmartLifecycle atShutdown(int phase, Consumer<Participants> action) {
+        return new Phase(
+                phase,
+                () -> {},
+                () -> {
+                    if (isClosing && started != null) {
+                        action.accept(started);
+                    }
+                });
     }
 
     private void findMethods() {

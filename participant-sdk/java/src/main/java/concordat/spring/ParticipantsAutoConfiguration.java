@@ -12,6 +12,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.transaction.PlatformTransactionManager;
@@ -82,5 +83,23 @@ public class ParticipantsAutoConfiguration {
             ObjectProvider<Participants> participants,
             EarlyRecovery earlyRecovery) {
         return new ParticipantMethods(application, participants, earlyRecovery);
+    }
+
+    /**
+     * Follows the Kafka listeners (100 below the default phase), which may need the service's own
+     * handlers. It precedes the web server (1024 below), through which the decisions arrive.
+     */
+    @Bean
+    static SmartLifecycle concordatDrain(ParticipantMethods methods) {
+        return methods.atShutdown(SmartLifecycle.DEFAULT_PHASE - 512, Participants::drain);
+    }
+
+    /**
+     * Follows the web server and the executors, so that recovery ends the branches of their last
+     * transactions. It precedes the connection factories (phase 0), which hooks may need.
+     */
+    @Bean
+    static SmartLifecycle concordatStop(ParticipantMethods methods) {
+        return methods.atShutdown(1, Participants::stop);
     }
 }

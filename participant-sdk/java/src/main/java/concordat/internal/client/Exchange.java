@@ -1,6 +1,7 @@
 package concordat.internal.client;
 
 import concordat.TransactionException;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Requests;
 import concordat.internal.shared.Requests.Response;
 import concordat.internal.shared.Tracing;
@@ -254,6 +255,6 @@ public final class Exchange {
         return CompletableFuture.failedFuture(
                 mayHaveBegun
                         ? group.exceptions().outcomeUnknown().apply(message.xid, why)
-                        : group.exceptions().notBegun().apply(message.xid, why));
+                        : Outages.mark(group.exceptions().notBegun().apply(message.xid, why)));
     }
 }

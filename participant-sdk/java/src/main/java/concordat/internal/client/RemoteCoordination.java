@@ -6,6 +6,7 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import concordat.OutcomeUnknown;
 import concordat.TransactionException;
 import concordat.internal.client.Exchange.Message;
+import concordat.internal.events.Outages;
 import concordat.internal.shared.Ids;
 import concordat.internal.shared.Json;
 import concordat.internal.shared.Log;
@@ -64,7 +65,7 @@ public record RemoteCoordination(Function<String, Exchange.Group> owners, Suppli
                             .exchange()
                             .request(new Message("PUT", xid, "", body, 0), Exchange::isAccepted);
         } catch (TransactionException e) {
-            throw owners.apply(xid).exceptions().notBegun().apply(xid, e.reason());
+            throw Outages.mark(owners.apply(xid).exceptions().notBegun().apply(xid, e.reason()));
         }
         if (response.status() != 201) {
             String hint =

@@ -1,11 +1,15 @@
 package concordat.internal.events;
 
 import concordat.internal.shared.Failure;
+import concordat.internal.shared.PartFailure;
 
 import java.util.Set;
 import java.util.regex.Pattern;
 
-/** Tells failures of the database, for which a record waits, from failures of the record. */
+/**
+ * Tells outages of the database or the coordinators, for which a record waits, from failures of the
+ * record.
+ */
 public final class Outages {
     private static final Pattern STATES = Pattern.compile("(53|58)...|40003|25P0[34]|IN410");
 
@@ -29,15 +33,17 @@ public final class Outages {
 
     private Outages() {}
 
-    public static void mark(Throwable thrown) {
+    public static <T extends Throwable> T mark(T thrown) {
         if (!isOutage(thrown)) {
             thrown.addSuppressed(new Mark());
         }
+        return thrown;
     }
 
     public static boolean isOutage(Throwable thrown) {
         Failure failure = Failure.of(thrown);
         return failure.hasSuppressed(Mark.class)
+                || failure.find(PartFailure.class).filter(PartFailure::isUnavailable).isPresent()
                 || failure.later().isPresent()
                 || failure.isDatabaseConflict()
                 || STATES.matcher(failure.state()).matches()

@@ -134,8 +134,9 @@ final class JoinedWork implements Attempt.Steps {
             if (!isLazy) {
                 taken.takePlace();
             }
-            // A stop waits for work that has begun, so that may still need a further database.
-            if (!part.isFurther() && (role.isMain() || role == Role.BLOCK)) {
+            // A stop refuses only new requests of other services. Callers and further databases
+            // belong to work that the application is still finishing.
+            if (role == Role.CALLEE && !part.isFurther()) {
                 store.checkRunning();
             }
             return taken;

@@ -58,6 +58,10 @@ public final class PartFailure extends RuntimeException {
                         + "set its instance_url, write in one request, or declare the endpoint independent");
     }
 
+    public boolean isUnavailable() {
+        return code == Code.UNAVAILABLE;
+    }
+
     public Reply reply() {
         return code.reply(getMessage());
     }
