@@ -40,7 +40,7 @@ target_link_libraries(checkout PRIVATE concordat::client)
 #include <cstdlib>
 int main(int, char** argv) {
     concordat::Client client({.coordinators = {std::getenv("COORDINATOR")}});
-    const auto done = client.submit({.xid = concordat::Xid::parse(argv[1]),
+    const auto done = client.submit({.xid = concordat::Xid::of(argv[1]),
                                      .branches = {{"inventory", R"({"sku": "cpp", "quantity": 1})"}}});
     return done && done->outcome == concordat::Outcome::committed ? 0 : 1;
 }

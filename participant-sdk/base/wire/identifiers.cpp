@@ -1,13 +1,46 @@
+#include "participant-sdk/base/wire/characters.hpp"
+#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/participant_contract.hpp"
+#include "participant-sdk/base/wire/submitted_xid.hpp"
 
 #include <concordat/identifiers.hpp>
 
 #include <random>
+#include <stdexcept>
 
 namespace concordat {
+namespace {
+
+thread_local bool has_rejected_an_xid = false;
+
+} // namespace
+
+Xid wire::xid_to_submit(const std::optional<Xid>& given) {
+    if (given) {
+        return *given; // a batch may have its invalid id in a later submission
+    }
+    if (std::exchange(has_rejected_an_xid, false)) {
+        log({LogLevel::warning, "xid_missing",
+             "Xid::parse() rejected an id, and the same thread then submitted a transaction "
+             "without one. It gets a random id, so a retry would run it twice. Use Xid::of(), "
+             "which throws for an invalid id"});
+    }
+    return Xid::random();
+}
+
+Xid Xid::of(std::string_view text) {
+    if (!wire::is_xid(text)) {
+        constexpr std::size_t most_shown = 80;
+        throw std::invalid_argument("'" + wire::plain_text(text, most_shown) +
+                                    "' is not a valid transaction id: use 1 to 64 characters of "
+                                    "A-Z, a-z, 0-9, '.', '_' and '-'");
+    }
+    return Xid(std::string(text));
+}
 
 std::optional<Xid> Xid::parse(std::string_view text) {
     if (!wire::is_xid(text)) {
+        has_rejected_an_xid |= !text.empty(); // an empty text is a usual way to ask for a random id
         return std::nullopt;
     }
     return Xid(std::string(text));

@@ -117,7 +117,9 @@ struct TransactionLock {
 };
 
 struct Submission {
-    std::optional<Xid> xid{}; ///< chosen by the client when absent
+    /// Set it with Xid::of(), so that you can safely submit again. Without it, each call begins a
+    /// new transaction under a random id.
+    std::optional<Xid> xid{};
     Protocol protocol = Protocol::two_phase;
     std::vector<BranchOrder> branches{};
     std::optional<std::chrono::milliseconds> timeout{}; ///< until it must be decided

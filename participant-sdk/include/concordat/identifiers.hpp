@@ -19,6 +19,10 @@ namespace concordat {
 /// Transaction id: `[A-Za-z0-9._-]{1,64}`.
 class Xid {
 public:
+    /// Throws std::invalid_argument if the text is not a valid id. Use it for Submission::xid.
+    [[nodiscard]] static Xid of(std::string_view text);
+    /// Returns nothing if the text is not a valid id. Check the result before you submit it:
+    /// a submission without an xid gets a random one, so its retry would run a second time.
     [[nodiscard]] static std::optional<Xid> parse(std::string_view text);
     /// 128 random bits as text. Chosen by the client before the first attempt, it makes every retry
     /// of a submission the same submission.

@@ -1,5 +1,6 @@
 #include "participant-sdk/base/tracing/span.hpp"
 #include "participant-sdk/base/wire/database_ids.hpp"
+#include "participant-sdk/base/wire/submitted_xid.hpp"
 #include "participant-sdk/src/client/background.hpp"
 #include "participant-sdk/src/client/cut.hpp"
 #include "participant-sdk/src/client/documents.hpp"
@@ -91,7 +92,7 @@ public:
     }
 
     void submit_async(Submission submission, Callback callback, std::stop_token stop) {
-        const Xid xid = submission.xid.value_or(Xid::random());
+        const Xid xid = wire::xid_to_submit(submission.xid);
         submission.xid = xid;
         if (submission.traceparent.empty()) { // the io thread does not know the caller's trace
             TraceContext trace = current_trace();
@@ -138,7 +139,7 @@ public:
 
     StatusTask submit(Waiter& waiter, const Submission& submission) {
         const auto until = deadline_of(submission);
-        const Xid first = submission.xid.value_or(Xid::random());
+        const Xid first = wire::xid_to_submit(submission.xid);
         if (submission.conflict_retries > 0 && !reserves_runs()) {
             client::warn_of_unreserved_xids();
         }
@@ -216,7 +217,7 @@ public:
 
     StatusTask start(Waiter& waiter, const Submission& submission, client::Mode mode,
                      Clock::time_point until) {
-        const Xid xid = submission.xid.value_or(Xid::random());
+        const Xid xid = wire::xid_to_submit(submission.xid);
         if (auto wrong = client::check_payloads(submission); !wrong.empty()) {
             co_return std::unexpected(invalid(std::move(wrong), xid.value()));
         }

@@ -1,4 +1,5 @@
 #include "participant-sdk/base/wire/json_reader.hpp"
+#include "participant-sdk/base/wire/submitted_xid.hpp"
 #include "participant-sdk/src/client/documents.hpp"
 #include "participant-sdk/src/client/exchange.hpp"
 #include "participant-sdk/src/client/group_list.hpp"
@@ -176,7 +177,7 @@ ClientResult<TransactionStatus> Groups::submit(Submission submission, std::strin
     if (!submission.locks.empty()) {
         return first().submit(submission);
     }
-    const auto chosen = route(submission.xid ? *submission.xid : Xid::random(), key);
+    const auto chosen = route(wire::xid_to_submit(submission.xid), key);
     if (!chosen) {
         return std::unexpected(chosen.error());
     }

@@ -2,9 +2,11 @@
 #include "tests/unit/transport/tls_fixture.hpp"
 
 #include <concordat/client.hpp>
+#include <concordat/log.hpp>
 
 #include <gtest/gtest.h>
 
+#include <future>
 #include <optional>
 #include <thread>
 
@@ -39,6 +41,40 @@ TEST(Client, repeats_a_submission_under_its_first_xid) {
     EXPECT_EQ(requests[0], requests[1]);
     EXPECT_EQ(requests[1], requests[2]);
     EXPECT_TRUE(requests[0].starts_with("PUT /v1/transactions/"));
+}
+
+// Purpose: an invalid id must not become a random one, under which a retry would run again.
+TEST(XidOf, throws_for_an_invalid_id) {
+    EXPECT_EQ(Xid::of("order-17").value(), "order-17");
+    for (const std::string& text :
+         std::vector<std::string>{"order:17", "ORD/2026/18", "", "17\r", std::string(65, 'a')}) {
+        EXPECT_THROW(static_cast<void>(Xid::of(text)), std::invalid_argument) << text;
+    }
+}
+
+// Purpose: a released program that submits the unchecked result of Xid::parse() gets a warning.
+TEST(Client, warns_of_a_random_xid_in_place_of_an_invalid_one) {
+    Node node({{200, committed}});
+    Client client(options_for({node.url()}));
+    const auto warnings_for = [&client](const char* text) {
+        int warnings = 0;
+        log_to([&](const LogLine& line) { warnings += line.event == "xid_missing" ? 1 : 0; });
+        std::promise<void> answered;
+        std::thread([&] { // a new thread has not parsed the ids of other tests
+            EXPECT_TRUE(client.submit({.xid = Xid::parse(text)}));
+            EXPECT_TRUE(client.begin({.xid = Xid::parse(text)}));
+            client.submit_async({.xid = Xid::parse(text)},
+                                [&](const auto& /*done*/) { answered.set_value(); });
+            EXPECT_TRUE(client.submit({}));
+        })
+            .join();
+        answered.get_future().wait();
+        log_to({});
+        return warnings;
+    };
+    EXPECT_EQ(warnings_for("order:17"), 3);
+    EXPECT_EQ(warnings_for("order-17"), 0);
+    EXPECT_EQ(warnings_for(""), 0);
 }
 
 // The error of a submission that ends at its deadline. The deadline grows until the node gets that

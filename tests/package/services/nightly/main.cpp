@@ -16,10 +16,7 @@ using Done = concordat::ClientResult<concordat::TransactionStatus>;
 
 std::future<Done> charge(concordat::Client& client, const std::string& xid,
                          const std::string& account, const std::stop_token& lost) {
-    concordat::Submission fee{.xid = concordat::Xid::parse(xid)};
-    if (!fee.xid) {
-        throw std::invalid_argument("--night and --accounts make no xid: " + xid);
-    }
+    concordat::Submission fee{.xid = concordat::Xid::of(xid)};
     fee.branches = {
         concordat::branch("points", nlohmann::json{{"account", account}, {"points", 1}})};
     std::promise<Done> promise;
