@@ -7,6 +7,7 @@
 
 #include <concordat/log.hpp>
 #include <concordat/service.hpp>
+#include <concordat/typed.hpp>
 
 #include <nlohmann/json.hpp>
 #include <pqxx/pqxx>
@@ -24,13 +25,20 @@ using Json = nlohmann::json;
     return {.status = status, .headers = {}, .body = body.dump()};
 }
 
-/// Bodies that are no JSON, or lack a member, are answered with 400.
+/// Throws for a number such as 1.9, which nlohmann's get() would turn into 1.
+[[nodiscard]] inline std::int64_t whole_number(const Json& number) {
+    return concordat::parse_as<std::int64_t>(number.dump());
+}
+
+/// Bodies that are no JSON, lack a member or have a wrong number are answered with 400.
 [[nodiscard]] inline concordat::HttpHandler routes(concordat::HttpHandler handler) {
     return [handler = std::move(handler)](const concordat::HttpRequest& request) {
         try {
             return handler(request);
         } catch (const Json::exception&) {
             return answer(400, {{"error", "the body is not what this resource takes"}});
+        } catch (const std::invalid_argument& error) {
+            return answer(400, {{"error", error.what()}});
         }
     };
 }

@@ -66,7 +66,7 @@ HttpResponse put_stock(const example::Shelves& shelves, const std::string& sku,
     if (!body.contains("quantity")) {
         return example::answer(400, {{"error", "quantity is missing"}});
     }
-    const auto quantity = body["quantity"].get<std::int64_t>();
+    const auto quantity = example::whole_number(body["quantity"]);
     shelves.fill(sku, quantity);
     return example::answer(200, {{"sku", sku}, {"quantity", quantity}});
 }

@@ -95,7 +95,8 @@ private:
                 return example::answer(400, {{"error", std::string(member) + " is missing"}});
             }
         }
-        if (order["quantity"].get<std::int64_t>() < 1 || order["amount"].get<std::int64_t>() < 0) {
+        if (example::whole_number(order["quantity"]) < 1 ||
+            example::whole_number(order["amount"]) < 0) {
             return example::answer(400, {{"error", "quantity or amount is too small"}});
         }
         const Json goods = {{"sku", order["sku"]}, {"quantity", order["quantity"]}};
@@ -157,7 +158,7 @@ private:
         if (!body.contains("balance")) {
             return example::answer(400, {{"error", "balance is missing"}});
         }
-        const auto balance = body["balance"].get<std::int64_t>();
+        const auto balance = example::whole_number(body["balance"]);
         return example::in_database(service_, [&](pqxx::work& transaction) {
             transaction.exec_params(
                 "INSERT INTO customer_balance (customer, balance) VALUES ($1, $2) "

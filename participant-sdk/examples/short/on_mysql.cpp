@@ -5,14 +5,21 @@
 
 #include <concordat/mysql.hpp>
 #include <concordat/service.hpp>
+#include <concordat/typed.hpp>
 
-#include <nlohmann/json.hpp>
+struct Goods {
+    std::string sku;
+    long quantity = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Goods, sku, quantity)
 
 concordat::VoteCast take_goods(const concordat::MysqlBranch& branch) {
-    const auto goods = nlohmann::json::parse(branch.payload());
-    const auto quantity = goods.at("quantity").get<std::int64_t>();
+    const auto goods = concordat::parse_as<Goods>(branch.payload());
+    if (goods.quantity < 1) {
+        return concordat::vote_no("the quantity must be positive");
+    }
     branch.require({"UPDATE stock SET quantity = quantity - ? WHERE sku = ? AND quantity >= ?",
-                    {quantity, goods.at("sku").get<std::string>(), quantity}},
+                    {goods.quantity, goods.sku, goods.quantity}},
                    "out of stock");
     return concordat::vote_yes();
 }

@@ -125,7 +125,7 @@ HttpResponse look_or_put(const concordat::Service& service, const Stock& stock,
                          const std::string& name, const HttpRequest& request) {
     std::optional<std::int64_t> wanted;
     if (request.method == "PUT") {
-        wanted = Json::parse(request.body).at(stock.number).get<std::int64_t>();
+        wanted = example::whole_number(Json::parse(request.body).at(stock.number));
     }
     return example::in_database(service, [&](pqxx::work& transaction) {
         if (wanted) {

@@ -9,7 +9,8 @@
 //   service.work(concordat::typed(charge));
 //   submission.branches = {concordat::branch("wallet", Charge{"ada", 20})};
 //
-// A payload that does not fit is a no that names the member.
+// A payload that does not fit is a no that names the member. That includes a number that its
+// integer field cannot hold, such as 1.9: see parse_as().
 
 #include <concordat/client.hpp>
 #include <concordat/postgres.hpp>
@@ -18,10 +19,15 @@
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <cmath>
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <limits>
+#include <map>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -88,9 +94,98 @@ template <class Value>
     return read.empty() ? std::string() : read.front();
 }
 
+/// The numbers of a JSON value, by the path of their field. The elements of an array share one
+/// path, because a set or a map writes them in another order than it read them.
+struct Numbers {
+    std::set<long double> integers; ///< this type holds all signed and unsigned values of 64 bits
+    std::set<float> floats;         ///< a tuple may have these beside its integers
+    std::map<std::string, Numbers> fields;
+
+    void add(const Json& json) {
+        if (json.is_number_integer()) {
+            integers.insert(json.get<long double>());
+        } else if (json.is_number_float()) {
+            floats.insert(json.get<float>());
+        } else if (json.is_structured()) {
+            for (auto item = json.begin(); item != json.end(); ++item) {
+                (json.is_object() ? fields[item.key()] : *this).add(*item);
+            }
+        }
+    }
+
+    /// Whether one of the integers is what a cast to `Integer` makes of the number.
+    template <class Integer>
+    [[nodiscard]] bool has_cast_of(const Json& number) const {
+        using Limits = std::numeric_limits<Integer>;
+        const auto has = [this](Integer value) { return integers.contains(value); };
+        if (!number.is_number_float()) {
+            return has(number.get<Integer>());
+        }
+        const long double whole = std::trunc(number.get<long double>());
+        if (whole >= Limits::min() && whole <= Limits::max()) {
+            return integers.contains(whole);
+        }
+        // Out of range, processors wrap the number around or return a limit.
+        const bool wraps = std::abs(whole) <= std::numeric_limits<std::int64_t>::max();
+        return (wraps && has(static_cast<Integer>(static_cast<std::int64_t>(whole)))) ||
+               (sizeof(Integer) >= sizeof(int) && (has(Limits::min()) || has(Limits::max())));
+    }
+
+    /// Calls `visit(number, field)` for each number of `given` that is here only in a cast form.
+    void for_each_cast(Json& given, const auto& visit, const std::string& field = {}) const {
+        if (given.is_structured()) {
+            for (auto item = given.begin(); item != given.end(); ++item) {
+                if (given.is_array()) {
+                    for_each_cast(*item, visit, field);
+                } else if (const auto kept = fields.find(item.key()); kept != fields.end()) {
+                    kept->second.for_each_cast(*item, visit, kept->first);
+                }
+            }
+        } else if (given.is_number() && !integers.contains(given.get<long double>()) &&
+                   !floats.contains(given.get<float>()) &&
+                   has_any_cast_of<std::int8_t, std::int16_t, std::int32_t, std::int64_t>(given)) {
+            visit(given, field);
+        }
+    }
+
+    template <class... Signed>
+    [[nodiscard]] bool has_any_cast_of(const Json& number) const {
+        return (
+            (has_cast_of<Signed>(number) || has_cast_of<std::make_unsigned_t<Signed>>(number)) ||
+            ...);
+    }
+};
+
+/// Returns a field whose number has changed on its way from `given` into `value`. nlohmann casts
+/// without a check, and the types of fields are not visible here, so this writes the value back.
 template <class Value>
-[[nodiscard]] Value read(std::string_view text, const char* what) {
-    const Json json = text.empty() ? Json() : Json::parse(text);
+[[nodiscard]] std::optional<std::string> changed_field(Json given, const Value& value) {
+    // A from_json may round or ignore a number on purpose, which can look like a cast by chance.
+    // So each suspect is replaced by this fraction and read again. Only a cast truncates it.
+    static constexpr double probe = 7.75;
+    const auto find_in = [&given](const Value& read) {
+        Numbers kept;
+        kept.add(Json(read));
+        std::optional<std::string> first;
+        kept.for_each_cast(given, [&first](Json& number, const std::string& field) {
+            number = probe;
+            if (!first) {
+                first = field;
+            }
+        });
+        return first;
+    };
+    std::optional<std::string> suspect;
+    try {
+        suspect = find_in(value);
+        return suspect ? find_in(given.get<Value>()) : std::nullopt;
+    } catch (const std::exception&) {
+        return suspect; // to_json does not take the value, or from_json does not take the probe
+    }
+}
+
+template <class Value>
+[[nodiscard]] Value convert(const Json& json, const char* what) {
     try {
         return json.get<Value>();
     } catch (const Json::out_of_range& error) {
@@ -104,6 +199,21 @@ template <class Value>
     }
 }
 
+template <class Value>
+[[nodiscard]] Value read(std::string_view text, const char* what,
+                         [[maybe_unused]] bool checks_numbers = false) {
+    Json json = text.empty() ? Json() : Json::parse(text);
+    auto value = convert<Value>(json, what);
+    if constexpr (std::is_constructible_v<Json, const Value&> && !std::same_as<Value, Json>) {
+        if (const auto field =
+                checks_numbers ? changed_field(std::move(json), value) : std::nullopt) {
+            throw std::invalid_argument(what + (field->empty() ? "" : ", " + *field) +
+                                        ": must be a whole number within the range of its type");
+        }
+    }
+    return value;
+}
+
 template <class Function>
 struct Parts;
 template <class Returned, class Branch, class Payload>
@@ -111,8 +221,14 @@ struct Parts<std::function<Returned(Branch, Payload)>> {
     template <class Work>
     static auto wrap(Work work) {
         return [work = std::move(work)](PostgresBranch& branch) -> Returned {
-            return work(branch,
-                        read<std::remove_cvref_t<Payload>>(branch.payload(), "the payload"));
+            // A confirmation, a release or an undo must finish what was accepted, perhaps by a
+            // version without this check. The first two return no vote.
+            constexpr std::uint16_t first_undo_branch = 32768;
+            const bool is_undo =
+                branch.key().branch >= first_undo_branch || !branch.result().empty();
+            const bool is_new_work = std::convertible_to<Returned, VoteCast> && !is_undo;
+            return work(branch, read<std::remove_cvref_t<Payload>>(branch.payload(), "the payload",
+                                                                   is_new_work));
         };
     }
 };
@@ -143,6 +259,15 @@ template <class Value>
 }
 
 } // namespace typing
+
+/// Reads JSON text as typed() does, for example the body of a request. Throws
+/// nlohmann::json::parse_error for invalid JSON, and std::invalid_argument if a field is missing or
+/// has the wrong type. Unlike nlohmann's get(), it also throws for a number that an integer field
+/// cannot hold, provided that `Value` has a to_json. The NLOHMANN_DEFINE_TYPE macros define one.
+template <class Value>
+[[nodiscard]] Value parse_as(std::string_view text) {
+    return typing::read<Value>(text, "the payload", /*checks_numbers=*/true);
+}
 
 /// For Service::work(), PostgresResource::open() and ReservationWork: a function or lambda that
 /// takes the branch and its payload. That of an undo takes what the step gave as well.
@@ -181,8 +306,8 @@ template <class Result = nlohmann::json, class Payload>
     if (!text) {
         return TransactionResult<Result>(std::unexpect, text.error());
     }
-    return TransactionResult<Result>(std::in_place,
-                                     typing::read<Result>(*text, "the step's result"));
+    return TransactionResult<Result>(
+        std::in_place, typing::read<Result>(*text, "the step's result", /*checks_numbers=*/true));
 }
 
 } // namespace concordat

@@ -119,3 +119,10 @@ def test_an_order_that_makes_no_sense_is_refused(shop, change, status):
     assert "DETAIL" not in answer.text and "Failing row" not in answer.text
     shop.wait_until_settled()
     assert (shop.stock(), shop.balances()) == (stock, balances)
+
+
+@pytest.mark.parametrize("number", [1.9, 2**64 - 5])
+def test_a_number_that_does_not_fit_is_rejected(shop, number):
+    stock = shop.stock()
+    assert call("PUT", f"{shop.inventory_url}/stock/lamp", {"quantity": number}).status == 400
+    assert shop.stock() == stock

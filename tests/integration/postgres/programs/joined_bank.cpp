@@ -7,6 +7,12 @@ using concordat::HttpRequest;
 using concordat::HttpResponse;
 using concordat::PostgresBranch;
 
+struct Credit {
+    std::string to;
+    long amount = 0;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Credit, to, amount)
+
 void book(const PostgresBranch& branch, const std::string& account, long amount) {
     branch.require(concordat::sql("UPDATE account SET balance = balance + $2 "
                                   "WHERE name = $1 AND balance + $2 >= 0",
@@ -16,17 +22,17 @@ void book(const PostgresBranch& branch, const std::string& account, long amount)
 
 // The callee.
 HttpResponse credit(const PostgresBranch& branch, const HttpRequest& request) {
-    const auto order = nlohmann::json::parse(request.body);
-    book(branch, order.at("to"), order.at("amount"));
+    const auto order = concordat::parse_as<Credit>(request.body);
+    book(branch, order.to, order.amount);
     return {.body = "{}"};
 }
 
 // The caller. A credit that fails has no receipt, which aborts the transaction.
 HttpResponse transfer(concordat::Joining& joining, const std::string& partner,
                       const HttpRequest& request) {
-    const auto order = nlohmann::json::parse(request.body);
     const auto done = joining.transaction("transfer", [&](const PostgresBranch& branch) {
-        book(branch, order.at("from"), -order.at("amount").get<long>());
+        const long amount = concordat::parse_as<Credit>(request.body).amount;
+        book(branch, nlohmann::json::parse(request.body).at("from"), -amount);
         const auto credited = joining.call({.url = partner + "/credit", .body = request.body});
         return credited ? credited->body : std::string();
     });
