@@ -22,6 +22,14 @@ def package_files(tmp_path_factory) -> dict[str, Path]:
     return {file.name.partition("_")[0]: file for file in folder.glob("*.deb")}
 
 
+@pytest.fixture(scope="session")
+def installed(tmp_path_factory) -> Path:
+    """The prefix of an installed SDK."""
+    prefix = tmp_path_factory.mktemp("prefix")
+    subprocess.run(["cmake", "--install", BUILD, "--component", "sdk", "--prefix", prefix], timeout=500, check=True)
+    return prefix
+
+
 def make_earlier_package(package: Path, folder: Path) -> None:
     """These programs with the unit of version 0.1.0, which had no maintainer scripts."""
     subprocess.run(["dpkg-deb", "--raw-extract", package, folder], check=True)

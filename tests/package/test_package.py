@@ -24,13 +24,6 @@ def run(*command: str | Path, cwd: Path) -> str:
     return done.stdout
 
 
-@pytest.fixture(scope="module")
-def installed(tmp_path_factory) -> Path:
-    prefix = tmp_path_factory.mktemp("prefix")
-    run("cmake", "--install", BUILD, "--component", "sdk", "--prefix", prefix, cwd=SOURCE)
-    return prefix
-
-
 def documented_programs(folder: Path) -> list[Path]:
     """What stands in the documentation with its includes, written into files."""
     files = []

@@ -90,10 +90,12 @@ std::expected<Missing, SqlError> look_for_missing(Connection& connection) {
     add(recognised->front());
     if (there.contains(0)) {
         const auto recorded = connection.run("SELECT version FROM concordat_schema_version");
-        if (!recorded) {
+        // A service's role need not read this table: the catalog has shown what is installed.
+        if (recorded) {
+            add(recorded->front());
+        } else if (recorded.error().sqlstate != sqlstate::insufficient_privilege) {
             return std::unexpected(recorded.error());
         }
-        add(recorded->front());
     }
     Missing missing;
     for (const Migration& migration : migrations()) {

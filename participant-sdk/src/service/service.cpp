@@ -1,4 +1,5 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
+#include "participant-sdk/src/postgres/connection.hpp"
 #include "participant-sdk/src/service/joining_messages.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
@@ -72,6 +73,9 @@ std::expected<void, PostgresError> Service::Impl::make_tables() {
     }
     if (options.make_tables) {
         if (auto made = apply_participant_schema(database.url, database.password_file); !made) {
+            if (made.error().sqlstate == postgres::sqlstate::insufficient_privilege) {
+                made.error().detail += "; let the tables' owner run `concordat schema apply`";
+            }
             return made;
         }
     }
