@@ -196,6 +196,10 @@ std::expected<Configuration, Complaints> resolve(const SourcedValues& values) {
     if (!complaints.empty()) {
         return std::unexpected(std::move(complaints));
     }
+    if (configuration.api.enforces_owners && configuration.api.access.is_open()) {
+        configuration.warnings.emplace_back("api.enforce_owners has no effect without "
+                                            "api.access_file: every caller is an operator");
+    }
     distribute(configuration);
     return configuration;
 }

@@ -3,6 +3,7 @@
 #include "participant-sdk/base/daemon/event_log.hpp"
 #include "participant-sdk/base/daemon/settings_file.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
+#include "participant-sdk/base/wire/variable_names.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -54,6 +55,38 @@ std::string key_of_variable(std::string_view name) {
     return key;
 }
 
+/// "api.listen" → "CONCORDAT_API__LISTEN".
+std::string variable_of_key(const Catalogue& catalogue, std::string_view key) {
+    std::string name(catalogue.environment_prefix);
+    for (const char c : key) {
+        const char upper = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+        name += c == '.' ? "__" : std::string(1, upper);
+    }
+    return name;
+}
+
+/// Warns if an ignored variable differs from a setting only in its separators or its case. That is
+/// no error, because another program may own the variable.
+void warn_of_near_miss(const Catalogue& catalogue, std::string_view name, Complaints& warnings) {
+    const std::string letters = wire::letters_of_name(name);
+    if (!letters.starts_with(wire::letters_of_name(catalogue.environment_prefix))) {
+        return;
+    }
+    for (const SettingText& setting : catalogue.settings) {
+        const std::string meant = variable_of_key(catalogue, setting.key);
+        if (letters == wire::letters_of_name(meant)) {
+            warnings.push_back(fmt::format("{} is ignored; did you mean {}?", name, meant));
+        }
+    }
+    for (const OpenGroup& group : catalogue.open) {
+        const std::string meant = variable_of_key(catalogue, group.prefix);
+        if (letters.starts_with(wire::letters_of_name(meant))) {
+            warnings.push_back(
+                fmt::format("{} is ignored; did you mean {}{}?", name, meant, group.placeholder));
+        }
+    }
+}
+
 } // namespace
 
 std::expected<SourcedValues, Complaints>
@@ -99,6 +132,8 @@ collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* w
             name.find("__") != std::string_view::npos && name.size() < variable.size()) {
             take(key_of_variable(name.substr(catalogue.environment_prefix.size())),
                  {std::string(variable.substr(name.size() + 1)), "environment"}, name);
+        } else if (warnings != nullptr) {
+            warn_of_near_miss(catalogue, name, *warnings);
         }
     }
     for (const auto& [key, value] : sources.flags) {

@@ -1,6 +1,10 @@
 #include "participant-sdk/src/service/settings.hpp"
 
+#include "participant-sdk/base/wire/log_lines.hpp"
 #include "participant-sdk/base/wire/passwords.hpp"
+#include "participant-sdk/base/wire/variable_names.hpp"
+
+#include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
@@ -19,6 +23,17 @@ std::string variable_of(std::string_view flag) {
         name += c == '-' ? '_' : is_letter ? static_cast<char>(c - 'a' + 'A') : c;
     }
     return name;
+}
+
+/// Some variables end in _FILE or a plural and others do not, which is easy to mix up.
+std::string stem_of_variable(std::string_view name) {
+    std::string stem = wire::letters_of_name(name);
+    for (const std::string_view ending : {"file", "ms", "s"}) {
+        if (stem.ends_with(ending)) {
+            stem.resize(stem.size() - ending.size());
+        }
+    }
+    return stem;
 }
 
 template <class Number>
@@ -67,7 +82,25 @@ std::string shown_word(std::string_view word, std::string_view flag) {
 
 } // namespace
 
+void Settings::warn_of_near_misses() const {
+    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+        const std::string_view variable = *entry;
+        const std::string name(variable.substr(0, variable.find('=')));
+        if (std::ranges::find(all_, name, &One::variable) != all_.end()) {
+            continue;
+        }
+        for (const One& one : all_) {
+            if (!one.variable.empty() && std::getenv(one.variable.c_str()) == nullptr &&
+                stem_of_variable(one.variable) == stem_of_variable(name)) {
+                wire::log({LogLevel::warning, "setting_ignored",
+                           name + " is ignored; did you mean " + one.variable + "?"});
+            }
+        }
+    }
+}
+
 std::string Settings::read(int argc, const char* const* argv) {
+    warn_of_near_misses();
     for (const One& one : all_) {
         const char* const text = one.variable.empty() ? nullptr : std::getenv(one.variable.c_str());
         if (text == nullptr || *text == 0) {

@@ -37,6 +37,7 @@ private:
         Take take;
     };
     [[nodiscard]] const One* find(std::string_view flag) const;
+    void warn_of_near_misses() const;
 
     std::vector<One> all_;
     bool wants_help_ = false;

@@ -2,6 +2,8 @@
 
 #include "participant-sdk/src/service/settings.hpp"
 
+#include <concordat/log.hpp>
+
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -52,6 +54,26 @@ TEST_F(ServiceSettings, say_what_is_wrong_and_hide_passwords) {
     EXPECT_EQ(read({"--help"}), "");
     EXPECT_TRUE(settings_.wants_help());
     EXPECT_NE(settings_.help().find("SERVICE_WORKERS"), std::string::npos);
+}
+
+// Purpose: a misspelled variable must not leave a service without its secret and without a word.
+TEST_F(ServiceSettings, warn_of_a_variable_that_is_nearly_right) {
+    std::string secret;
+    settings_.add("secret-file", secret, "secret");
+    const auto warning_for = [this](const std::string& name) {
+        std::string logged;
+        log_to([&logged](const LogLine& line) { logged += line.detail; });
+        ::setenv(name.c_str(), "value", 1);
+        EXPECT_EQ(read({}), "");
+        ::unsetenv(name.c_str());
+        log_to({});
+        return logged;
+    };
+    for (const std::string name : {"SERVICE_SECRETFILE", "SERVICE_SECRET", "service_secret_file"}) {
+        EXPECT_EQ(warning_for(name), name + " is ignored; did you mean SERVICE_SECRET_FILE?");
+    }
+    EXPECT_EQ(secret, "");
+    EXPECT_EQ(warning_for("SERVICE_SECRET_FILE") + warning_for("SERVICE_PORT"), "");
 }
 
 TEST(Listen, is_a_host_and_a_port) {

@@ -1,0 +1,43 @@
+"""A setting that has no effect gets a warning, and the program still starts."""
+
+import subprocess
+
+import pytest
+from stack import program
+
+REQUIRED = {
+    "concordatd": ["--data", "data"],
+    "concordat-relay": ["--database.conninfo=dbname=shop", "--kafka.bootstrap_servers=127.0.0.1:9092"],
+}
+
+
+def warnings(folder, name, **environment):
+    command = [program(name), *REQUIRED[name], "--check-config"]
+    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "typed", "meant"),
+    [
+        ("concordatd", "CONCORDAT_API_ACCESS_FILE", "CONCORDAT_API__ACCESS_FILE"),
+        ("concordatd", "concordat_api__access_file", "CONCORDAT_API__ACCESS_FILE"),
+        ("concordat-relay", "CONCORDAT_RELAY_KAFKA_CA_FILE", "CONCORDAT_RELAY_KAFKA__CA_FILE"),
+        ("concordat-relay", "CONCORDAT_RELAY_KAFKA_PROPERTIES_ACKS", "CONCORDAT_RELAY_KAFKA__PROPERTIES__NAME"),
+    ],
+)
+def test_a_variable_that_is_nearly_right(tmp_path, name, typed, meant):
+    assert f"{typed} is ignored; did you mean {meant}?" in warnings(tmp_path, name, **{typed: "value"})
+
+
+@pytest.mark.parametrize("name", REQUIRED)
+def test_variables_of_other_programs_get_no_warning(tmp_path, name):
+    assert "ignored" not in warnings(tmp_path, name, CONCORDAT_SERVER="a", CONCORDAT_RELAY_PORT="1")
+
+
+def test_owners_without_an_access_file(tmp_path):
+    (tmp_path / "callers").write_text("certificate operator ops\n")
+    owners = {"CONCORDAT_API__ENFORCE_OWNERS": "true"}
+    assert "has no effect without api.access_file" in warnings(tmp_path, "concordatd", **owners)
+    assert "no effect" not in warnings(tmp_path, "concordatd", CONCORDAT_API__ACCESS_FILE="callers", **owners)
