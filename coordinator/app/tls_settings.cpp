@@ -20,7 +20,7 @@ constexpr Setting table[] = {
      text<&Configuration::tls_files, &TlsFiles::key_file>, OnReload::taken},
     {"tls.ca_file", "",
      "PEM file with the authorities that sign participants, nodes and clients; empty = those of "
-     "the system.",
+     "the system. Calls of plain services also trust the system's CAs.",
      text<&Configuration::tls_files, &TlsFiles::ca_file>, OnReload::taken},
     {"tls.accept_plain", "false",
      "Serve connections without TLS, too, while nodes and clients change over.",

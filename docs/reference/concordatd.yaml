@@ -65,7 +65,7 @@ tls:
   certificate_file: ""
   # PEM file with the certificate's key, without a password; empty = it is in certificate_file. (a reload takes it)
   key_file: ""
-  # PEM file with the authorities that sign participants, nodes and clients; empty = those of the system. (a reload takes it)
+  # PEM file with the authorities that sign participants, nodes and clients; empty = those of the system. Calls of plain services also trust the system's CAs. (a reload takes it)
   ca_file: ""
   # Serve connections without TLS, too, while nodes and clients change over.
   accept_plain: "false"

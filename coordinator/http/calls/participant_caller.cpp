@@ -102,10 +102,11 @@ void end_span(tracing::Span& span, const core::CallResult& result) {
 
 /// Calls to the same place may share connections and travel together. `joined` may hold the result.
 const std::string& place_of(const core::ParticipantDefinition& participant, std::string& joined) {
-    if (participant.tls_name.empty()) {
+    if (participant.tls_name.empty() && !participant.plain) {
         return participant.base_url;
     }
-    return joined = participant.base_url + " " + participant.tls_name;
+    return joined = participant.base_url + " " + participant.tls_name +
+                    (participant.plain ? " plain" : "");
 }
 
 } // namespace
@@ -216,6 +217,7 @@ ParticipantCaller::target_of(const core::ParticipantDefinition& participant) {
         return nullptr;
     }
     url->origin.certificate_name = participant.tls_name;
+    url->origin.may_be_public = participant.plain != nullptr;
     if (targets_.size() >= max_known_targets) {
         std::erase_if(targets_, [](const auto& known) { return known.second.use_count() == 1; });
     }

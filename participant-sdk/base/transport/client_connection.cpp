@@ -65,9 +65,7 @@ void ClientConnection::dialled(Dialler::Result result) {
 void ClientConnection::open_tls() {
     const Origin& origin = pool_->origin();
     const auto& context = shared_->options.tls ? shared_->options.tls : TlsContext::of_system();
-    stream_->connect_tls(*context,
-                         origin.certificate_name.empty() ? origin.host : origin.certificate_name,
-                         pool_->tls_memory(),
+    stream_->connect_tls(*context, origin, pool_->tls_memory(),
                          [self = shared_from_this()](Stream::Opened opened, std::string reason) {
                              if (self->state_ != State::connecting) {
                                  return;

@@ -124,11 +124,16 @@ void Stream::accept_tls(TlsContext& context, Opening opening) {
                      });
 }
 
-void Stream::connect_tls(TlsContext& context, const std::string& name,
+void Stream::connect_tls(TlsContext& context, const Origin& origin,
                          std::shared_ptr<TlsMemory> memory, Opening opening) {
-    tls_ = std::make_shared<TlsChannel>(
-        socket_,
-        TlsSession::connect(context.current(), socket_.native_handle(), name, std::move(memory)));
+    const std::string& name =
+        origin.certificate_name.empty() ? origin.host : origin.certificate_name;
+    auto session =
+        TlsSession::connect(context.current(), socket_.native_handle(), name, std::move(memory));
+    if (origin.may_be_public) {
+        session->trust_public_authorities();
+    }
+    tls_ = std::make_shared<TlsChannel>(socket_, std::move(session));
     tls_->soon(&shake_hands, [channel = tls_, opening = std::move(opening)](
                                  const Error& error, std::size_t /*bytes*/) mutable {
         opening(error ? Opened::failed : Opened::tls, channel->session().failure());

@@ -11,6 +11,7 @@
 #include "participant-sdk/base/transport/io_loop.hpp"
 #include "participant-sdk/base/transport/peer_certificate.hpp"
 #include "participant-sdk/base/transport/tls.hpp"
+#include "participant-sdk/base/transport/uri.hpp"
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -47,9 +48,9 @@ public:
     // The server's end of TLS. `plain` when the client begins with something else: then the stream
     // is as it was.
     void accept_tls(TlsContext& context, Opening opening);
-    // The client's end; the server's certificate must name `name`.
-    void connect_tls(TlsContext& context, const std::string& name,
-                     std::shared_ptr<TlsMemory> memory, Opening opening);
+    // The client's end; the server's certificate must name the origin.
+    void connect_tls(TlsContext& context, const Origin& origin, std::shared_ptr<TlsMemory> memory,
+                     Opening opening);
     // For people: what TLS has to say about an error, or the system.
     [[nodiscard]] std::string explain(const Error& error) const;
     // The name in the peer's checked certificate, if any.

@@ -126,6 +126,19 @@ State load_state(const TlsFiles& files) {
 
 } // namespace
 
+X509_STORE* TlsState::with_public_authorities() const {
+    std::call_once(loads_public_, [this] {
+        with_public_ = make_store();
+        X509_STORE_set_default_paths(with_public_.get());
+        auto* const own = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(client.get()));
+        while (const detail::CertificatePtr authority{sk_X509_pop(own)}) {
+            X509_STORE_add_cert(with_public_.get(), authority.get());
+        }
+        sk_X509_free(own);
+    });
+    return with_public_.get();
+}
+
 TlsContext::TlsContext(TlsFiles files, Stamps stamps, std::shared_ptr<const TlsState> state)
     : files_(std::move(files)),
       stamps_(stamps),

@@ -218,6 +218,12 @@ std::unique_ptr<TlsSession> TlsSession::connect(std::shared_ptr<const TlsState> 
     return session;
 }
 
+void TlsSession::trust_public_authorities() {
+    if (state_->has_own_authorities()) {
+        SSL_set1_verify_cert_store(ssl_.get(), state_->with_public_authorities());
+    }
+}
+
 void TlsSession::shake_hands(Error& error) {
     ERR_clear_error();
     const int result = SSL_do_handshake(ssl_.get());

@@ -51,6 +51,9 @@ public:
     TlsSession(const TlsSession&) = delete;
     TlsSession& operator=(const TlsSession&) = delete;
 
+    // Lets a client also accept a certificate of the system's CAs. Call it before the handshake.
+    void trust_public_authorities();
+
     // Each of these ends with would_block when it has to wait: see waits_for_write().
     void shake_hands(Error& error);
     std::size_t read(boost::asio::mutable_buffer buffer, Error& error);

@@ -9,6 +9,7 @@
 
 #include <expected>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -38,6 +39,13 @@ struct TlsState {
     std::string authorities; // fingerprints of those in the file; empty: the system's
 
     [[nodiscard]] bool has_own_authorities() const noexcept { return !authorities.empty(); }
+    // The CAs of the file together with those of the system. They are loaded at the first call,
+    // because that takes long and most processes never need them.
+    [[nodiscard]] X509_STORE* with_public_authorities() const;
+
+private:
+    mutable std::once_flag loads_public_;
+    mutable std::shared_ptr<X509_STORE> with_public_;
 };
 
 // What one own certificate comes to, with the others of its file.

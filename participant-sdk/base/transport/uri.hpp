@@ -25,6 +25,7 @@ struct Origin {
     std::string host; // lower case name, IPv4, or IPv6 without brackets
     std::uint16_t port = 0;
     std::string certificate_name{}; // that the server must have; empty: the host
+    bool may_be_public = false;     // the system's CAs may sign it, in addition to those of ca_file
 
     [[nodiscard]] bool operator==(const Origin&) const = default;
     [[nodiscard]] std::string host_header() const; // IPv6 in brackets; the usual port is left out

@@ -1,6 +1,7 @@
 """Encrypted connections of nodes: with clients, participants and each other."""
 
 import http.client
+import re
 import signal
 import socket
 import ssl
@@ -128,6 +129,29 @@ def test_participants_behind_https(encrypted, made):
         aborted = submit(encrypted, "misnamed", "misnamed", timeout="2s")
         assert aborted["outcome"] == "aborted", aborted
         assert "certificate of orders.example is refused" in str(aborted), aborted
+
+
+def test_public_authorities_vouch_only_for_plain_services(made, tmp_path, monkeypatch):
+    signed = {"own": made, "public": Certificates(tmp_path / "public"), "unknown": Certificates(tmp_path / "unknown")}
+    monkeypatch.setenv("SSL_CERT_FILE", str(signed["public"].authority))
+
+    def is_trusted(name, url, **definition):
+        register_participant(nodes, name, url, **definition)
+        path = f"{nodes.urls[0]}/v1/transactions/{name}"
+        step = {"name": "pay", "participant": name, "payload": {}, "compensation": None}
+        call("PUT", path, {"protocol": "saga", "steps": [step]}, headers={"Prefer": "respond-async"})
+        ends = '"outcome":"committed"|certificate of 127.0.0.1 is refused'
+        return "committed" in wait_until(lambda: re.search(ends, call("GET", path).text), "the call ends")[0]
+
+    with Cluster(1, tmp_path, made.settings(), scheme="https") as nodes:
+        nodes.start()
+        plain = {"do": {"path": "/v1/branches/x/0/commit", "repeats": "Idempotency-Key"}}
+        for name, certificates in signed.items():
+            with FakeParticipant(certificates.served()) as server:
+                assert is_trusted(f"plain-{name}", server.url, plain=plain) == (name != "unknown")
+                server.breaches.clear()  # a plain service is not called by the participants' contract
+                # It must not get the connection that the plain service has left open.
+                assert is_trusted(f"participant-{name}", server.url) == (name == "own")
 
 
 class Only:
