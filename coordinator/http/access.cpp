@@ -153,11 +153,13 @@ std::optional<Identity> AccessTable::identify(const transport::Request& request)
         }
         return match != nullptr ? std::optional(match->identity) : std::nullopt;
     }
-    if (!request.peer_identity.empty()) {
-        for (const Entry& entry : entries_) {
-            if (!entry.token && entry.identity.name == request.peer_identity) {
-                return entry.identity;
-            }
+    return identify_certificate(request.peer_identity);
+}
+
+std::optional<Identity> AccessTable::identify_certificate(std::string_view name) const {
+    for (const Entry& entry : entries_) {
+        if (!name.empty() && !entry.token && entry.identity.name == name) {
+            return entry.identity;
         }
     }
     return std::nullopt;

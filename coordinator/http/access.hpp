@@ -84,6 +84,8 @@ public:
     [[nodiscard]] bool is_open() const noexcept { return entries_.empty() && !is_closed_; }
     /// Nothing: the credentials are missing or wrong.
     [[nodiscard]] std::optional<Identity> identify(const transport::Request& request) const;
+    /// Returns nothing if the file lists no certificate of this name.
+    [[nodiscard]] std::optional<Identity> identify_certificate(std::string_view name) const;
 
 private:
     struct Entry {

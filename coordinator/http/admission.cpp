@@ -3,6 +3,7 @@
 #include "coordinator/http/plain/bodies.hpp"
 #include "participant-sdk/base/transport/other_site.hpp"
 #include "participant-sdk/base/transport/peer_certificate.hpp"
+#include "participant-sdk/base/transport/tls.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
 
 #include <algorithm>
@@ -11,11 +12,11 @@
 namespace concordat::http {
 namespace {
 
-/// Of this group, or of another one in its list.
-bool is_members(const transport::PeerCertificate& certificate, const Gateway& gateway) {
-    const auto is_for = [&certificate](const std::string& api_url) {
+/// Whether `fits` accepts the host of a node, of this group or of another one in its list.
+bool is_any_members_host(const Gateway& gateway, const auto& fits) {
+    const auto is_for = [&fits](const std::string& api_url) {
         const auto url = transport::parse_base_url(api_url);
-        return url && certificate.is_for(url->origin.host);
+        return url && fits(url->origin.host);
     };
     const auto list = gateway.groups();
     return std::ranges::any_of(gateway.cluster().nodes, is_for, &NodeView::api_url) ||
@@ -24,15 +25,38 @@ bool is_members(const transport::PeerCertificate& certificate, const Gateway& ga
             }));
 }
 
-/// A member that passes a request on shows its own certificate, and names the caller's.
-void take_callers_place(transport::Request& request, const Gateway& gateway) {
+/// Whether the access file gives this certificate limited roles, under a name that is no node's
+/// host. A service's certificate can fit a node's host too, if they share a machine or a wildcard.
+bool is_listed_as_service(const std::string& name, const AccessTable& access,
+                          const Gateway& gateway) {
+    const auto listed = access.identify_certificate(name);
+    return listed && !holds(listed->roles, Role::operations) &&
+           !is_any_members_host(gateway, [&name](const std::string& host) {
+               return transport::equals_ignoring_case(host, name);
+           });
+}
+
+/// A member that passes a request on shows its own certificate, and names the caller's. Returns
+/// false if a service names another caller.
+bool take_callers_place(transport::Request& request, const Gateway& gateway,
+                        const AccessTable& access, const transport::TlsContext* tls) {
     if (request.peer_certificate == nullptr) {
-        return;
+        return true;
     }
     auto caller = caller_named_in(request);
-    if (caller && is_members(*request.peer_certificate, gateway)) {
-        request.peer_identity = std::move(*caller);
+    if (!caller || *caller == request.peer_identity ||
+        !is_any_members_host(gateway, [&request](const std::string& host) {
+            return request.peer_certificate->is_for(host);
+        })) {
+        return true;
     }
+    // If the file lists this node's own certificate like a service's, it cannot tell the two apart.
+    if (!caller->empty() && is_listed_as_service(request.peer_identity, access, gateway) &&
+        (tls == nullptr || !is_listed_as_service(tls->own_name(), access, gateway))) {
+        return false;
+    }
+    request.peer_identity = std::move(*caller);
+    return true;
 }
 
 /// An address, or a name that nobody can register for others.
@@ -127,12 +151,18 @@ std::optional<Problem> Api::objection(const Route& route, transport::Request& re
     if (route.roles == anyone) {
         return std::nullopt;
     }
-    take_callers_place(request, gateway);
-    auto identified = access()->identify(request);
+    const auto callers = access();
+    const bool is_believed = take_callers_place(request, gateway, *callers, options.tls.get());
+    auto identified = callers->identify(request);
     if (!identified) {
         return Problem{.code = ProblemCode::unauthenticated};
     }
     caller = std::move(*identified);
+    if (!is_believed && caller.proof == Proof::certificate) {
+        return Problem{.code = ProblemCode::forbidden,
+                       .detail = "the access file lists the certificate " + caller.name +
+                                 " as a caller, so it may not forward requests as a node does"};
+    }
     if (!have_common(route.roles, caller.roles)) {
         return Problem{.code = ProblemCode::forbidden};
     }

@@ -24,6 +24,7 @@ class Group:
     def __init__(self, folder, purpose="serverAuth"):
         made = Certificates(folder)
         self.people = {name: made.issue(name, "clientAuth") for name in ("ops", "shop", "stock")}
+        self.people["neighbour"] = made.issue("stock", "serverAuth,clientAuth", "IP:127.0.0.1")  # on the nodes' host
         self.people["nobody"] = made.trust()
         made.issue("node", purpose, "DNS:localhost,IP:127.0.0.1")
         access = folder / "callers"

@@ -119,6 +119,7 @@ State load_state(const TlsFiles& files) {
             return std::unexpected(files.certificate_file + " cannot be used: " + reason);
         }
     }
+    state->own_name = detail::name_in(own->certificate.get());
     state->expiry = own->expiry;
     state->authority_expiry = detail::authority_expiry(*own, store);
     return state;
@@ -196,6 +197,11 @@ std::optional<TlsContext::Clock::time_point> TlsContext::expiry() const {
 std::optional<TlsContext::Clock::time_point> TlsContext::authority_expiry() const {
     const std::lock_guard lock(mutex_);
     return state_->authority_expiry;
+}
+
+std::string TlsContext::own_name() const {
+    const std::lock_guard lock(mutex_);
+    return state_->own_name;
 }
 
 std::string TlsContext::problem() const {

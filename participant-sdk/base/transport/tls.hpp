@@ -60,6 +60,8 @@ public:
     void replace_by(const TlsContext& other);
 
     [[nodiscard]] bool has_certificate() const;
+    // The name under which servers know this process; empty without a certificate.
+    [[nodiscard]] std::string own_name() const;
     // When the own certificate expires, if there is one.
     [[nodiscard]] std::optional<Clock::time_point> expiry() const;
     // When the first of the authorities expires that have signed it, as far as the files name them.

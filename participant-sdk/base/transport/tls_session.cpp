@@ -317,14 +317,15 @@ CertificatePtr TlsSession::checked_certificate() const {
 
 std::string TlsSession::peer_name() const {
     const CertificatePtr certificate = checked_certificate();
-    if (certificate == nullptr) {
-        return {};
-    }
-    std::string name = common_name_of(certificate.get());
-    const bool is_proved = X509_check_purpose(certificate.get(), X509_PURPOSE_SSL_CLIENT, 0) == 1 ||
-                           (!name.empty() && names_host(certificate.get(), name));
+    return certificate == nullptr ? std::string{} : name_in(certificate.get());
+}
+
+std::string name_in(X509* certificate) {
+    std::string name = common_name_of(certificate);
+    const bool is_proved = X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1 ||
+                           (!name.empty() && names_host(certificate, name));
     if (name.empty() || !is_proved) {
-        name = first_host_of(certificate.get());
+        name = first_host_of(certificate);
     }
     return name;
 }

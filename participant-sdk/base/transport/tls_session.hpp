@@ -30,6 +30,9 @@ struct TlsMemory {
 // Makes connections of this client context fill their TlsMemory.
 void remember_sessions(SSL_CTX* client) noexcept;
 
+// The name under which a client with this certificate is known. See TlsSession::peer_name().
+[[nodiscard]] std::string name_in(X509* certificate);
+
 // What a server wants to know of its clients.
 enum class ClientCertificate : std::uint8_t { if_given, required_of_member };
 

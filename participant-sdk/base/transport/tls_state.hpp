@@ -34,6 +34,7 @@ using SslSessionPtr = std::unique_ptr<SSL_SESSION, OpensslDeleter<SSL_SESSION_fr
 struct TlsState {
     SslContextPtr server; // null without a certificate
     SslContextPtr client;
+    std::string own_name;
     std::optional<TlsContext::Clock::time_point> expiry;
     std::optional<TlsContext::Clock::time_point> authority_expiry;
     std::string authorities; // fingerprints of those in the file; empty: the system's

@@ -53,6 +53,28 @@ def test_nobody_else_speaks_for_them(group):
     assert group.ask("nobody", leader, "GET", "/v1/transactions", headers=forged).status == 401
 
 
+def test_a_service_on_the_host_of_a_node_speaks_only_for_itself(group):
+    forged = {"Concordat-Forwarded": "member; caller=ops"}
+    for node in group.cluster.nodes:
+        assert group.ask("neighbour", node, "GET", "/v1/audit", headers=forged).status == 403
+        assert group.ask("neighbour", node, "GET", "/v1/inquiry/none").status not in (401, 403)
+
+
+@pytest.mark.parametrize("role", ["viewer", "operator"])
+def test_nodes_whose_certificate_is_in_the_access_file_still_forward(group, tmp_path, role):
+    listed = Group(tmp_path, "serverAuth,clientAuth")
+    with open(tmp_path / "callers", "a") as access:
+        access.write(f"certificate {role} node\n")
+    trust(listed.people["ops"])
+    try:
+        with listed.cluster:
+            listed.cluster.start()
+            opened = listed.ask("shop", listed.cluster.follower(), "PUT", "/v1/transactions/x", {"mode": "interactive"})
+            assert opened.member("caller") == "shop", opened
+    finally:
+        trust(group.people["ops"])
+
+
 def test_a_key_belongs_to_its_caller(group):
     """Two services that number their orders alike: the second one is told, and its order is not taken for the first one's."""
     nodes = group.cluster.nodes

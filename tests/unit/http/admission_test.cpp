@@ -110,14 +110,16 @@ private:
 
 // Whoever passes a request on speaks for its caller if it is a member, and for itself if not.
 TEST_F(AdmissionTest, believes_members_whose_request_it_is) {
-    make_node(guarded("certificate operator ops\ncertificate client shop\n")).view.nodes = {
+    make_node(guarded("certificate operator ops\ncertificate client shop\n"
+                      "certificate client node2.example\n"))
+        .view.nodes = {
         {core::NodeId{2}, "https://node2.example:8700", "", false, false, std::nullopt}};
     const auto passed_on_by = [this](const std::string& host, std::string_view field) {
         transport::Request head;
         head.method = "POST";
         head.target = "/v1/node/drain";
         head.headers = with(forwarded_header, field);
-        head.peer_identity = "shop";
+        head.peer_identity = host == "shop.example" ? "shop" : host;
         head.peer_certificate = std::make_shared<CertificateFor>(host);
         return verdict(std::move(head));
     };
