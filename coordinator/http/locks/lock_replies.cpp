@@ -162,7 +162,12 @@ transport::Response render_sessions(const core::SessionPage& page, bool with_ids
                     row.end();
                 });
     if (!page.next_after.empty()) {
-        writer.text("next_cursor", page.next_after);
+        // An id is the credential of its session, so the cursor has only its first 64 random bits.
+        // The 'z' sorts behind the remaining hexadecimal digits.
+        constexpr std::size_t half_of_an_id = 18;
+        const std::string& last = page.next_after;
+        writer.text("next_cursor",
+                    last.starts_with("s-") ? last.substr(0, half_of_an_id) + 'z' : last);
     }
     writer.end();
     return response;

@@ -9,6 +9,7 @@ from fake_participant import FakeParticipant
 from stack import STEADY, Cluster, call, program, wait_until
 
 ROLES = {"ada": "operator", "shop": "client", "mail": "client", "stock": "participant", "sums": "cut", "dump": "cut"}
+ROLES["reports"] = "client,viewer"
 POINT = {
     "name": "nightly-1001-7",
     "databases": [{"participants": ["stock"], "system": "7423120000000000001", "timeline": 1, "lsn": "0/3000090"}],
@@ -143,3 +144,17 @@ def test_the_group_knows_its_newest_restore_point(api):
     assert api("GET", path, None, by("ada")).json == stored == POINT | {"at": stored["at"]}
     expected = [("ada", POINT["name"]), ("ada", "first")]
     wait_until(lambda: trail(api, "restore-point") == expected, "the follower's trail has both")
+
+
+def test_pages_of_sessions_do_not_reveal_their_ids(api):
+    """A caller that knows the id of a session can close it, and so free its locks."""
+    owners = [f"billing-{number}" for number in range(4)]
+    sessions = [{"owner": owner, "key": f"key-of-{owner}", "ttl": "60s"} for owner in owners]
+    ids = [api("POST", "/v1/sessions", session, by("shop")).json["session"] for session in sessions]
+    listed, cursor = [], ""
+    for _ in owners:
+        page = api("GET", f"/v1/sessions?limit=1{cursor}", None, by("reports"))
+        assert not any(secret[-16:] in page.text for secret in ids)
+        listed += [session["owner"] for session in page.json["sessions"]]
+        cursor = f"&cursor={page.member('next_cursor')}"
+    assert sorted(listed) == owners
