@@ -79,17 +79,28 @@ void split_path(std::string_view path, const Text& text, const Pointer& pointer)
     }
 }
 
-void append_fields(std::string& out, const std::string& name, std::string_view json) {
-    if (out.size() > largest_filled) {
-        return;
+struct Form {
+    std::string text;
+    /// Each name repeats those of its parents. Building it takes time even if it has no value, so
+    /// the names have a limit of their own.
+    std::size_t bytes_of_names = 0;
+
+    [[nodiscard]] bool is_too_large() const {
+        return text.size() > largest_filled || bytes_of_names > 16 * largest_filled;
     }
+};
+
+void append_fields(Form& form, const std::string& name, std::string_view json) {
+    form.bytes_of_names += name.size();
     if (const auto text = text_of_value(json)) {
-        out += (out.empty() ? "" : "&") + transport::percent_encode(name) + '=' +
-               transport::percent_encode(*text);
+        form.text += (form.text.empty() ? "" : "&") + transport::percent_encode(name) + '=' +
+                     transport::percent_encode(*text);
         return;
     }
     for_each_item(json, [&](const std::string& item, std::string_view value) {
-        append_fields(out, name.empty() ? item : name + '[' + item + ']', value);
+        if (!form.is_too_large()) {
+            append_fields(form, name.empty() ? item : name + '[' + item + ']', value);
+        }
     });
 }
 
@@ -253,9 +264,9 @@ Filled as_form(std::string_view json) {
     if (JsonReader(json).next() != '{') {
         return std::unexpected("sends a form, for which it needs an object");
     }
-    std::string out;
-    append_fields(out, {}, json);
-    return out.size() > largest_filled ? too_large() : Filled{std::move(out)};
+    Form form;
+    append_fields(form, {}, json);
+    return form.is_too_large() ? too_large() : Filled{std::move(form.text)};
 }
 
 } // namespace concordat::http::plain

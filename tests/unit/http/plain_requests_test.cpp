@@ -2,6 +2,7 @@
 
 #include "coordinator/core/levels.hpp"
 #include "coordinator/http/plain/requests.hpp"
+#include "coordinator/http/plain/templates.hpp"
 #include "coordinator/http/registry/registry_requests.hpp"
 
 #include <gtest/gtest.h>
@@ -99,6 +100,20 @@ TEST(PlainRequests, of_a_registration_of_0_4_stay_byte_for_byte) {
     EXPECT_EQ(request.headers.find("A"), "%C3%AB%C3");
     EXPECT_EQ(request.headers.find("B"), "5% {/xid}");
     EXPECT_EQ(level_with(members), core::first_level);
+}
+
+// Purpose: a long name above many elements must not occupy the core thread until it loses an
+// election.
+TEST(PlainForms, stop_building_names_at_their_limit) {
+    const auto form = [](int empty_elements) {
+        std::string json = "{\"" + std::string(128UL << 10, 'n') + "\": [1";
+        for (int i = 0; i < empty_elements; ++i) {
+            json += ",[]";
+        }
+        return plain::as_form(json + "]}");
+    };
+    EXPECT_TRUE(form(3).has_value());
+    EXPECT_FALSE(form(42'000).has_value());
 }
 
 } // namespace
