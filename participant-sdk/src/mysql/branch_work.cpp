@@ -118,6 +118,14 @@ protected:
             raise(answers.error());
         }
     }
+    /// Returns the name of a procedure's newest revision. If there is none, the call will say so.
+    std::string newest(const std::string& procedure) {
+        const auto revision = session_.revision_of(procedure);
+        if (!revision) {
+            fail(revision.error());
+        }
+        return fmt::format("{}_{}", procedure, std::max<std::uint64_t>(*revision, 1));
+    }
     [[noreturn]] void fail(SqlError error) { raise(failure_.emplace(std::move(error))); }
     [[noreturn]] void fail_for_now(SqlError error) {
         failure_ = std::move(error);
@@ -182,9 +190,9 @@ private:
     // The newest token must outlive a rollback, so another connection raises it. That one is not
     // from the pool, which waiting branches may have emptied.
     void check_fence(const std::string& lock, std::uint64_t token) override {
-        const auto procedure = [&](std::string_view name) {
+        const auto procedure = [&](const std::string& name) {
             return Query{
-                .sql = fmt::format("CALL concordat_{}_1({}, {})", name, mysql::quoted(lock), token),
+                .sql = fmt::format("CALL {}({}, {})", newest(name), mysql::quoted(lock), token),
                 .is_call = true};
         };
         const MysqlResult raised =
@@ -194,14 +202,14 @@ private:
             if (!other) {
                 fail_for_now(other.error());
             }
-            if (const auto done = (*other)->ask({procedure("fence")}); !done) {
+            if (const auto done = (*other)->ask({procedure("concordat_fence")}); !done) {
                 if (done.error().is_lost) {
                     fail_for_now(done.error());
                 }
                 fail(done.error());
             }
         }
-        call(procedure("fenced"));
+        call(procedure("concordat_fenced"));
     }
 
     const MysqlOptions& options_;
@@ -248,12 +256,8 @@ std::string reason_of(const SqlError& error) {
     if (error.code == 0) {
         return text;
     }
-    constexpr unsigned timeout_of_mariadb = 1969;
-    constexpr unsigned timeout_of_mysql = 3024;
-    const bool is_conflict = error.code == code::lock_timeout || error.code == code::deadlock ||
-                             error.code == code::interrupted || error.code == timeout_of_mariadb ||
-                             error.code == timeout_of_mysql;
-    return fmt::format("{}error {}: {}", is_conflict ? store::conflict_mark : "", error.code, text);
+    return fmt::format("{}error {}: {}", is_lock_conflict(error) ? store::conflict_mark : "",
+                       error.code, text);
 }
 
 std::expected<void, SqlError> run_transaction(Session& session,

@@ -11,10 +11,6 @@
 namespace concordat::mysql {
 namespace {
 
-constexpr const char* newest_facts_revision =
-    "SELECT MAX(CAST(SUBSTRING(routine_name, 17) AS UNSIGNED)) FROM information_schema.routines "
-    "WHERE routine_schema = DATABASE() AND routine_name REGEXP '^concordat_facts_[0-9]+$'";
-
 std::string json_array_of(const std::vector<std::string>& texts) {
     std::string array = "[";
     for (const std::string& text : texts) {
@@ -43,17 +39,17 @@ std::string heard_of_xa_recover(Session& session) {
 std::expected<std::string, NotDone> read_database_facts(SessionPool& pool) {
     const bool prepares = pool.style() == Style::xa;
     const auto session = pool.acquire(prepares ? Use::ending_prepared : Use::work);
-    auto answers =
-        session ? (*session)->ask({{newest_facts_revision}}) : std::unexpected(session.error());
-    if (answers) {
-        const std::uint64_t revision = number_in(answers->front().rows.at(0)[0]);
-        if (revision == 0) {
+    const auto revision =
+        session ? (*session)->revision_of("concordat_facts") : std::unexpected(session.error());
+    Answers answers = revision ? Answers() : std::unexpected(revision.error());
+    if (revision) {
+        if (*revision == 0) {
             return std::unexpected(store::later(
                 "concordat_facts() is missing or not granted: run `concordat schema apply`, and "
                 "GRANT EXECUTE to the service's user"));
         }
         answers = (*session)->ask(
-            {{.sql = fmt::format("CALL concordat_facts_{}({:d}, {}, {})", revision, prepares,
+            {{.sql = fmt::format("CALL concordat_facts_{}({:d}, {}, {})", *revision, prepares,
                                  mysql::quoted(json_array_of(pool.options().ignored_tables)),
                                  prepares ? mysql::quoted(heard_of_xa_recover(**session)) : "NULL"),
               .is_call = true}});

@@ -161,21 +161,27 @@ LastHosts& last_hosts() {
 
 } // namespace
 
+// The procedures have the same list, and docs/reference/contract.md states it.
+bool is_lock_conflict(const SqlError& error) {
+    constexpr auto conflicts = std::to_array<unsigned>({
+        code::lock_timeout, code::deadlock, code::interrupted,
+        1020,       // a row has changed since the snapshot
+        1613, 1614, // an XA branch was rolled back after a time-out or a deadlock
+        1969, 3024, // a statement has timed out, on MariaDB or on MySQL
+        3572,       // NOWAIT has found a locked row
+    });
+    return std::ranges::find(conflicts, error.code) != conflicts.end();
+}
+
 MysqlError public_error(const SqlError& error) {
     constexpr unsigned shutdown = 1053;
-    constexpr std::array<unsigned, 10> passing{code::too_many_connections,
-                                               shutdown,
-                                               code::lock_timeout,
-                                               code::deadlock,
-                                               code::read_only,
-                                               CR_CONNECTION_ERROR,
-                                               CR_CONN_HOST_ERROR,
-                                               CR_UNKNOWN_HOST,
-                                               CR_SERVER_GONE_ERROR,
-                                               CR_SERVER_LOST};
+    constexpr std::array<unsigned, 8> passing{
+        code::too_many_connections, shutdown,        code::read_only,      CR_CONNECTION_ERROR,
+        CR_CONN_HOST_ERROR,         CR_UNKNOWN_HOST, CR_SERVER_GONE_ERROR, CR_SERVER_LOST};
     return {.code = error.code,
             .detail = error.message,
-            .may_pass = error.is_lost || std::ranges::find(passing, error.code) != passing.end()};
+            .may_pass = error.is_lost || is_lock_conflict(error) ||
+                        std::ranges::find(passing, error.code) != passing.end()};
 }
 
 std::uint64_t number_in(const std::optional<std::string>& cell) {
@@ -411,6 +417,27 @@ std::optional<std::expected<MysqlResult, SqlError>> Session::collect(const Query
     }
     const bool is_read = !is_lost_ && mysql_read_query_result(handle_) == 0;
     return is_read ? read_answer(query) : std::unexpected(last_error());
+}
+
+std::expected<std::uint64_t, SqlError> Session::revision_of(const std::string& procedure) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now >= revisions_expire_ || revisions_[procedure] == 0) {
+        const auto listed =
+            send(Queries{{"SELECT routine_name FROM information_schema.routines WHERE "
+                          "routine_schema = DATABASE() AND routine_name LIKE 'concordat%'"}});
+        if (!listed) {
+            return std::unexpected(listed.error());
+        }
+        revisions_.clear();
+        for (const auto& row : listed->front().rows) {
+            const std::string name = row[0].value_or("");
+            const std::size_t mark = name.rfind('_');
+            std::uint64_t& highest = revisions_[name.substr(0, mark)];
+            highest = std::max(highest, number_in(name.substr(mark + 1)));
+        }
+        revisions_expire_ = now + std::chrono::seconds(30);
+    }
+    return revisions_[procedure];
 }
 
 bool Session::reset() {

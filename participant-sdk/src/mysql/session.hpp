@@ -10,9 +10,11 @@
 
 #include <concordat/mysql.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <expected>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -51,6 +53,8 @@ struct SqlError {
 [[nodiscard]] inline bool lacks_table(const SqlError& error) {
     return error.code == code::unknown_table || error.code == code::table_denied;
 }
+/// Another transaction was in the way, so the same work may succeed in a new transaction.
+[[nodiscard]] bool is_lock_conflict(const SqlError& error);
 [[nodiscard]] MysqlError public_error(const SqlError& error);
 
 struct Query {
@@ -102,6 +106,10 @@ public:
     /// The server has closed this idle connection. Takes no round trip.
     [[nodiscard]] bool was_closed() const;
 
+    /// Returns the highest revision of a procedure such as "concordat_fence", or 0 if the user sees
+    /// none. A correction adds a revision, which this finds within half a minute. Fails as send().
+    [[nodiscard]] std::expected<std::uint64_t, SqlError> revision_of(const std::string& procedure);
+
     [[nodiscard]] std::size_t largest_query() const noexcept { return largest_query_; }
     /// Empty if the server's kind and version have XA transactions that keep their promise.
     [[nodiscard]] const std::string& why_no_xa() const noexcept { return why_no_xa_; }
@@ -122,6 +130,8 @@ private:
     std::size_t largest_query_ = 1000; ///< until the server has named its limit
     std::string why_no_xa_;
     std::string database_tag_;
+    std::map<std::string, std::uint64_t> revisions_;
+    std::chrono::steady_clock::time_point revisions_expire_;
     bool has_failed_ = false;
     bool is_lost_ = false;
 };

@@ -1,5 +1,6 @@
 """What the scenes leave out of the C++ SDK's hooks and fencing tokens."""
 
+import pytest
 from mysql_branches import work
 from stack import wait_until
 
@@ -26,3 +27,14 @@ def test_a_token_outlives_the_rollback_of_its_branch(database):
     assert "has been lost" in service.ask("prepare", "b", work("b", {"fence": 7})).body["reason"]
     assert [service.ask("prepare", xid, work(xid, {"fence": 8})).vote for xid in "cd"] == ["yes"] * 2
     assert [service.ask("commit", xid).status for xid in "cd"] == [200] * 2
+
+
+@pytest.mark.parametrize("procedure", ["fence", "fenced"])
+def test_a_corrected_procedure_is_called(database, procedure):
+    service = database.service()
+    database.execute(
+        f"CREATE PROCEDURE concordat_{procedure}_99(name varbinary(128), holder bigint) "
+        "SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'corrected'"
+    )
+    answer = service.ask("prepare", "a", work("a", {"fence": 8}))
+    assert answer.vote == "no" and "corrected" in answer.reason

@@ -1,8 +1,10 @@
 """What the work may send: values arrive as they are, and bad input is a no with its cause and never half the work."""
 
 import json
+import re
 
 from mysql_branches import insert, new_name, work
+from stack import SOURCE
 
 REFUSED = [
     ("COMMIT", "COMMIT is not allowed in a branch"),
@@ -36,6 +38,17 @@ def test_bad_input_is_a_no_with_its_cause(database):
             assert (answer.vote or answer.outcome) in ("no", "aborted"), (step, answer)
             assert cause in answer.reason and "LAMP" not in answer.reason, (step, answer)
     assert (database.count("half"), database.undecided()) == (0, [])
+
+
+def test_the_errors_that_the_contract_lists_are_conflicts(database):
+    contract = (SOURCE / "docs/reference/contract.md").read_text(encoding="utf-8")
+    conflicts = re.search(r"\| conflict \| (1020[\d, ]+) \|", contract)[1].split(", ")
+    database.execute("CREATE FUNCTION fail(code int) RETURNS int DETERMINISTIC "
+                     "BEGIN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = code; RETURN 0; END")
+    service = database.service()
+    for code in (*conflicts, "1644"):
+        answer = service.ask("prepare", new_name(), {"steps": [{"run": f"SELECT fail({code})"}]})
+        assert answer.reason.startswith("retryable: " * (code in conflicts) + f"error {code}"), answer
 
 
 def test_a_payload_above_max_allowed_packet(database):

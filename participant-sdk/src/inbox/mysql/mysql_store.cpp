@@ -24,8 +24,8 @@ constexpr std::array procedures{"concordat_receive", "concordat_inbox_resume",
 constexpr auto faults_of_the_server = std::to_array<unsigned>({
     1021, 1026, 1030, 1114, 1598,       // a disk is full or fails
     1037, 1038, 1041, 1206, 1226, 1637, // no memory, or another limit
-    1020, 1180, 1412, 3100, 3101, 3572, // a conflict with another transaction or with replication
-    1317, 1927, 1969, 3024,             // ended by an operator or a time-out
+    1180, 1412, 3100, 3101,             // a conflict with another transaction or with replication
+    1927,                               // ended by an operator
     1036, 1047, 1792, 1836, 1874,       // read-only, or not ready
 });
 
@@ -202,19 +202,11 @@ private:
 
     // Returns whether all procedures exist. The name of each ends with its revision.
     bool read_revisions() {
-        const auto listed =
-            send({{"SELECT routine_name FROM information_schema.routines WHERE "
-                   "routine_schema = DATABASE() AND routine_name LIKE 'concordat%'"}});
-        revisions_.clear();
-        for (const auto& row : listed.front().rows) {
-            const std::string name = row[0].value_or("");
-            const std::size_t mark = name.rfind('_');
-            std::uint64_t& highest = revisions_[name.substr(0, mark)];
-            highest = std::max(highest, mysql::number_in(name.substr(mark + 1)));
-        }
         constexpr std::uint64_t needed = 19;
-        return std::ranges::all_of(procedures,
-                                   [this](const char* name) { return revisions_[name] >= needed; });
+        return std::ranges::all_of(procedures, [this](const char* name) {
+            revisions_[name] = or_throw(session_->revision_of(name));
+            return revisions_[name] >= needed;
+        });
     }
 
     [[nodiscard]] mysql::Query call(const std::string& name, std::vector<MysqlValue> values) const {
