@@ -213,3 +213,24 @@ def test_each_event_takes_effect_once(shipping):
     )
     shipping.wait(lambda: shipping.shipped() == EVENTS + 1, "the parked order ships")
     shipping.stop()
+
+
+@pytest.mark.parametrize("shipping", ["cpp"], indirect=True)
+def test_a_new_name_replays_the_topic_and_disturbs_no_other_consumer(shipping):
+    """Follows "Replaying a topic" in docs/guides/events.md."""
+    earlier, renamed = shipping.replicas
+    shipping.order()
+    earlier.start()
+    shipping.wait_for_all()
+    shipping.stop()
+
+    shipping.sql("TRUNCATE shipment")
+    renamed.command = [word.replace(shipping.name, f"{shipping.name}-2") for word in renamed.command]
+    renamed.start()
+    shipping.wait_for_all()
+    shipping.stop()
+
+    shipping.order()
+    earlier.start()
+    shipping.wait_for_all()
+    assert shipping.shipped() == shipping.orders
