@@ -11,7 +11,7 @@
 namespace concordat::core {
 namespace {
 
-constexpr Applied no_effect{Applied::Effect::no_effect, nullptr};
+constexpr Applied locks_unchanged{Applied::Effect::no_effect, nullptr};
 
 /// Tokens that follow the clock stay above those of a group that was here before, over whose
 /// databases this one begins anew. That they rise does not depend on it.
@@ -91,7 +91,7 @@ SessionPointer session_of_lost_group() {
 Applied LockTable::take(LogIndex, OpenSession&& session) {
     news_ = {};
     if (keys_.contains(session.key) || has_ended(session.key) || sessions_.contains(session.id)) {
-        return no_effect;
+        return locks_unchanged;
     }
     keys_.emplace(session.key, session.id);
     bytes_ += weight::of_session(session);
@@ -104,7 +104,7 @@ Applied LockTable::take(LogIndex, const EndSession& end) {
     news_ = {};
     const auto place = sessions_.find(end.session);
     if (place == sessions_.end()) {
-        return no_effect;
+        return locks_unchanged;
     }
     Session& session = place->second;
     while (!session.claims.empty()) {
@@ -133,7 +133,7 @@ Applied LockTable::take(LogIndex, DescribeSession&& words) {
     news_ = {};
     const auto place = sessions_.find(words.session);
     if (place == sessions_.end() || place->second.opened->metadata == words.metadata) {
-        return no_effect;
+        return locks_unchanged;
     }
     auto opened = std::make_shared<OpenSession>(*place->second.opened);
     bytes_ = bytes_ - weight::of(opened->metadata) + weight::of(words.metadata);
@@ -149,7 +149,7 @@ Applied LockTable::take(LogIndex, DescribeSession&& words) {
 
 Applied LockTable::take(LogIndex, const NoteDone& note) {
     news_ = {};
-    return done_.remember(note.lock, note.name, note.at) ? Applied{} : no_effect;
+    return done_.remember(note.lock, note.name, note.at) ? Applied{} : locks_unchanged;
 }
 
 void LockTable::follow_lost_group() {
@@ -204,18 +204,18 @@ Applied LockTable::take(LogIndex, const ClaimLocks& claim) {
     const auto place = sessions_.find(claim.session);
     if (place == sessions_.end()) {
         news_.refusal = ClaimRefusal::session_ended;
-        return no_effect;
+        return locks_unchanged;
     }
     Session& session = place->second;
     if (const auto known = session.claims.find(claim.claim); known != session.claims.end()) {
         if (!is_same(*known->second, claim)) {
             news_.refusal = ClaimRefusal::claim_reused;
         }
-        return no_effect;
+        return locks_unchanged;
     }
     news_.refusal = validation_error(claim);
     if (news_.refusal) {
-        return no_effect;
+        return locks_unchanged;
     }
     ClaimPointer& added =
         session.claims.emplace(claim.claim, std::make_shared<const ClaimRecord>(make_record(claim)))
@@ -240,7 +240,7 @@ Applied LockTable::take(LogIndex, const ClaimLocks& claim) {
     if (news_.refusal) {
         remove(session, claim.claim);
         news_.ended.clear();
-        return no_effect;
+        return locks_unchanged;
     }
     news_.waits = added;
     return {};
@@ -250,12 +250,12 @@ Applied LockTable::take(LogIndex, const ReleaseClaim& release) {
     news_ = {};
     const auto place = sessions_.find(release.session);
     if (place == sessions_.end()) {
-        return no_effect;
+        return locks_unchanged;
     }
     // Also when it is not there: its request may have been overtaken.
     ended_.remember(name_of(release.session, release.claim));
     if (!place->second.claims.contains(release.claim)) {
-        return no_effect;
+        return locks_unchanged;
     }
     remove(place->second, release.claim);
     hand_on(news_.ended, release.at);

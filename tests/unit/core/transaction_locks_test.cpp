@@ -7,12 +7,10 @@
 namespace concordat::core {
 namespace {
 
-using Locks = std::vector<LockWish>;
-
 class TransactionLocks : public OneNode {
 protected:
-    static BeginRequest order(const char* xid, Locks locks, Protocol protocol = Protocol::two_phase,
-                              Mode mode = Mode::submit) {
+    static BeginRequest order(const char* xid, std::vector<LockWish> locks,
+                              Protocol protocol = Protocol::two_phase, Mode mode = Mode::submit) {
         BeginRequest request;
         request.xid = Xid{xid};
         request.protocol = protocol;

@@ -35,7 +35,7 @@ BranchPhase phase_of(VoteState vote) {
     return BranchPhase::enlisted;
 }
 
-bool is_without_effect(const TransactionRecord& record, std::size_t branch) {
+bool is_spared(const TransactionRecord& record, std::size_t branch) {
     if (!record.decision) {
         return false;
     }
@@ -46,7 +46,7 @@ bool is_without_effect(const TransactionRecord& record, std::size_t branch) {
 
 /// The phase that follows from the log alone.
 BranchPhase phase_of(const TransactionRecord& record, std::size_t branch) {
-    const bool spared = is_without_effect(record, branch);
+    const bool spared = is_spared(record, branch);
     switch (record.state) {
     case TransactionState::active:
         return record.begin.mode == Mode::submit ? BranchPhase::preparing : BranchPhase::enlisted;
