@@ -126,6 +126,10 @@ class Lender {
     this.#keepsHandle = true;
   }
 
+  get keepsHandle() {
+    return this.#keepsHandle;
+  }
+
   /** Returns a connection for the application. @param {{ refusesLevels?: boolean, mustEnd?: boolean }} [traits] */
   lend(traits) {
     const { block: found, lendsAll } = currentContext() ?? {};

@@ -33,7 +33,7 @@ function ambient(store, database) {
           name === "$extends" ? opener(...args) : inBlock({ lender: context.lender }, () => opener(...args));
       const primary = context && name === "$primary" && /** @type {any} */ (database).$primary;
       if (primary) return ambient(store, primary);
-      const isInEndpoint = context && isInWork(context) && !context.lender?.isOne;
+      const isInEndpoint = context && isInWork(context) && !context.lender?.isOne && !context.lender?.keepsHandle;
       const model = isInEndpoint && traitsOf(store).modelOf?.(name, context.tx);
       if (model) return model;
       // A client of pg has another connect() than its pool. A transaction of postgres.js 3 has no begin().
