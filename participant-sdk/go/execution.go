@@ -16,8 +16,8 @@ var (
 	errClaimed  = errors.New("another delivery of the call has the branch")
 )
 
-var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "a write through the pool stays even if the transaction " +
-	"aborts: use the function's tx, or give the statement concordat.Outside(ctx)"}
+var functionOnPool = &shared.Doubt{Kind: "bypass", Text: "the function uses the pool, where a write stays even if " +
+	"the transaction aborts: use the function's tx, or give the statement concordat.Outside(ctx)"}
 
 // plan has the parts of one transaction in which a participant's function runs.
 type plan[Tx any] struct {

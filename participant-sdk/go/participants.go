@@ -218,6 +218,7 @@ func (p *Participants[Tx]) repeat(interval time.Duration, round func(context.Con
 // before the HTTP server shuts down, so that further requests and the decisions can still arrive.
 //
 // [Participants.Transaction] works during and after Stop, for the requests that the server is still draining.
+// After the port has closed, that needs feature level 6 or another replica.
 func (p *Participants[Tx]) Stop() {
 	if !p.isStopping.Swap(true) {
 		p.drain()
