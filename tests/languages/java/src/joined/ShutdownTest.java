@@ -144,6 +144,14 @@ class ShutdownTest {
     }
 
     @Test
+    void aRecordWhoseSubmissionIsRejectedDoesNotBlockItsPartition() {
+        Submission order = new Submission().branch("not-registered", 1);
+        assertThatThrownBy(() -> Cluster.NODE.client().submit("rejected-order", order))
+                .isInstanceOf(NotBegun.class)
+                .matches(thrown -> !Outages.isOutage(thrown));
+    }
+
+    @Test
     void aRecordWaitsWhileItsOwnServiceIsOverloaded() {
         application.run(
                 context -> {

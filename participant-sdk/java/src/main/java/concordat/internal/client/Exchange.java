@@ -252,9 +252,12 @@ public final class Exchange {
     }
 
     private CompletableFuture<Response> giveUp(Message message) {
-        return CompletableFuture.failedFuture(
-                mayHaveBegun
-                        ? group.exceptions().outcomeUnknown().apply(message.xid, why)
-                        : Outages.mark(group.exceptions().notBegun().apply(message.xid, why)));
+        if (mayHaveBegun) {
+            return CompletableFuture.failedFuture(
+                    group.exceptions().outcomeUnknown().apply(message.xid, why));
+        }
+        var notBegun = group.exceptions().notBegun().apply(message.xid, why);
+        // Before the deadline a node has rejected the request, and would do so again.
+        return CompletableFuture.failedFuture(hasTime() ? notBegun : Outages.mark(notBegun));
     }
 }
