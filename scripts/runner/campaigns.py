@@ -102,6 +102,7 @@ _PARTS = (
         _tests("integration/relay/test_inbox.py", CONSUMER_KILLS=10),
         _tests("integration/relay/campaign_restore_page.py"),
     ),
+    _part("guards", _tests("house/campaign_guards.py"), build=None),
     _part("relay-mutants", shell("build/venv/bin/python tests/integration/relay/techniques.py"), build=_BUILD_SINGLY),
     _part(
         "databases",
