@@ -52,5 +52,5 @@ app.use(reject);
 
 service.start();
 await pool.query("CREATE TABLE IF NOT EXISTS account (name text PRIMARY KEY, balance bigint)");
-app.listen(port, "127.0.0.1");
-process.once("SIGTERM", () => service.stop().then(() => process.exit()));
+const server = app.listen(port, "127.0.0.1");
+process.once("SIGTERM", () => service.stop().then(() => server.close(() => process.exit())));
