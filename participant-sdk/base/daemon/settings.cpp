@@ -65,16 +65,21 @@ std::string variable_of_key(const Catalogue& catalogue, std::string_view key) {
     return name;
 }
 
-/// Warns if an ignored variable differs from a setting only in its separators or its case. That is
-/// no error, because another program may own the variable.
+/// Warns if an ignored variable looks like a setting: it has other separators, another case, one
+/// wrong letter, or no section. That is no error, because another program may own the variable.
 void warn_of_near_miss(const Catalogue& catalogue, std::string_view name, Complaints& warnings) {
     const std::string letters = wire::letters_of_name(name);
-    if (!letters.starts_with(wire::letters_of_name(catalogue.environment_prefix))) {
+    // The command line and the libraries read these two.
+    if (!letters.starts_with(wire::letters_of_name(catalogue.environment_prefix)) ||
+        name == "CONCORDAT_CA_FILE" || name == "CONCORDAT_SECRET_FILE") {
         return;
     }
     for (const SettingText& setting : catalogue.settings) {
         const std::string meant = variable_of_key(catalogue, setting.key);
-        if (letters == wire::letters_of_name(meant)) {
+        const std::string_view own_name = setting.key.substr(setting.key.find('.') + 1);
+        const bool lacks_section =
+            own_name.contains('_') && name == variable_of_key(catalogue, own_name);
+        if (lacks_section || distance(letters, wire::letters_of_name(meant)) <= 1) {
             warnings.push_back(fmt::format("{} is ignored; did you mean {}?", name, meant));
         }
     }
@@ -82,7 +87,7 @@ void warn_of_near_miss(const Catalogue& catalogue, std::string_view name, Compla
         const std::string meant = variable_of_key(catalogue, group.prefix);
         if (letters.starts_with(wire::letters_of_name(meant))) {
             warnings.push_back(
-                fmt::format("{} is ignored; did you mean {}{}?", name, meant, group.placeholder));
+                fmt::format("{} is ignored; did you mean {}<{}>?", name, meant, group.placeholder));
         }
     }
 }

@@ -22,9 +22,12 @@ def warnings(folder, name, **environment):
     ("name", "typed", "meant"),
     [
         ("concordatd", "CONCORDAT_API_ACCESS_FILE", "CONCORDAT_API__ACCESS_FILE"),
+        ("concordatd", "CONCORDAT_ACCESS_FILE", "CONCORDAT_API__ACCESS_FILE"),
+        ("concordatd", "CONCORDAT_API_ACCES_FILE", "CONCORDAT_API__ACCESS_FILE"),
+        ("concordatd", "CONCORDATD_API__ACCESS_FILE", "CONCORDAT_API__ACCESS_FILE"),
         ("concordatd", "concordat_api__access_file", "CONCORDAT_API__ACCESS_FILE"),
         ("concordat-relay", "CONCORDAT_RELAY_KAFKA_CA_FILE", "CONCORDAT_RELAY_KAFKA__CA_FILE"),
-        ("concordat-relay", "CONCORDAT_RELAY_KAFKA_PROPERTIES_ACKS", "CONCORDAT_RELAY_KAFKA__PROPERTIES__NAME"),
+        ("concordat-relay", "CONCORDAT_RELAY_KAFKA_PROPERTIES_ACKS", "CONCORDAT_RELAY_KAFKA__PROPERTIES__<NAME>"),
     ],
 )
 def test_a_variable_that_is_nearly_right(tmp_path, name, typed, meant):
@@ -33,7 +36,7 @@ def test_a_variable_that_is_nearly_right(tmp_path, name, typed, meant):
 
 @pytest.mark.parametrize("name", REQUIRED)
 def test_variables_of_other_programs_get_no_warning(tmp_path, name):
-    assert "ignored" not in warnings(tmp_path, name, CONCORDAT_SERVER="a", CONCORDAT_RELAY_PORT="1")
+    assert "ignored" not in warnings(tmp_path, name, CONCORDAT_CA_FILE="a", CONCORDAT_RELAY_PORT="1")
 
 
 def test_owners_without_an_access_file(tmp_path):
