@@ -66,7 +66,7 @@ function(concordat_unity_build variable target)
         # Relative to the include root: the text is the same in every clone, and ccache knows it again.
         file(RELATIVE_PATH relative "${PROJECT_SOURCE_DIR}" "${absolute}")
         set(kind "")
-        if(NOT ARG_REPLACED AND NOT CONCORDAT_SDK_ALONE) # the SDK alone has no such tests
+        if(CONCORDAT_FAULT_PROGRAMS AND NOT ARG_REPLACED AND NOT CONCORDAT_SDK_ALONE) # the SDK alone has no such tests
             file(STRINGS "${absolute}" points_of_file REGEX "CONCORDAT_FAILPOINT\\(" LIMIT_COUNT 1)
             if(relative IN_LIST CONCORDAT_MUTATED)
                 list(APPEND kind mutated)

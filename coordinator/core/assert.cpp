@@ -15,12 +15,12 @@ void print(const char* text) noexcept {
     static_cast<void>(std::fflush(stderr));
 }
 
-void (*report)(const char* text) noexcept = print;
+void (*failure_reporter)(const char* text) noexcept = print;
 
 } // namespace
 
 void report_assertions_to(void (*reporter)(const char* text) noexcept) noexcept {
-    report = reporter;
+    failure_reporter = reporter;
 }
 
 void assertion_failed(const char* expression, const char* file, int line) noexcept {
@@ -28,7 +28,7 @@ void assertion_failed(const char* expression, const char* file, int line) noexce
     std::array<char, 512> text{};
     static_cast<void>(std::snprintf(text.data(), text.size(), "%s:%d: assertion failed: %s", file,
                                     line, expression));
-    report(text.data());
+    failure_reporter(text.data());
     std::abort();
 }
 

@@ -18,7 +18,7 @@ from needs import SOURCE
 
 from . import changes, choice
 from .campaigns import CAMPAIGNS, ON_REQUEST
-from .commands import RESULTS
+from .commands import BUILD, RELEASE, RESULTS
 from .failures import Failures
 from .jobs import GROUPS, NAMES
 from .plan import plan
@@ -80,7 +80,10 @@ def _chosen(options: argparse.Namespace) -> list[Job]:
     if options.failed and options.stress:
         raise ValueError("--stress cannot go with --failed; name the test: --stress tests/FILE.py::TEST")
     if options.failed:
-        failed = [job for job in choice.jobs_of(options.names or NAMES) if job.name in FAILURES.jobs()]
+        last_build = RESULTS / "logs/build-quick.log"  # a failure may show only with the same compiler
+        optimised = last_build.exists() and bytes(BUILD / RELEASE) in last_build.read_bytes()
+        named = choice.jobs_of(options.names or set(FAILURES.jobs()) & set(NAMES), optimised)
+        failed = [job for job in named if job.name in FAILURES.jobs()]
         if not failed:
             raise ValueError("no failure is on record, so --failed has nothing to repeat")
         return [replace(job, only_failed=True) for job in failed]

@@ -8,15 +8,18 @@ from pathlib import PurePosixPath
 
 from needs import SOURCE
 
-from .commands import Pytest
-from .jobs import GROUPS, JOBS, NAMES
+from .commands import RELEASE, Pytest
+from .jobs import GROUPS, JOBS, NAMES, QUICK_UNOPTIMISED
 from .schedule import Job
 
 _IN_CPP = ("unit", "golden", "fuzz", "simulation")  # folders of tests/ that have a job of the same name
 
 
-def jobs_of(words: Collection[str]) -> list[Job]:
-    """A word is a job, a group, or a file of pytest. The file may be followed by ::TEST."""
+def jobs_of(words: Collection[str], optimised: bool = False) -> list[Job]:
+    """A word is a job, a group, or a file of pytest. The file may be followed by ::TEST.
+
+    Quick jobs take the optimised build if `optimised` is set, or if another chosen job compiles it anyway.
+    """
     tests = [str(PurePosixPath(word)).removeprefix("tests/") for word in words if "/" in word]
     names = {job for word in words if "/" not in word for job in GROUPS.get(word, (word,))}
     if unknown := sorted(names - set(NAMES)):
@@ -24,9 +27,13 @@ def jobs_of(words: Collection[str]) -> list[Job]:
     owners = {test: _owner(test) for test in tests}
     if unknown := [test for test, owner in owners.items() if owner is None]:
         raise ValueError(f"no job runs 'tests/{unknown[0]}'; name a job, or a file that exists below tests/")
+    quick = {job.name: job for job in QUICK_UNOPTIMISED}
+    others = [job for job in JOBS if job.name not in quick and (job.name in names or job in owners.values())]
+    optimised |= any(job.targets and job.targets.build.preset == RELEASE for job in others)
     chosen = []
-    for job in JOBS:
-        own = tuple(test for test, owner in owners.items() if owner is job)
+    for listed in JOBS:
+        own = tuple(test for test, owner in owners.items() if owner is listed)
+        job = listed if optimised else quick.get(listed.name, listed)
         if job.name in names:
             chosen.append(job)
         elif own and isinstance(job.work, Pytest):

@@ -24,7 +24,7 @@ PYTHON = BUILD / "venv/bin/python"
 HARNESS = SOURCE / "tests/harness"
 # Each Python process would otherwise compile the harness, the library and its tests again.
 BYTECODE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "concordat/bytecode"
-RELEASE, SANITIZED, THREADS = "release", "asan", "tsan"  # presets of CMake
+UNOPTIMISED, RELEASE, SANITIZED, THREADS = "quick", "release", "asan", "tsan"  # presets of CMake
 
 # Programs inherit no variable that begins like these. Such a one could leave out tests, or switch their assertions off.
 _SCRUBBED = ("GTEST_", "CTEST_", "PYTEST_", "PYTHON", "UPDATE_GOLDEN", "UPDATE_COSTS")
@@ -112,7 +112,7 @@ def ctest(preset: str, label: str, *names: str) -> Work:
             GTEST_DEATH_TEST_STYLE="threadsafe" if preset == THREADS else "fast",
             ASAN_OPTIONS="abort_on_error=0:detect_leaks=1:strict_string_checks=1",
             UBSAN_OPTIONS="print_stacktrace=1:halt_on_error=1",
-            CONCORDAT_SANITIZED="" if preset == RELEASE else "1",
+            CONCORDAT_SANITIZED="1" if preset in (SANITIZED, THREADS) else "",
         )
         environment["TSAN_OPTIONS"] += ":handle_segv=0"  # a death test raises it; any other crash fails its program
         options = ["-j", _processors(), "--output-on-failure", "--no-tests=error", "--output-junit", str(summary)]

@@ -7,15 +7,15 @@ from dataclasses import replace
 
 import needs
 
-from .commands import RELEASE, SANITIZED, THREADS, Pytest, build_released, check, ctest, fetch_broker, lint
+from .commands import RELEASE, SANITIZED, THREADS, UNOPTIMISED, Pytest, build_released, check, ctest, fetch_broker, lint
 from .programs import programs
 from .schedule import Build, Job, Targets
 
 # Builds of one preset run one at a time.
-_QUICK = Build("build-quick", RELEASE, ("gtest",), first=True)
 BUILD_PROGRAMS = Build("build-programs", RELEASE, ("gtest",), behind=("build-quick",))
 _SEARCHES = Build("build-simulator", RELEASE, ("gtest",), behind=("build-quick", "build-programs"))
 BUILD_SANITIZED = Build("build-sanitized", SANITIZED, ("gtest", "sanitizers"))
+_BUILD_DEMO = Build("build-demo", "demo", ("build",))
 BUILD_THREADS = Build("build-threads", THREADS, ("gtest", "sanitizers"))
 
 _NODE = ("concordatd", "concordat")
@@ -35,27 +35,36 @@ _NO_CLOCK = ("--timeout=0",)
 _LINTERS = ("languages/test_linters.py",)
 _ALL_LANGUAGES = ("python", "java", "typescript", "go")
 
-QUICK = (
-    Job("house", Pytest(("house",), without=("house/test_formatting.py",)), ("pytest", "house")),
-    Job("helm", Pytest(("helm",), without=("helm/rendered",)), ("pytest",)),
-    Job(
-        "api",
-        Pytest(("integration/api",), without=_SLOW_API, workers=4),
-        ("pytest", "http", "proxies", "networks"),
-        programs(_QUICK, *_API),
-        behind=("lint", "lint-libraries"),  # with empty caches they would starve the nodes
-        wants=(needs.namespaces,),
-    ),
-    Job("unit", ctest(RELEASE, "unit"), (), Targets(_QUICK, ("concordat_layer_unit",)), seeded=True),
-    Job("golden", ctest(RELEASE, "golden"), (), Targets(_QUICK, ("concordat_layer_golden",))),
-    Job(
-        "shop",
-        Pytest(_SHOP_TESTS),
-        ("pytest", "postgres", "spans"),
-        programs(_QUICK, *_SHOP),
-        behind=("lint", "lint-libraries"),
-    ),
-)
+
+def _quick_jobs(preset: str) -> tuple[Job, ...]:
+    build = Build("build-quick", preset, ("gtest",), first=True)
+    jobs = (
+        Job("house", Pytest(("house",), without=("house/test_formatting.py",)), ("pytest", "house")),
+        Job("helm", Pytest(("helm",), without=("helm/rendered",)), ("pytest",)),
+        Job(
+            "api",
+            Pytest(("integration/api",), without=_SLOW_API, workers=4),
+            ("pytest", "http", "proxies", "networks"),
+            programs(build, *_API),
+            behind=("lint", "lint-libraries"),  # with empty caches they would starve the nodes
+            wants=(needs.namespaces,),
+        ),
+        Job("unit", ctest(preset, "unit"), (), Targets(build, ("concordat_layer_unit",)), seeded=True),
+        Job("golden", ctest(preset, "golden"), (), Targets(build, ("concordat_layer_golden",))),
+        Job(
+            "shop",
+            Pytest(_SHOP_TESTS),
+            ("pytest", "postgres", "spans"),
+            programs(build, *_SHOP),
+            behind=("lint", "lint-libraries"),
+        ),
+    )
+    return tuple(replace(job, first=True) for job in jobs)
+
+
+QUICK = _quick_jobs(RELEASE)
+# The same jobs on the objects that scripts/demo has compiled, for a run that needs no optimised build.
+QUICK_UNOPTIMISED = _quick_jobs(UNOPTIMISED)
 
 _CHECKS = (
     Job("lint", lint, ("lint",), wants=(needs.history,)),
@@ -72,7 +81,8 @@ STEPS = (
 # Jobs start in this order. In the foreground the longest ones go first. `languages`, `scenes` and `relay` each keep
 # two cores busy, so they run in turn: together they starve each other's services, which also poll for longer.
 JOBS = (
-    *(replace(job, first=True) for job in (*_CHECKS, *QUICK)),
+    *(replace(job, first=True) for job in _CHECKS),
+    *QUICK,
     Job(
         "relay",
         Pytest(("integration/relay",), workers=3),
@@ -245,12 +255,11 @@ JOBS = (
         _SIMULATOR,
         background=True,
     ),
-    # The demo has a build of its own, which finds these targets in the compiler's cache.
     Job(
         "demo",
         Pytest(("demo",), options=("--timeout=1500",)),
         ("pytest", "demo", "history"),
-        programs(BUILD_PROGRAMS, *_EXAMPLES),
+        programs(_BUILD_DEMO, *_EXAMPLES),
         after=("fetch-broker",),
         wants=(needs.namespaces,),
     ),

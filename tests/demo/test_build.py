@@ -63,8 +63,8 @@ def test_demo_and_tests_compile_alike_whatever_test_libraries_there_are(clone, t
     """Equal commands share the compiler's cache."""
     damaged = [package(tmp_path / "damaged", name, DAMAGED) for name in ("GTest", "benchmark")]
     run(clone, "scripts/configure", "demo", *damaged)
-    run(clone, "scripts/configure", "release", package(tmp_path / "part", "GTest", WITHOUT_GMOCK))
-    assert compile_commands(clone, "demo") == compile_commands(clone, "release") != set()
+    run(clone, "scripts/configure", "quick", package(tmp_path / "part", "GTest", WITHOUT_GMOCK))
+    assert compile_commands(clone, "demo") == compile_commands(clone, "quick") != set()
     assert [file.name for file in (clone / "build").rglob("together/*.cpp") if '"build/' in file.read_text()] == []
 
 

@@ -82,6 +82,20 @@ def test_without_arguments_the_quick_jobs_run_after_one_build():
     assert listed() == ["build-quick", *GROUPS["quick"]]
 
 
+@pytest.mark.parametrize(
+    ("words", "presets"),
+    [
+        (["quick", "lint"], {"quick"}),
+        (["tests/integration/api/test_tls.py"], {"quick"}),
+        (["unit", "fuzz"], {"quick", "asan"}),
+        (["quick", "relay"], {"release"}),
+        (["api", "tests/scenes/test_load.py"], {"release"}),
+    ],
+)
+def test_quick_jobs_take_the_optimised_build_only_if_it_is_compiled_anyway(words, presets):
+    assert {job.targets.build.preset for job in jobs_of(words) if job.targets} == presets
+
+
 def test_a_named_job_brings_only_its_own_steps():
     assert listed("relay") == ["build-programs", "fetch-broker", "relay"]
     assert listed("house") == ["house"]
@@ -141,7 +155,7 @@ def test_every_python_package_of_a_job_has_a_fixed_version():
 
 
 def test_quick_jobs_and_demo_install_nothing_heavy():
-    heavy = {"clang-19", "chromium", "systemd", "krb5-kdc", "tool:go", "tool:node", "tool:mysql", "pip:clang-tidy"}
+    heavy = {"llvm-19", "chromium", "systemd", "krb5-kdc", "tool:go", "tool:node", "tool:mysql", "pip:clang-tidy"}
     assert heavy <= packages(*needs_of(*NAMES))
     assert not packages("demo") & heavy
     assert not packages(*needs_of(*GROUPS["quick"])) & {*heavy, "maven"}

@@ -213,7 +213,7 @@ void append_waits(std::string& out, wire::ObjectWriter& summary, const core::Wai
 }
 
 void append_traffic(std::string& out, const core::Traffic& traffic) {
-    static constexpr std::array kinds{"with", "then", "calls"};
+    static constexpr std::array link_kinds{"with", "then", "calls"};
     wire::ObjectWriter writer(out);
     writer.number("period_ms",
                   static_cast<std::uint64_t>(
@@ -231,7 +231,7 @@ void append_traffic(std::string& out, const core::Traffic& traffic) {
         wire::ObjectWriter row(out);
         row.text("from", from.value());
         row.text("to", to.value());
-        row.text("kind", kinds.at(static_cast<std::size_t>(kind)));
+        row.text("kind", link_kinds.at(static_cast<std::size_t>(kind)));
         row.number("transactions", item.second);
         row.end();
     });

@@ -1,5 +1,8 @@
 # The programs with failpoints (participant-sdk/base/failpoint/failpoint.hpp): what contains points is compiled once
 # more and linked before the libraries, whose own copy of it the linker then leaves out. Never installed.
+if(NOT CONCORDAT_FAULT_PROGRAMS)
+    return()
+endif()
 
 set(sdk "${PROJECT_SOURCE_DIR}/participant-sdk")
 set(coordinator "${PROJECT_SOURCE_DIR}/coordinator")

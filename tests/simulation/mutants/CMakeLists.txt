@@ -1,6 +1,6 @@
 # Seeded bugs: the real sources with every fragment of the catalogue as a choice at run time, and the proof that each
 # is noticed. Without sanitizers: they would find the same and need minutes more.
-if(NOT CONCORDAT_SANITIZER STREQUAL "none")
+if(NOT CONCORDAT_FAULT_PROGRAMS OR NOT CONCORDAT_SANITIZER STREQUAL "none")
     return()
 endif()
 

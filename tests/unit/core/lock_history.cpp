@@ -9,7 +9,7 @@
 namespace concordat::core {
 namespace {
 
-constexpr int steps = 100;
+constexpr int history_steps = 100;
 
 void must(bool holds, const std::string& otherwise) {
     if (!holds) {
@@ -20,7 +20,7 @@ void must(bool holds, const std::string& otherwise) {
 } // namespace
 
 void LockHistory::run() {
-    for (int step = 0; step < steps; ++step) {
+    for (int step = 0; step < history_steps; ++step) {
         go_on();
     }
     must(simulation::whole_state(state_) == simulation::whole_state(twin_),

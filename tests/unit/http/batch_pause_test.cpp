@@ -9,14 +9,14 @@ using namespace std::chrono_literals;
 
 constexpr BatchPause::Clock::time_point noon{1h};
 
-constexpr auto once = BatchPause::shortest;
+constexpr auto first_pause = BatchPause::shortest;
 
 TEST(BatchPause, begins_when_one_had_to_wait) {
     BatchPause alone;
     EXPECT_FALSE(alone.is_on(noon));
     alone.begin(noon);
-    EXPECT_TRUE(alone.is_on(noon + once - 1ms));
-    EXPECT_FALSE(alone.is_on(noon + once));
+    EXPECT_TRUE(alone.is_on(noon + first_pause - 1ms));
+    EXPECT_FALSE(alone.is_on(noon + first_pause));
 }
 
 TEST(BatchPause, doubles_while_the_next_batches_have_to_wait_too) {
@@ -34,16 +34,16 @@ TEST(BatchPause, doubles_while_the_next_batches_have_to_wait_too) {
 TEST(BatchPause, is_short_again_after_a_calm_time) {
     BatchPause alone;
     alone.begin(noon);
-    alone.begin(noon + once); // until 3 * once
-    alone.begin(noon + 6 * once);
-    EXPECT_FALSE(alone.is_on(noon + 7 * once));
+    alone.begin(noon + first_pause); // until 3 * first_pause
+    alone.begin(noon + 6 * first_pause);
+    EXPECT_FALSE(alone.is_on(noon + 7 * first_pause));
 }
 
 TEST(BatchPause, is_not_made_longer_by_batches_that_had_left_before) {
     BatchPause alone;
     alone.begin(noon);
-    alone.begin(noon + once / 2);
-    EXPECT_FALSE(alone.is_on(noon + once));
+    alone.begin(noon + first_pause / 2);
+    EXPECT_FALSE(alone.is_on(noon + first_pause));
 }
 
 } // namespace

@@ -448,9 +448,9 @@ TEST_F(RecoveryTest, lets_one_participant_begin_and_the_others_follow) {
     for (std::uint16_t branch = 0; branch < 3; ++branch) {
         const auto store = std::make_shared<MemoryResource>();
         (void)store->prepare({key_of("x", branch), 1, "{}", context(Protocol::three_phase)});
-        Delivery own(*store, counters, [](const Alarm&) {});
+        Delivery own_delivery(*store, counters, [](const Alarm&) {});
         Network nobody;
-        Recovery recovery(*store, own, nobody, counters, options, [](const Alarm&) {});
+        Recovery recovery(*store, own_delivery, nobody, counters, options, [](const Alarm&) {});
         for (store->age = options.grace; counters.ballots_started == begun.size();
              store->age += options.interval) {
             ASSERT_LT(store->age, options.grace + 4 * options.interval);
