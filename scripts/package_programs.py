@@ -1,6 +1,7 @@
 """Writes the archive and the wheel with concordatd, concordat and concordat-relay for scripts/package.
 
     package_programs.py BUILD FOLDER
+    package_programs.py --demo BUILD FOLDER     an archive with the examples too, for scripts/demo --programs
 
 Both hold the same tree. It has every library that the programs load, glibc too, so it runs on any Linux:
 
@@ -32,6 +33,7 @@ from package_archives import write_wheel_file
 
 SOURCE = Path(__file__).resolve().parent.parent
 PROGRAMS = ("concordatd", "concordat", "concordat-relay")
+DEMO = (*PROGRAMS, "order-service", "inventory-service", "shipping-service", "trip-service", "kafka_probe")
 SUMMARY = "Concordat's coordinator node, command line and outbox relay"
 
 # Files that ldd does not list, because libraries load them by name. Paths are relative to the folder of libc.
@@ -199,6 +201,10 @@ def main() -> None:
             top = f"concordat-{version}"
             write_archive(Path(folder, f"{top}-linux-{platform.machine()}.tar.gz"), top, tree)
             write_wheel(Path(folder), version, tree)
+        case ["--demo", build, folder]:
+            top = f"concordat-demo-{versions.current()}"
+            # The name lacks "linux", so that the manual's pattern for the other archive fits only that one.
+            write_archive(Path(folder, f"{top}-{platform.machine()}.tar.gz"), top, collect(Path(build), DEMO)[0])
         case _:
             sys.exit(__doc__)
 

@@ -179,8 +179,9 @@ JOBS = (
     Job(
         "package",
         Pytest(("package",)),
-        ("pytest", "packaging", "archive", "clang", "systemd", "postgres", "mysql", "spans", "networks", "http"),
+        ("pytest", "packaging", "archive", "demo", "systemd", "mysql", "spans", "networks", "http"),
         programs(BUILD_PROGRAMS, *_EXAMPLES, "concordat_launcher", also=_LIBRARIES),
+        after=("fetch-broker",),
         wants=(needs.systemd, needs.mysql),
     ),
     Job(

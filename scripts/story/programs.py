@@ -26,10 +26,14 @@ def configure() -> None:
         raise DemoFailure(f"cmake failed\n{done.stdout}")
 
 
+def build_command(names: tuple[str, ...]) -> tuple[str, ...]:
+    jobs = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
+    return ("ninja", "-C", str(BUILD), "-j", jobs, *(f"bin/{name}" for name in names))
+
+
 def compile_programs(names: tuple[str, ...]) -> None:
     """Says nothing if they are up to date. A terminal shows each step, and a log gets a line each half minute."""
-    jobs = subprocess.check_output(SOURCE / "scripts/compile-jobs", text=True).strip()
-    command = ("ninja", "-C", str(BUILD), "-j", jobs, *(f"bin/{name}" for name in names))
+    command = build_command(names)
     began = time.monotonic()
     output: list[str] = []
     progress = ""

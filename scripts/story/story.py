@@ -16,6 +16,7 @@ import sys
 import tempfile
 import threading
 import time
+from contextlib import nullcontext
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
@@ -23,6 +24,7 @@ sys.path[:0] = [str(SOURCE / "tests" / "harness"), str(SOURCE / "scripts")]  # a
 sys.dont_write_bytecode = True
 
 from authority import DemoCertificates  # noqa: E402
+from background import in_background  # noqa: E402
 from books_chapter import add_up_books  # noqa: E402
 from events_chapter import EventChapter  # noqa: E402
 from termination_chapter import TerminationChapter  # noqa: E402
@@ -31,7 +33,7 @@ from kafka import KafkaFailure  # noqa: E402
 from language import LANGUAGES, Language  # noqa: E402
 from postgres import PostgresCluster, PostgresFailure  # noqa: E402
 from published_console import PublishedConsole  # noqa: E402
-from programs import FIRST, LATER, compile_programs, configure  # noqa: E402
+from programs import FIRST, LATER, build_command, compile_programs, configure  # noqa: E402
 from shop import Order, Shop  # noqa: E402
 from stack import Cluster, StackFailure, call, program, trust, wait_until  # noqa: E402
 from voice import DemoFailure, chapter, done, expect, say  # noqa: E402
@@ -159,16 +161,23 @@ class Story:
         self.events = EventChapter(self.shop, self.folder, self.keep)
         self.committed |= self.events.play(self.termination.mariadb)
 
-    def play(self) -> None:
-        configure()
-        compile_programs((*FIRST, "concordat") if self.inventory else FIRST)  # it makes the tables of other languages
-        self.start()
-        self.commit()
-        self.abort()
-        self.participant_dies()
-        self.leader_dies()
-        self.coordinators_die()
-        compile_programs(LATER)
+    def play(self, compiles: bool) -> None:
+        install = (SOURCE / "scripts/setup", "--debian", "mariadb", "kafka")
+        with in_background("the installation of MariaDB and Java", *install, may_stop=False) as wait_for_servers:
+            later = nullcontext(lambda: None)
+            if compiles:
+                configure()
+                compile_programs((*FIRST, "concordat") if self.inventory else FIRST)  # it makes the tables of other languages
+                later = in_background("the build of the remaining programs", "nice", *build_command(LATER), may_stop=True)
+            with later as wait_for_programs:
+                self.start()
+                self.commit()
+                self.abort()
+                self.participant_dies()
+                self.leader_dies()
+                wait_for_servers()
+                self.coordinators_die()
+                wait_for_programs()
         self.trip_is_undone()
         self.orders_become_events()
         add_up_books(self.shop, self.committed)
@@ -293,6 +302,7 @@ def main() -> int:
     parser.add_argument("--keep", action="store_true", help="leave everything running")
     parser.add_argument("--stop", action="store_true", help="stop what --keep left running")
     parser.add_argument("--inventory", choices=LANGUAGES, help="with the inventory in this language")
+    parser.add_argument("--programs", help="compile nothing; scripts/demo has set CONCORDAT_BUILD_DIR to this folder")
     options = parser.parse_args()
     stopped = (options.stop or options.keep) and stop_kept()
     if options.stop:
@@ -307,7 +317,7 @@ def main() -> int:
     story = Story(Path(tempfile.mkdtemp(prefix="concordat-demo-")), options.keep, inventory)
     kept = False
     try:
-        story.play()
+        story.play(compiles=options.programs is None)
         if options.keep:
             story.remember()
             kept = True

@@ -66,7 +66,10 @@ def test_the_whole_story_is_played_and_nothing_is_left(folder, foreign_variables
     assert list(folder.iterdir()) == []
 
 
-@pytest.mark.parametrize("arguments", [["--kep"], ["--inventory"], ["--inventory", "cobol"], ["--keep", "now"]])
+@pytest.mark.parametrize(
+    "arguments",
+    [["--kep"], ["--inventory"], ["--inventory", "cobol"], ["--keep", "now"], ["--programs"], ["--programs=/"]],
+)
 def test_a_wrong_argument_shows_the_usage_before_anything_is_installed(folder, arguments):
     refused = demo(folder, *arguments)
     assert refused.returncode == 2
