@@ -1,8 +1,8 @@
 """The seed from which tests make their random choices.
 
-It follows from the code that the simulator runs. The same code therefore meets the same faults in every clone, and each
-change of that code meets new ones. An edit would hide a failure by changing the seed, so a job keeps a seed that has
-failed until the job passes with it.
+It follows from the code that seeded tests try: what the simulator runs, the SQL and the libraries. The same code
+therefore meets the same faults in every clone, and each change of that code meets new ones. An edit would hide a
+failure by changing the seed, so a job keeps a seed that has failed until the job passes with it.
 """
 
 from __future__ import annotations
@@ -11,16 +11,20 @@ import hashlib
 from dataclasses import dataclass
 from pathlib import Path
 
-SIMULATED = ("coordinator/core", "coordinator/log", "participant-sdk/src", "tests/simulation")
-_CODE = (".cpp", ".hpp", ".proto", ".py")
+_FOLDERS = (
+    *("coordinator/core", "coordinator/log", "tests/simulation", "migrations"),
+    *(f"participant-sdk/{name}" for name in ("src", "python", "java", "typescript", "go")),
+)
+_CODE = (".cpp", ".hpp", ".proto", ".py", ".sql", ".java", ".cjs", ".mjs", ".go")
+_INSTALLED = {"node_modules", "site-packages", "target", "build"}  # what a library's own tools leave in its folder
 
 
 def seed_of(source: Path) -> int:
     """Reads the files, not git: a change has the same seed before and after its commit."""
     digest = hashlib.sha256()
-    for folder in SIMULATED:
+    for folder in _FOLDERS:
         for file in sorted((source / folder).rglob("[!.]*")):
-            if file.suffix in _CODE and file.is_file():
+            if file.suffix in _CODE and file.is_file() and _INSTALLED.isdisjoint(file.relative_to(source).parts):
                 digest.update(hashlib.sha256(file.read_bytes()).digest())
     return int.from_bytes(digest.digest()[:4], "big")
 

@@ -230,13 +230,15 @@ def test_changed_files_are_those_of_this_branch_committed_or_not(tmp_path):
 # --------------------------------------------------------------------------------------------------- seeds
 
 
-def test_the_seed_changes_with_the_simulated_code_and_with_nothing_else(tmp_path):
+@pytest.mark.parametrize("changed", ["coordinator/core/x.cpp", "migrations/x.sql", "participant-sdk/go/x.go"])
+def test_the_seed_changes_with_the_tested_code_and_with_nothing_else(tmp_path, changed):
+    write(tmp_path / "b", "participant-sdk/typescript/node_modules/pg/index.cjs", "text")
     for clone in ("a", "b"):
         write(tmp_path / clone, "coordinator/core/x.cpp", "int x;")
     for name in ("coordinator/http/y.cpp", "coordinator/core/README.md", "coordinator/core/x.cpp~"):
         write(tmp_path / "b", name, "text")
     assert seed_of(tmp_path / "a") == seed_of(tmp_path / "b")
-    write(tmp_path / "b", "coordinator/core/x.cpp", "int y;")
+    write(tmp_path / "b", changed, "int y;")
     assert seed_of(tmp_path / "a") != seed_of(tmp_path / "b")
 
 
