@@ -16,6 +16,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
@@ -35,6 +36,7 @@ LOW_PRIORITY = (
     f'{{ echo {NICENESS} > /proc/self/autogroup; }} 2> /dev/null; exec nice -n {NICENESS} "$@"',
     "sh",
 )
+REAPER = (sys.executable, "-I", "-S", str(Path(__file__).with_name("reaper.py")))
 FOREGROUND_AT_A_TIME = 3
 QUIET_SECONDS = 30  # the longest time without a line of progress
 
@@ -64,7 +66,7 @@ class Console:
             output.write(f"+ {' '.join(words)}\n".encode())
             output.flush()
             process = subprocess.Popen(
-                [*self._prefix, *words],
+                [*self._prefix, *REAPER, *words],
                 cwd=self._folder,
                 env=environment,
                 stdin=subprocess.DEVNULL,

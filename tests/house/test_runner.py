@@ -126,6 +126,13 @@ def test_an_interrupt_ends_a_command_in_the_background_with_its_children(tmp_pat
     assert not console.run(["true"])
 
 
+def test_the_time_of_a_detached_server_counts_for_its_job(tmp_path):
+    write(tmp_path, "server.py", "import time\nwhile time.process_time() < 0.5: pass")
+    console = Console(tmp_path / "log", tmp_path, background=False)
+    assert console.run(["sh", "-c", "pid=$(python3 server.py & echo $!); tail -s 0.1 --pid=$pid -f /dev/null"])
+    assert console.processor_seconds >= 0.5
+
+
 def test_an_unknown_job_or_seed_is_refused():
     assert "there is no job 'realy'" in run("scripts/test", "realy").stderr
     assert "CONCORDAT_SEED must be a whole number" in run("scripts/test", "--list", CONCORDAT_SEED="-1").stderr
