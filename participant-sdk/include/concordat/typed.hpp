@@ -163,12 +163,14 @@ template <class Value>
     // A from_json may round or ignore a number on purpose, which can look like a cast by chance.
     // So each suspect is replaced by this fraction and read again. Only a cast truncates it.
     static constexpr double probe = 7.75;
-    const auto find_in = [&given](const Value& read) {
+    std::vector<Json*> suspects;
+    const auto find_in = [&](const Value& read) {
         Numbers kept;
         kept.add(Json(read));
         std::optional<std::string> first;
-        kept.for_each_cast(given, [&first](Json& number, const std::string& field) {
+        kept.for_each_cast(given, [&](Json& number, const std::string& field) {
             number = probe;
+            suspects.push_back(&number);
             if (!first) {
                 first = field;
             }
@@ -178,7 +180,15 @@ template <class Value>
     std::optional<std::string> suspect;
     try {
         suspect = find_in(value);
-        return suspect ? find_in(given.get<Value>()) : std::nullopt;
+        if (!suspect) {
+            return std::nullopt;
+        }
+        const auto probed = given.get<Value>();
+        suspect = find_in(probed);
+        for (Json* const number : suspects) { // in an array, the truncated probe may be a neighbour
+            *number = std::ceil(probe);
+        }
+        return Json(probed) == Json(given.get<Value>()) ? std::nullopt : suspect;
     } catch (const std::exception&) {
         return suspect; // to_json does not take the value, or from_json does not take the probe
     }

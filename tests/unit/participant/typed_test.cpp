@@ -155,6 +155,7 @@ void to_json(nlohmann::json& json, const Rounded& rounded) {
 TEST(ParseAs, allows_conversions_and_reordering) {
     EXPECT_EQ(parse_as<Cents>("1.9").value, 190);
     EXPECT_EQ(parse_as<Rounded>(R"({"amount": 1.2, "ignored": 256})").amount, 1);
+    EXPECT_EQ(parse_as<std::vector<Rounded>>(R"([{"amount": 1.2}, {"amount": 7}])").size(), 2U);
     EXPECT_EQ(parse_as<Cents>("256").value, 25600);
     EXPECT_EQ(parse_as<std::set<int>>("[257, 1, 1]"), (std::set{1, 257}));
     EXPECT_EQ((parse_as<std::pair<int, float>>("[1, 1.9]")), std::pair(1, 1.9F));
