@@ -5,11 +5,12 @@ import re
 import subprocess
 
 import manual
+import psycopg
 import pytest
 from fake_participant import FakeParticipant
 from postgres import UNSYNCED, PostgresCluster
 from rights import documented_rights
-from stack import Cluster, Program, free_ports, program, register_participant, wait_until
+from stack import SOURCE, Cluster, Program, free_ports, program, register_participant, wait_until
 
 PAGE = "docs/sdk/cpp.md"
 PARTICIPANT = manual.blocks(PAGE, "cpp")[0]
@@ -123,3 +124,15 @@ def test_the_service_names_the_tables_that_its_role_cannot_create(built, server)
     assert "run `concordat schema apply`" in complaint()
     install_schema(server, "empty")
     assert "let the tables' owner create stock" in complaint()
+
+
+def test_a_missing_index_is_found_among_strings_comments_and_other_schemas(server):
+    source = (SOURCE / "participant-sdk/src/service/own_tables.cpp").read_text(encoding="utf-8")
+    query = re.search(r'R"sql\((.*)\)sql"', source, re.DOTALL)[1].replace("$1", "%s")
+    table = "CREATE TABLE IF NOT EXISTS item (sku text DEFAULT '--'); /* CREATE TABLE IF NOT EXISTS old () */ "
+    tables = table + 'create unique index if not exists "One" on only item(sku) -- CREATE TABLE IF NOT EXISTS older'
+    with psycopg.connect(server.url("postgres")) as session:
+        session.execute(f"CREATE SCHEMA tenant; SET search_path = tenant; {tables}\n; RESET search_path; {table}")
+        assert session.execute(query, [tables]).fetchone() == ('"One"',)
+        session.execute(tables)
+        assert session.execute(query, [tables]).fetchone() == (None,)

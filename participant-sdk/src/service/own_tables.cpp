@@ -8,13 +8,16 @@
 namespace concordat::service {
 namespace {
 
-// Lists the tables and indexes that $1 would create. An index is named without its schema.
+// Lists the tables and indexes that $1 would create, apart from its strings and comments.
 constexpr const char* sql_missing_tables = R"sql(
     SELECT string_agg(made[2], ', ')
-      FROM regexp_matches(regexp_replace($1, '--[^\n]*|/\*([^*]|\*(?!/))*\*/', ' ', 'g'),
-                          '(TABLE|INDEX)\s+IF\s+NOT\s+EXISTS\s+((?:"[^"]+"|[\w.])+)', 'gi') AS made
+      FROM regexp_matches(regexp_replace($1, $$'[^']*'|--[^\n]*|/\*([^*]|\*(?!/))*\*/$$, ' ', 'g'),
+                          '(TABLE|INDEX)\s+IF\s+NOT\s+EXISTS\s+((?:"[^"]+"|[\w.])+)'
+                          '(?:\s+ON\s+(?:ONLY\s+)?((?:"[^"]+"|[\w.])+))?', 'gi') AS made
      WHERE CASE upper(made[1]) WHEN 'TABLE' THEN to_regclass(made[2]) IS NULL
-           ELSE (parse_ident(made[2]))[1]::name NOT IN (SELECT relname FROM pg_class) END)sql";
+           ELSE (parse_ident(made[2]))[1]::name NOT IN (
+               SELECT relname FROM pg_index JOIN pg_class ON pg_class.oid = indexrelid
+                WHERE indrelid = to_regclass(made[3])) END)sql";
 
 void run_in_turn(pqxx::connection& connection, const std::string& sql) {
     pqxx::work transaction(connection);
