@@ -91,6 +91,17 @@ def test_ids_that_a_released_library_has_damaged_prove_nothing(inbox):
     assert [inbox.receive(record, legacy_id=damaged) for record in records] == [UNKNOWN, NEW, NEW, REPEAT]
 
 
+def test_expired_offsets_of_a_topic_and_its_recreation_prove_no_repeat(inbox):
+    """Both topics share one bitmap, in which only the old topic has set the bit of offset 1."""
+    inbox.set_clock(inbox.now // DAY * DAY + DAY // 2)  # all records have the same day
+    old = [Record(n, inbox.now - 20 + n, b"old %d" % n) for n in range(2)]
+    new = [Record(n, inbox.now - 10 + n, b"new %d" % n) for n in range(3)]
+    assert [inbox.receive(record) for record in (*old, new[0], new[2])] == [NEW] * 4
+    inbox.set_clock(inbox.now + 20 * DAY)
+    inbox.maintain()
+    assert inbox.receive(new[1]) == UNKNOWN
+
+
 def test_an_old_copy_of_a_topic_with_other_offsets_is_unknown(inbox):
     inbox.receive(record := Record(5, inbox.now, b"a"))
     inbox.set_clock(inbox.now + 20 * DAY)

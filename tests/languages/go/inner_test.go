@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/json"
@@ -215,6 +216,27 @@ func TestStrictWorkLosesNoNotification(t *testing.T) {
 			})
 		}), "cannot prepare a notification")
 	}
+}
+
+// Alone, LOCK TABLE precedes the snapshot. The join has already taken one, which lacks the last lock holder's writes.
+func TestATableLockAfterTheSnapshotOfTheJoinIsADoubt(t *testing.T) {
+	service, join := strictJoiner(t, concordat.Pgx(watchedPool(t)))
+	run := func(level sql.IsolationLevel, statements ...string) error {
+		return join(func(request *http.Request) error {
+			err := service.WithIsolatedTx(request.Context(), level, func(ctx context.Context, tx pgx.Tx) error {
+				for _, statement := range statements {
+					must(t, errorOf(tx.Exec(ctx, statement)))
+				}
+				return nil
+			})
+			return cmp.Or(err, errOwn)
+		})
+	}
+	const lock, read = "LOCK TABLE orders", "SELECT count(*) FROM orders"
+	contains(t, run(sql.LevelReadCommitted, lock, read), errOwn.Error())
+	contains(t, run(sql.LevelRepeatableRead, read, lock), errOwn.Error())
+	contains(t, run(sql.LevelRepeatableRead, lock, read), "old-snapshot:")
+	contains(t, run(sql.LevelSerializable, lock, read), "old-snapshot:")
 }
 
 func TestALevelAppliesAloneAndToACaller(t *testing.T) {

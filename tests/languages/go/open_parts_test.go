@@ -221,6 +221,22 @@ func TestTheLocalSettingsOfAHandleEndWithItsRequest(t *testing.T) {
 	equal(t, placed(t, db), []string{"plain 1", "read 1", "tenant: 1"})
 }
 
+// The handler uses Tx, because WithTx would compare the levels a second time.
+func TestAFurtherRequestCannotDeclareAStrongerLevel(t *testing.T) {
+	db, r := database(t), plainReplica(t)
+	service := serviceAt(r, "orders", concordat.SQL(watchedDatabase(t)))
+	r.handler = service.Join(concordat.Endpoints{
+		Joining:   []string{"/first", "/same", "/stronger"},
+		Isolation: map[string]sql.IsolationLevel{"/same": sql.LevelReadCommitted, "/stronger": sql.LevelSerializable},
+	})(handling(func(request *http.Request) error {
+		tx, _ := service.Tx(request.Context())
+		return placing(request)(request.Context(), tx)
+	}))
+	contains(t, r.transact(t, "POST "+r.URL+"/first", "POST "+r.URL+"/stronger"), "stronger-level:")
+	must(t, r.transact(t, "POST "+r.URL+"/first", "POST "+r.URL+"/same"))
+	equal(t, placed(t, db), []string{"first 1", "same 1"})
+}
+
 func TestAFailedPrepareRunsTheAbortHooks(t *testing.T) {
 	db, r, hooks := database(t), plainReplica(t), make(chan string, 2)
 	r.options.MaxPrepares, r.options.StopTimeout = 1, 10*time.Second

@@ -545,3 +545,28 @@ def test_workers_on_one_port_prepare_and_name_the_remedy(environment, database, 
 def test_the_child_of_a_fork_leaves_the_parts_alone(environment, database, tmp_path):
     subprocess.run([sys.executable, "-c", FORK], cwd=tmp_path, env=environment, check=True, timeout=60)
     assert rows(database) == [("a", 3)]
+
+
+@pytest.mark.parametrize(("overlaps", "kept"), [(False, [("a", 1)]), (True, [])])
+def test_a_read_that_finds_nothing_never_commits_what_it_rolled_back(url, database, secret, overlaps, kept):
+    """After a 404 a rollback is no failure. But the library cannot roll back around another transaction."""
+    engine = engine_of(url, poolclass=sa.NullPool)
+    service = Participants(SQLAlchemyStore(engine), name="orders", instance_url=HERE, secret_file=secret)
+
+    def write():
+        with engine.begin() as connection:
+            connection.exec_driver_sql(TAKE)
+
+    def roll_back():
+        with service.transaction() as session:  # other transactions may open inside this block
+            session.execute(sa.text("INSERT INTO orders VALUES ('rolled back', 1)"))
+            if overlaps:
+                write()
+            session.rollback()
+
+    with JoinedRehearsal(service) as rehearsal:
+        assert client_of(service, write).post("/", headers=rehearsal.headers).status_code == 200
+        assert client_of(service, roll_back, "404 Not Found").get("/", headers=rehearsal.headers).status_code == 404
+        with contextlib.suppress(Aborted):
+            rehearsal.commit()
+    assert rows(database) == kept

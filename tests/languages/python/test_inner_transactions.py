@@ -212,6 +212,56 @@ def test_the_level_of_the_session_holds_for_later_transactions(engine, choice):
     assert levels == ["serializable"]
 
 
+@pytest.mark.parametrize(("end", "status", "kept"), [("rollback", 200, [("a", 1)]), ("commit", 409, [])])
+def test_a_failed_transaction_cannot_commit_after_another_one_has_run(engine, database, end, status, kept):
+    """The library has already rolled the failed one back, so the database cannot refuse its commit."""
+
+    def handler():
+        with engine.connect() as failed:
+            with pytest.raises(sa.exc.IntegrityError):
+                failed.exec_driver_sql("INSERT INTO orders VALUES ('b', NULL)")
+            with engine.begin() as other:
+                other.exec_driver_sql(ADD)
+            getattr(failed, end)()
+
+    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
+    assert (response.status_code, rows(database)) == (status, kept)
+    assert ("committed after an error" in response.text) == (status == 409)
+
+
+@pytest.mark.parametrize(
+    ("error", "status", "kept"), [("unique_violation", 200, [("a", 1)]), ("serialization_failure", 409, [])]
+)
+def test_a_caught_conflict_fails_work_that_has_written(engine, database, error, status, kept):
+    """A retry by the application would run in the same real transaction, and so with the same snapshot."""
+
+    def handler():
+        with engine.begin() as connection:
+            connection.exec_driver_sql(ADD)
+        with pytest.raises(sa.exc.DBAPIError, match=error), engine.begin() as connection:
+            connection.exec_driver_sql(f"DO $$ BEGIN RAISE {error}; END $$")
+
+    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
+    assert (response.status_code, rows(database)) == (status, kept)
+    assert (error in response.text) == (status == 409)
+
+
+def test_an_error_that_would_undo_another_transaction_fails_the_work(engine, database):
+    """The outer transaction only locks, because a rollback of its writes would fail the work by itself."""
+
+    def handler():
+        with engine.connect() as outer:
+            outer.exec_driver_sql("SELECT * FROM orders FOR UPDATE")
+            with engine.begin() as other:
+                other.exec_driver_sql(ADD)
+            with pytest.raises(sa.exc.DataError):
+                outer.exec_driver_sql("SELECT 1 / 0")
+
+    response = commit_joined(Participants(SQLAlchemyStore(engine), name="orders"), handler)
+    assert (response.status_code, rows(database)) == (409, [])
+    assert "division by zero" in response.text
+
+
 class Site:
     """A Django project with one view that joins."""
 
@@ -258,6 +308,19 @@ def test_a_view_iterates_while_it_commits(site, database):
 
     site.post(view, strict=True)
     assert [quantity for _, quantity in rows(database)] == [2, 2, 2]
+
+
+def test_a_view_that_leaves_a_write_uncommitted_fails(site, database):
+    """Django may roll writes back, so nothing else would keep this view from reporting success without its row."""
+
+    def view():
+        with connections["default"].cursor() as cursor:
+            cursor.execute("BEGIN")
+            cursor.execute(ADD)
+
+    response = site.post(view)
+    assert (response.status_code, rows(database)) == (409, [])
+    assert b"changes that are not committed" in response.content
 
 
 def test_only_strict_demands_atomic_for_select_for_update(site):
