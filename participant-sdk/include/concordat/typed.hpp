@@ -212,8 +212,10 @@ template <class Value>
 template <class Value>
 [[nodiscard]] Value read(std::string_view text, const char* what,
                          [[maybe_unused]] bool checks_numbers = false) {
+    // NOLINTBEGIN(misc-const-correctness): for most types, both are moved from
     Json json = text.empty() ? Json() : Json::parse(text);
     auto value = convert<Value>(json, what);
+    // NOLINTEND(misc-const-correctness)
     if constexpr (std::is_constructible_v<Json, const Value&> && !std::same_as<Value, Json>) {
         if (const auto field =
                 checks_numbers ? changed_field(std::move(json), value) : std::nullopt) {
