@@ -76,7 +76,7 @@ bool may_pass(std::string_view state) {
            state == sqlstate::query_canceled;
 }
 
-std::expected<Missing, SqlError> look_for_missing(Connection& connection) {
+std::expected<Missing, SqlError> look_for_missing(Connection& connection, Urgency urgency) {
     std::set<int> there;
     const auto add = [&there](const Rows& rows) {
         for (std::size_t row = 0; row < rows.size(); ++row) {
@@ -93,7 +93,8 @@ std::expected<Missing, SqlError> look_for_missing(Connection& connection) {
         // A service's role need not read this table: the catalog has shown what is installed.
         if (recorded) {
             add(recorded->front());
-        } else if (recorded.error().sqlstate != sqlstate::insufficient_privilege) {
+        } else if (urgency != Urgency::beside_service ||
+                   recorded.error().sqlstate != sqlstate::insufficient_privilege) {
             return std::unexpected(recorded.error());
         }
     }
@@ -188,7 +189,7 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
         return std::unexpected(UpgradeFailure{std::move(connected.error())});
     }
     Connection& connection = **connected;
-    auto missing = look_for_missing(connection);
+    auto missing = look_for_missing(connection, urgency);
     if (!missing) {
         return std::unexpected(UpgradeFailure{error_of(missing.error())});
     }
@@ -207,7 +208,7 @@ std::expected<void, UpgradeFailure> upgrade_schema(const SchemaPlace& place, Urg
     if (!waits && !connection.run(sql_hardly_wait)) {
         return fail({{}, "the connection to the database broke"});
     }
-    missing = look_for_missing(connection); // others had their turn before
+    missing = look_for_missing(connection, urgency); // others had their turn before
     if (!missing) {
         return fail(error_of(missing.error()));
     }
