@@ -50,6 +50,13 @@ FAIL = ["fail", "text", "no"]
 
 POSTGRES, MYSQL, MYSQL_READ_COMMITTED = "postgresql", "mysql", "mysql-read-committed"
 EVERYWHERE = (POSTGRES, MYSQL, MYSQL_READ_COMMITTED)
+ALL_STORES = ("",)
+# Without strict, these go on at the weaker isolation level.
+KEEP_THE_LEVEL = (
+    "go/",
+    "java/",
+    *(f"typescript/{one}" for one in ("drizzle", "knex", "mysql2", "pg", "postgres", "prisma")),
+)
 
 
 @dataclass(frozen=True)
@@ -61,11 +68,12 @@ class Handler:
     callers: int = 1
     route: str = "/handler"
     needs: str = ""  # an action that a store may lack
-    doubt: str = ""  # it may abort with this kind under strict. By default it may differ if that is counted
+    doubt: str = ""  # it may abort with this kind under strict. By default it may abort if that is counted
     doubt_on: tuple[str, ...] = EVERYWHERE
     is_refused: bool = False  # the doubt must be raised, although one run shows no harm
     may_abort: str = ""  # the reason that the manual gives
     aborts_by_default: bool = False  # without strict only the prepare sees the fault
+    wrong_by_default: tuple[str, ...] = ()  # prefixes of the stores that may commit another result after the doubt
     escapes_by_default: bool = False  # the manual says that this write commits by itself
     has_conflicts: bool = False  # also alone, only some of the callers commit
     limit: str = ""  # one of the three limits of the promise
@@ -151,7 +159,7 @@ def second_session_inside_writer(run):
     return [run.block(DEBIT, run.second(NOTE))]
 
 
-@handler(needs="second", doubt="overlap")
+@handler(needs="second", doubt="overlap", wrong_by_default=ALL_STORES)
 def second_session_reads_uncommitted(run):
     return [run.block(DEBIT, run.second(READ))]
 
@@ -195,7 +203,7 @@ def read_then_lock_and_sum(run):
     return run.block(READ), run.meet(), run.block(LOCK, SUM, WITHDRAW)
 
 
-@handler(callers=4, doubt="old-snapshot", doubt_on=(MYSQL,))
+@handler(callers=4, doubt="old-snapshot", doubt_on=(MYSQL,), wrong_by_default=ALL_STORES)
 def write_then_lock_and_sum(run):
     return run.block(READ, NOTE), run.meet(), run.block(LOCK, SUM, WITHDRAW)
 
@@ -205,7 +213,7 @@ def read_then_serializable(run):
     return run.block(READ), ["block", "serializable", SUM, run.meet(), WITHDRAW]
 
 
-@handler(callers=4, has_conflicts=True, doubt="stronger-level", on=(POSTGRES, MYSQL))
+@handler(callers=4, has_conflicts=True, doubt="stronger-level", on=(POSTGRES, MYSQL), wrong_by_default=KEEP_THE_LEVEL)
 def write_then_serializable(run):
     return run.block(NOTE), ["block", "serializable", SUM, run.meet(), WITHDRAW]
 
@@ -254,7 +262,7 @@ def setting_before_a_bare_statement(run):
     return run.block(set_local("app.system"), NOTE), keep_setting("app.system")
 
 
-@on_postgres(needs="second")
+@on_postgres(needs="second", wrong_by_default=("go/",))
 def setting_of_open_reader(run):
     reader = run.block(
         set_local("app.system"),

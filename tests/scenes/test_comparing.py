@@ -1,6 +1,7 @@
 """With `strict`, a joined handler does what it does alone, or the transaction aborts and says why.
 
-Without `strict` it may differ only after a doubt, and all that 0.5.0 got right still commits.
+Without `strict` it may commit another result only where it declares that, and only after a doubt.
+All that 0.5.0 got right still commits.
 """
 
 import contextlib
@@ -11,7 +12,7 @@ from pathlib import Path
 
 import pytest
 import stage
-from comparison import ABORTS, ESCAPES, SAME, UNTOUCHED, Comparison, Run, doubts
+from comparison import ABORTS, ESCAPES, SAME, UNTOUCHED, WRONG, Comparison, Run, doubts
 from handlers import FAIL, HANDLERS, MYSQL, MYSQL_READ_COMMITTED, NOTE, POSTGRES, READ
 from stack import call, free_ports
 from test_joining_callee import receipts, rejection, request
@@ -105,9 +106,9 @@ def test_a_handler_does_what_it_does_alone(stores, strict, node, peer, name):
                     return handler.escapes_by_default
                 if verdict.word == SAME or was_right:
                     return verdict.word == SAME
-                return (
-                    has_doubt or handler.limit or (verdict.word == ABORTS and (may_abort or handler.aborts_by_default))
-                )
+                if verdict.word == WRONG:
+                    return handler.limit or (has_doubt and store.name.startswith(handler.wrong_by_default))
+                return has_doubt or handler.limit or may_abort or handler.aborts_by_default
 
             failure = judge(run, strict[store], kind, under_strict)
             assert not failure, f"{variant}, {mode}, strict: {failure}"
