@@ -1,6 +1,7 @@
 """The program behind scripts/test. It runs before any Python package is installed, so it imports none.
 
 jobs.py       the table of jobs: what each runs, builds and needs
+budgets.py    the processor time that each job may use in continuous integration
 campaigns.py  the table of what only scripts/campaign runs
 choice.py     the jobs that the arguments name
 changes.py    the jobs that a changed file concerns

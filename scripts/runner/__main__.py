@@ -16,11 +16,11 @@ from dataclasses import replace
 import needs
 from needs import SOURCE
 
-from . import changes, choice
+from . import budgets, changes, choice
 from .campaigns import CAMPAIGNS, ON_REQUEST
 from .commands import BUILD, RELEASE, RESULTS
 from .failures import Failures
-from .jobs import GROUPS, NAMES
+from .jobs import GROUPS, IN_CI, NAMES
 from .plan import plan
 from .schedule import Job, Schedule
 from .seeds import Seeds, seed_of
@@ -45,8 +45,10 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("names", nargs="*", metavar="JOB", help="a job, a group of jobs, or tests/FILE.py[::TEST]")
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
-    scope.add_argument("--all", action="store_true", help="all jobs, as continuous integration runs them")
+    scope.add_argument("--ci", action="store_true", help="as continuous integration: a seeded part of each matrix")
+    scope.add_argument("--all", action="store_true", help="all jobs, with every combination of each matrix")
     scope.add_argument("--failed", action="store_true", help="the tests that have failed, and have not passed since")
+    parser.add_argument("--part", metavar="K/N", help="only the Kth of N parts of --ci or --all")
     parser.add_argument("--since", metavar="COMMIT", help="as --changed, but compare with this commit")
     parser.add_argument("--stress", action="store_true", help="repeat the chosen or changed tests beside busy loops")
     parser.add_argument("--times", type=int, metavar="N", help=f"the rounds of --stress ({STRESS_TIMES})")
@@ -77,6 +79,8 @@ def _chosen(options: argparse.Namespace) -> list[Job]:
     """Raises ValueError or NoBase with a message for the user."""
     if options.times is not None and (options.times < 1 or not options.stress):
         raise ValueError("--times needs --stress, and a number from 1")
+    if options.part is not None and (options.names or not (options.ci or options.all)):
+        raise ValueError("--part needs --ci or --all, without names of jobs")
     if options.failed and options.stress:
         raise ValueError("--stress cannot go with --failed; name the test: --stress tests/FILE.py::TEST")
     if options.failed:
@@ -87,12 +91,15 @@ def _chosen(options: argparse.Namespace) -> list[Job]:
         if not failed:
             raise ValueError("no failure is on record, so --failed has nothing to repeat")
         return [replace(job, only_failed=True) for job in failed]
-    words = {*options.names, *(NAMES if options.all else ())}
+    words = {*options.names, *(NAMES if options.all else IN_CI if options.ci and not options.names else ())}
+    if options.part is not None:
+        words = set(budgets.part_of(words, options.part))
     if options.changed or options.since is not None or (options.stress and not words):
         files = changes.changed_files(SOURCE, options.since)
         print(f"changed files: {len(files)}", file=sys.stderr)
         words |= choice.changed_tests(files) if options.stress else {"quick", *changes.concerned(files)}
-    jobs = choice.jobs_of(sorted(words) or ["quick"])
+    jobs = choice.jobs_of(sorted(words) or ["quick"], optimised=options.ci or options.all)
+    jobs = [replace(job, samples=options.ci) for job in jobs]
     return [stressed(job, options.times or STRESS_TIMES) for job in jobs] if options.stress else jobs
 
 

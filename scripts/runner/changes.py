@@ -1,6 +1,6 @@
 """The jobs that `scripts/test --changed` adds to the quick ones.
 
-Continuous integration runs all jobs. A job that is missing in a row therefore costs a later red run, never a missed
+`scripts/test --all` runs every job. A job that is missing in a row therefore costs a later red run, never a missed
 fault.
 """
 
@@ -30,8 +30,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "docs/operating/": ("charts", "package", "postgres", "mysql", "relay"),
     **dict.fromkeys(("docs/", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),
-    "coordinator/core/": (*_SANITIZED, "simulation", "models", "faults", "linearizability", "costs"),
-    "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "faults", "crash-points", "upgrades", "costs"),
+    "coordinator/core/": (*_SANITIZED, "simulation", "mutants", "models", "faults", "linearizability", "costs"),
+    "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "mutants", "faults", "crash-points", "upgrades", "costs"),
     "coordinator/console/": ("console",),
     "coordinator/cli/cuts/": ("orders", "demo"),
     "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay", "inbox"),
@@ -65,7 +65,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "tests/unit/": ("unit-sanitized",),
     "tests/golden/": ("golden-sanitized",),
     "tests/fuzz/": ("fuzz",),
-    "tests/simulation/": ("simulation", "models"),
+    "tests/simulation/": ("simulation", "mutants", "models"),
     "tests/bench/hot_paths/": ("costs",),
     "helm/": ("charts",),
     **dict.fromkeys(("tests/bench/", "tests/kubernetes/"), ()),

@@ -49,6 +49,7 @@ def _environment(console: Console, **extra: str) -> dict[str, str]:
         "CONCORDAT_BUILD_DIR": str(console.build or ""),
         "TSAN_OPTIONS": f"log_path='{RESULTS / console.path.stem / results.RACE}'",
         "CONCORDAT_SEED": str(console.seed),
+        "CONCORDAT_SAMPLE": "1" if console.samples else "",
         "PYTHONHASHSEED": str(console.seed % 2**32),  # the order of a set is a choice too
         "PYTHONPYCACHEPREFIX": str(BYTECODE),
         **extra,
@@ -164,6 +165,7 @@ class Pytest:
         for file in sorted(suites.rglob("*.xml")):
             result.add(results.of_junit(file, str(file.relative_to(suites))))
         result.add(results.of_races(reports))
+        result.add(results.of_records(suites))
         if result.failed >= _MOST_FAILURES or not all(one.startswith(results.FAILED) for one in result.problems):
             # pytest remembers no race, skip or test that it left out. Without its memory, --failed runs every test.
             shutil.rmtree(memory, ignore_errors=True)

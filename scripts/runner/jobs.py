@@ -249,6 +249,7 @@ JOBS = (
         seeded=True,
     ),
     Job("simulation", ctest(RELEASE, "simulation"), targets=_SIMULATOR, seeded=True, background=True),
+    Job("mutants", ctest(RELEASE, "mutants"), targets=programs(_SEARCHES, "mutants_test"), background=True),
     Job(
         "models",
         Pytest(("models",), options=(*_NO_CLOCK, "--dist=loadfile", "--numprocesses=2")),
@@ -295,3 +296,5 @@ GROUPS = {
     "sanitized": ("unit-sanitized", "golden-sanitized", "fuzz", "unit-races", "shop-races"),
 }
 NAMES = tuple(job.name for job in JOBS)
+# Continuous integration runs the first two under sanitizers. The third tests the simulator, not the product.
+IN_CI = tuple(name for name in NAMES if name not in ("unit", "golden", "mutants"))

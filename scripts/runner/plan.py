@@ -14,7 +14,8 @@ from .schedule import Build, Job
 def plan(chosen: Sequence[Job]) -> list[Job]:
     """The builds, the other steps, and then the jobs in their order."""
     builds = dict.fromkeys(job.targets.build for job in chosen if job.targets)
-    steps = [step for step in STEPS if any(step.name in job.after for job in chosen)]
+    samples = any(job.samples for job in chosen)
+    steps = [replace(step, samples=samples) for step in STEPS if any(step.name in job.after for job in chosen)]
     return [*(_job_of(build, chosen) for build in builds), *steps, *map(_with_programs, chosen)]
 
 

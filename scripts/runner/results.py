@@ -28,6 +28,8 @@ class Result:
     problems: list[str] = field(default_factory=list)
     missing: Counter[str] = field(default_factory=Counter)  # what this machine lacks -> tests that need it
     times: list[tuple[float, str]] = field(default_factory=list)  # seconds and name of each test
+    left_out: list[str] = field(default_factory=list)  # what was not drawn from a matrix
+    retries: list[str] = field(default_factory=list)  # scenes that were played again after a time limit
 
     def add(self, other: Result) -> None:
         self.passed += other.passed
@@ -35,6 +37,8 @@ class Result:
         self.problems += other.problems
         self.missing += other.missing
         self.times += other.times
+        self.left_out += other.left_out
+        self.retries += other.retries
 
     def broken(self, problem: str) -> Result:
         self.failed += 1
@@ -115,3 +119,11 @@ def of_races(folder: Path) -> Result:
         finding = next((line for line in lines if line.startswith("SUMMARY: ")), "ThreadSanitizer has reported")
         result.broken(f"{finding.removeprefix('SUMMARY: ')}; see {report}")
     return result
+
+
+def of_records(folder: Path) -> Result:
+    """Reads what the tests have left out or retried. The first line of a file of matrix.py sums that file up."""
+    return Result(
+        left_out=sorted(file.read_text(encoding="utf-8").partition("\n")[0] for file in folder.rglob("*.left-out")),
+        retries=[line for file in folder.glob("retries") for line in file.read_text(encoding="utf-8").splitlines()],
+    )

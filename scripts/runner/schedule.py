@@ -49,6 +49,7 @@ class Console:
         self.seed = 0  # the source of the tests' random choices
         self.build: Path | None = None  # the folder whose bin/ has the job's programs
         self.only_failed = False  # run only the tests that failed last time
+        self.samples = False  # run only a part of each matrix
         self.processor_seconds = 0.0
         self._folder = folder
         self._prefix = LOW_PRIORITY if background else ()
@@ -125,6 +126,7 @@ class Job:
     first: bool = False  # it is cheap, or a step of a cheap job
     alone: bool = False  # no other job runs at the same time
     only_failed: bool = False  # it repeats only its failed tests
+    samples: bool = False  # it runs only a part of each matrix (tests/harness/matrix.py)
     is_partial: bool = False  # it runs only tests that the user has chosen, so a pass clears no earlier failure
     is_step: bool = False  # it prepares something for other jobs and has no tests
 
@@ -203,6 +205,7 @@ class Schedule:
             print(f"{job.name} has started; its log is {self._log_of(job).relative_to(self.folder)}", flush=True)
         console = Console(self._log_of(job), self.folder, job.background)
         console.only_failed = job.only_failed
+        console.samples = job.samples
         return console
 
     def _run_one(self, job: Job, console: Console) -> Done:
@@ -222,7 +225,8 @@ class Schedule:
             if job.seeded and not console.is_interrupted and (result.failed or not job.is_partial):
                 self.seeds.note(job.name, console.seed, passed=not result.failed)
                 if result.failed:
-                    result.problems.append(f"repeat it: CONCORDAT_SEED={console.seed} scripts/test {job.name}")
+                    command = "scripts/test --ci" if job.samples else "scripts/test"
+                    result.problems.append(f"repeat it: CONCORDAT_SEED={console.seed} {command} {job.name}")
             if result.failed:
                 break
         return result

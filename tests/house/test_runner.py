@@ -9,16 +9,17 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from needs import SOURCE
 from runner import __main__ as command
-from runner import changes
+from runner import budgets, changes
 from runner.campaigns import CAMPAIGNS
 from runner.choice import jobs_of
 from runner.commands import Pytest, check
 from runner.failures import Failures
-from runner.jobs import GROUPS, JOBS, NAMES
+from runner.jobs import GROUPS, IN_CI, JOBS, NAMES
 from runner.plan import plan
-from runner.results import Result
-from runner.schedule import Console, Job, Schedule
+from runner.results import Result, of_records
+from runner.schedule import Console, Done, Job, Schedule
 from runner.seeds import Seeds, seed_of
+from runner.summary import print_summary
 
 # Only scripts/campaign runs the first. The job `languages` runs the second by a pytest of its own.
 ELSEWHERE = ("kubernetes/", "languages/python/")
@@ -74,8 +75,41 @@ def test_a_single_test_that_one_job_leaves_out_is_run_by_another():
     assert left_out and left_out <= {test for selection in selections for test in selection.paths}
 
 
-def test_continuous_integration_runs_every_job():
-    assert set(NAMES) <= {line.split()[0] for line in run("bash", ".ci/run", "--list").stdout.splitlines()}
+def test_continuous_integration_leaves_out_only_three_jobs():
+    jobs = {line.split()[0] for line in run("bash", ".ci/run", "--list").stdout.splitlines()}
+    assert set(NAMES) - jobs == {"unit", "golden", "mutants"}
+
+
+def test_the_parts_of_a_run_have_each_job_once():
+    jobs = [job for part in "123" for job in listed("--all", f"--part={part}/3") if job in NAMES]
+    assert sorted(jobs) == sorted(NAMES)
+    assert "such as 2/3, not '4/3'" in run("scripts/test", "--all", "--part=4/3").stderr
+
+
+@pytest.mark.parametrize(("scope", "samples"), [("--ci", True), ("--all", False), ("--since=HEAD", False)])
+def test_only_continuous_integration_samples(scope, samples):
+    assert {job.samples for job in command._chosen(command._parser().parse_args([scope]))} == {samples}
+
+
+def test_the_budgets_cover_each_job_and_stay_within_the_limit():
+    assert set(budgets.BUDGETS) == {*IN_CI, budgets.STEPS}
+    assert sum(budgets.BUDGETS.values()) <= budgets.LIMIT
+
+
+def test_the_summary_names_overruns_retries_and_what_was_left_out(tmp_path, capsys):
+    write(tmp_path, "1.left-out", "stores: gorm\na detail\n")
+    write(tmp_path, "retries", "test_load on knex\n")
+    job = Job("scenes", print, samples=True)
+    print_summary([job], [Done(job, of_records(tmp_path), 1, 9999)], 1)
+    said = capsys.readouterr().out
+    assert re.search(r"9999 +\d+  scenes \(over budget\)", said)
+    assert "scenes: stores: gorm\n" in said and "a detail" not in said
+    assert "after a time limit: 1\n    test_load on knex\n" in said
+
+
+def test_each_seeded_bug_of_the_simulator_still_fits_its_source(tmp_path):
+    done = run("python3", "-B", "tests/simulation/mutants/generate.py", "--source", SOURCE, "--output", tmp_path)
+    assert done.returncode == 0, done.stderr
 
 
 def test_without_arguments_the_quick_jobs_run_after_one_build():

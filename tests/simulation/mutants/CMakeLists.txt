@@ -50,7 +50,7 @@ concordat_add_test(
             concordat_dep::protobuf
             concordat_dep::raft
             concordat_dep::spdlog
-    LABEL simulation
+    LABEL mutants
     PROCESSOR_SECONDS 900)
 # The scene of the quorum speaks the participants' language, where `Outcome` is another type: it is compiled alone.
 target_sources(mutants_test PRIVATE quorum_scene.cpp ${mutated_sources} "${output}/table.cpp")
