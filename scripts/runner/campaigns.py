@@ -19,6 +19,7 @@ _POSTGRES_VERSIONS = os.environ.get("CONCORDAT_POSTGRES_VERSIONS", "").split() o
 _KAFKA_VERSIONS = os.environ.get("CONCORDAT_KAFKA_VERSIONS", "").split() or ["4.4.0"]
 _CTEST = 'ctest --test-dir "$CONCORDAT_BUILD_DIR" -j 2 --timeout 1000000 --output-on-failure --no-tests=error'
 _RELAY_KILLS = "integration/relay/test_kill_everything.py"
+_SCHEDULES = ("integration/postgres/test_schedules.py", "integration/mysql/test_mysql_schedules.py")
 _NOT_ON_MARIADB = ("scenes/test_killed_group.py", "scenes/test_joining_caller.py::test_one_chain_mixes_all_languages")
 
 ON_REQUEST = ("kubernetes",)  # needs a cluster
@@ -86,11 +87,7 @@ _PARTS = (
         shell("CONCORDAT_SEEDS=1000 build/release/bin/simulation_test --gtest_filter='*plain*'"),
         _tests("fault/test_plain_services.py", SAGAS=1000),
     ),
-    _part(
-        "branches",
-        _tests("integration/postgres/test_schedules.py", SCHEDULES=200),
-        _tests("integration/mysql/test_mysql_schedules.py", SCHEDULES=200),
-    ),
+    _part("branches", Pytest(_SCHEDULES, options=("-k", "not broken_guard"), counts={"SCHEDULES": 200})),
     _part("proxy", _tests("integration/postgres/test_repeating_proxy.py", TRANSACTIONS=2000)),
     _part("cuts", _tests("fault/campaign_cuts.py")),
     _part("nightly-jobs", _tests("fault/test_nightly_jobs.py", CLOCKS="0 30 60")),
@@ -102,8 +99,11 @@ _PARTS = (
         _tests("integration/relay/test_inbox.py", CONSUMER_KILLS=10),
         _tests("integration/relay/campaign_restore_page.py"),
     ),
-    _part("guards", _tests("house/campaign_guards.py"), build=None),
-    _part("relay-mutants", shell("build/venv/bin/python tests/integration/relay/techniques.py"), build=_BUILD_SINGLY),
+    _part(
+        "guards",
+        Pytest(_SCHEDULES, options=("-k", "broken_guard")),
+        _tests("house/campaign_guards.py"),
+    ),
     _part(
         "databases",
         _tests("integration/orders/test_switchovers.py", SWITCHOVERS=50),

@@ -38,11 +38,6 @@ class Mismatch(AssertionError):
     """The subject differs from the model."""
 
 
-def some(guards):
-    """Three of them, by the seed of the run. A campaign breaks all."""
-    return guards if "CONCORDAT_SCHEDULES" in os.environ else random.Random(SEED).sample(guards, 3)
-
-
 def over_http(port, headers=None):
     """The `send` of a service."""
 

@@ -23,6 +23,10 @@ class CorrectedSql:
         path.write_text(text.replace(old, new), encoding="utf-8")
         return self
 
+    def plant(self, bug):
+        bug.plant(self.root)
+        return self
+
     def generate(self):
         """Returns the texts of the new migrations: up, then down."""
         files = outdated(self.root, "corrections")

@@ -1,40 +1,56 @@
-"""Plants each bug of guards.toml in a clone of the last commit, where its test must pass before and fail after."""
+"""Plants each bug of guards.toml in a clone of the last commit, where its test must pass before and fail after.
 
+Bugs in migrations/functions need no clone. The jobs `postgres` and `mysql` install them as a migration.
+"""
+
+import functools
 import subprocess
 from xml.etree import ElementTree
 
 import pytest
+from guards import BUGS, FUNCTIONS
 from needs import SOURCE
-from test_guards import BUGS
+
+REPORTS = "build/results/*/*.xml"
 
 
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory):
     folder = tmp_path_factory.mktemp("guards")
     subprocess.run(["git", "clone", "--quiet", SOURCE, folder], check=True)
+    # A bug often leaves a variable unused, and that warning must not stop the build.
+    project = folder / "CMakeLists.txt"
+    project.write_bytes(b'set(CONCORDAT_WERROR OFF CACHE BOOL "" FORCE)\n' + project.read_bytes())
     return folder
 
 
 def run(clone, test):
-    """Also returns the messages of failed tests. A build or a set-up that breaks has caught nothing."""
-    for report in clone.glob("build/results/*/pytest.xml"):
+    for report in clone.glob(REPORTS):
         report.unlink()
-    done = subprocess.run([clone / "scripts/test", test], capture_output=True, text=True, check=False)
-    reports = map(ElementTree.parse, clone.glob("build/results/*/pytest.xml"))
-    messages = [failure.get("message") for report in reports for failure in report.iter("failure")]
-    return done, [message for message in messages if "cannot be built" not in message]
+    word = "unit" if test.startswith("tests/unit/") else test  # scripts/test cannot choose a single test in C++.
+    return subprocess.run([clone / "scripts/test", word], capture_output=True, text=True, check=False)
 
 
-@pytest.mark.parametrize("name", BUGS)
-def test_a_seeded_bug_is_caught(clone, name):
-    bug = BUGS[name]
-    done, _ = run(clone, bug["test"])
-    assert done.returncode == 0, done.stdout + done.stderr
-    file = clone / bug["file"]
-    text = file.read_text(encoding="utf-8")
-    file.write_text(text.replace(bug["right"], bug["wrong"]), encoding="utf-8")
+run_once = functools.cache(run)
+
+
+def has_failed(clone, name):
+    """A build or a set-up that breaks has caught nothing."""
+    return any(
+        case.get("name").partition("[")[0] == name and "cannot be built" not in failure.get("message", "")
+        for report in clone.glob(REPORTS)
+        for case in ElementTree.parse(report).iter("testcase")
+        for failure in case.iter("failure")
+    )
+
+
+@pytest.mark.parametrize("bug", [bug for bug in BUGS if not bug.is_in(FUNCTIONS)], ids=str)
+def test_a_seeded_bug_is_caught(clone, bug):
+    before = run_once(clone, bug.test)
+    assert before.returncode == 0, before.stdout + before.stderr
     try:
-        done, failures = run(clone, bug["test"])
+        bug.plant(clone)
+        after = run(clone, bug.test)
     finally:
-        file.write_text(text, encoding="utf-8")
-    assert failures, done.stdout + done.stderr
+        subprocess.run(["git", "restore", *(file for file, _, _ in bug.edits)], cwd=clone, check=True)
+    assert has_failed(clone, bug.test_name), after.stdout + after.stderr

@@ -23,7 +23,7 @@ NUMBERS = itertools.count(1)
 # Everybody may do everything, except where kafka_probe permits less.
 PERMISSIONS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                "allow.everyone.if.no.acl.found": "true"}
-MIGRATIONS = Path(os.environ.get("CONCORDAT_MIGRATIONS", SOURCE / "migrations")) / "participant"
+MIGRATIONS = SOURCE / "migrations/participant"
 # Fixtures that start servers for a few tests.
 RARE_SERVERS = ("two_brokers", "mortal_kafka", "generous_kafka", "world", "guarded_kafka", "oldest")
 
