@@ -22,7 +22,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 import processor_time
-from catalogue import Run
+from model_catalogue import Run
 
 HERE = Path(__file__).resolve().parent
 MAXIMUM_MEGABYTES = 6_000

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-import catalogue
+import model_catalogue
 import checker
 
 HERE = Path(__file__).resolve().parent
@@ -25,7 +25,7 @@ def processor_seconds() -> float:
 def verdicts(request) -> dict[str, checker.Verdict]:
     """All runs at once, in parallel; the tests below only look at their own."""
     before = processor_seconds()
-    found = checker.check_all([replace(run, minutes=checker.PROCESSOR_SECONDS // 60) for run in catalogue.RUNS])
+    found = checker.check_all([replace(run, minutes=checker.PROCESSOR_SECONDS // 60) for run in model_catalogue.RUNS])
     used = processor_seconds() - before
     with request.config.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
         print("\n" + checker.table(found))
@@ -33,14 +33,14 @@ def verdicts(request) -> dict[str, checker.Verdict]:
     return {verdict.run.name: verdict for verdict in found}
 
 
-@pytest.mark.parametrize("run", catalogue.RUNS, ids=lambda run: run.name)
+@pytest.mark.parametrize("run", model_catalogue.RUNS, ids=lambda run: run.name)
 def test_spin_agrees(run, verdicts):
     assert verdicts[run.name].problem == ""
 
 
 def test_every_mutant_in_the_models_is_in_the_catalogue():
     """A mutant that nobody runs proves nothing."""
-    listed = {(run.model, define) for run in catalogue.MUTANTS for define in run.defines if define.startswith("BUG_")}
+    listed = {(run.model, define) for run in model_catalogue.MUTANTS for define in run.defines if define.startswith("BUG_")}
     written = {
         (path.name, bug)
         for path in HERE.glob("*.pml")
@@ -51,7 +51,7 @@ def test_every_mutant_in_the_models_is_in_the_catalogue():
 
 def test_every_rule_of_the_protocols_is_broken_by_a_mutant():
     """The rules are those that the documentation numbers; each has a mutant, and its other tests exist."""
-    rules = {rule.key: rule for rule in catalogue.RULES}
+    rules = {rule.key: rule for rule in model_catalogue.RULES}
     documented = (HERE.parents[1] / "docs/internals/protocols.md").read_text(encoding="utf-8")
     assert {key for key in rules if key[0] in "PQ"} == set(re.findall(r"^\| ([PQ]\d+) \|", documented, re.MULTILINE))
     for rule in rules.values():
@@ -61,13 +61,13 @@ def test_every_rule_of_the_protocols_is_broken_by_a_mutant():
 
 
 def test_every_mutant_of_the_sagas_violates_the_rule_that_it_is_listed_under():
-    for rule in catalogue.RULES:
+    for rule in model_catalogue.RULES:
         for run in rule.mutants:
-            assert run.model != catalogue.SAGA or run.violation == f"||{rule.key})", run.name
+            assert run.model != model_catalogue.SAGA or run.violation == f"||{rule.key})", run.name
 
 
 def test_the_readme_lists_rules_and_mutants_as_the_catalogue_does():
-    assert catalogue.rules_table() in (HERE / "README.md").read_text(encoding="utf-8")
+    assert model_catalogue.rules_table() in (HERE / "README.md").read_text(encoding="utf-8")
 
 
 def test_the_state_spaces_are_as_large_as_published(verdicts):

@@ -7,7 +7,7 @@ import pytest
 import released
 from fake_participant import FakeParticipant
 from stack import SOURCE, Cluster, call, program, register_participant, wait_until
-from test_upgrades import VERSIONS
+from test_rolling_upgrades import VERSIONS
 
 THIS_VERSION = re.search(r"^ +VERSION (\S+)", (SOURCE / "CMakeLists.txt").read_text(encoding="utf-8"), re.MULTILINE)[1]
 FILLING = "x" * 20_000  # a few of them make a snapshot
