@@ -18,6 +18,7 @@ import sys
 from functools import cache
 from pathlib import Path
 
+import matrix
 import needs
 
 VERSIONS = {"aa1b374": "0.1.0", "f02bd46": "0.2.0", "825b72f": "0.3.0", "e141d34": "0.4.0", "8b047cc": "0.5.0",
@@ -83,8 +84,17 @@ def _add_branch_service(source: Path) -> None:
             file.write(line)
 
 
+@cache
+def runnable() -> list[str]:
+    """The releases whose programs this run may build. `--ci` takes only the last, for each costs minutes to compile."""
+    *older, last = VERSIONS
+    kept = matrix.draw("tests with the programs of releases", (VERSIONS[commit] for commit in older), count=0)
+    return [*(commit for commit in older if VERSIONS[commit] in kept), last]
+
+
 def build(commit: str, *names: str) -> Path:
     """The folder with these programs of a released version. What is there already costs a moment."""
+    assert commit in runnable(), f"the test needs the mark programs_of({commit!r})"
     needs.history(commit)
     folder = _CACHE / commit
     folder.mkdir(parents=True, exist_ok=True)
@@ -119,5 +129,6 @@ def program(commit: str, name: str) -> Path:
 
 
 if __name__ == "__main__":
-    for release, programs in ({sys.argv[1]: sys.argv[2:]} if sys.argv[1:] else _TESTED).items():
+    tested = {commit: names for commit, names in _TESTED.items() if commit in runnable()}
+    for release, programs in ({sys.argv[1]: sys.argv[2:]} if sys.argv[1:] else tested).items():
         print(build(release, *programs))

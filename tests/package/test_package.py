@@ -37,12 +37,14 @@ def documented_programs(folder: Path) -> list[Path]:
 def test_a_separate_project_builds_and_runs_against_the_installed_sdk(installed, tmp_path):
     """Every component is found, its header and the documented programs compile with strict warnings, and the program links and runs."""
     documented = documented_programs(tmp_path)
-    documented += sorted(EXAMPLES.glob("*.cpp"))
+    # The copies have the same relative paths in every clone, so ccache finds their objects.
+    project = shutil.copytree(SOURCE / "tests/package/consumer", tmp_path / "project")
+    documented += sorted(shutil.copytree(EXAMPLES, tmp_path / "examples").glob("*.cpp"))
     assert {file.stem for file in documented} >= {
         "cpp-0", "consumer", "coroutine", "inventory_test", "job", "on_mysql", "parts", "payments", "wallet"}
     documented.append(tmp_path / "fragments.cpp")
     documented[-1].write_text(snippets.fragments_of(SOURCE / "docs"), encoding="utf-8")
-    run("cmake", "-S", SOURCE / "tests/package/consumer", "-B", tmp_path, "-G", "Ninja",
+    run("cmake", "-S", project, "-B", tmp_path, "-G", "Ninja",
         f"-DCMAKE_CXX_COMPILER_LAUNCHER={'ccache' if shutil.which('ccache') else ''}",
         f"-DCMAKE_PREFIX_PATH={installed}", f"-DDOCUMENTED={';'.join(map(str, documented))}", cwd=SOURCE)
     # Paths are taken relative to the folder of this run, so that ccache knows the files in the next one.
@@ -183,6 +185,7 @@ def test_another_project_takes_the_client_alone(tmp_path):
     ("participant", set()), ("postgres", {"participant"}), ("service", {"client", "participant", "postgres"}),
     ("outbox", set()), ("inbox", {"kafka", "inbox_loop"}),
     ("mysql_inbox", {"kafka", "inbox_loop", "mysql", "mysql_schema", "participant"})])
+@pytest.mark.sampled("component", "others", keep=2)
 def test_each_component_can_be_fetched_alone(component, others, tmp_path):
     """CMake finds the libraries that it needs, and compiles nothing else of the SDK."""
     (tmp_path / "CMakeLists.txt").write_text(
@@ -285,9 +288,10 @@ def test_debian_package_depends_on_the_libraries_that_its_programs_load(package_
     for program in (tmp_path / "usr/bin").iterdir():
         libraries = re.findall(r"NEEDED +(\S+)", run("objdump", "--private-headers", program, cwd=tmp_path))
         assert "libc.so.6" in libraries
+        found = run("dpkg", "--search", *(f"*/{library}" for library in libraries), cwd=tmp_path)
         for library in libraries:
-            found = run("dpkg", "--search", f"*/{library}", cwd=tmp_path)
-            owners = re.findall(r"^([a-z0-9.+-]+)(?::\w+)?: ", found, re.MULTILINE)
+            owners = re.findall(rf"^([a-z0-9.+-]+)(?::\w+)?: .*/{re.escape(library)}$", found, re.MULTILINE)
+            assert owners, found
             offered = names(run("dpkg-query", "--show", "--showformat=${Package}, ${Provides}, ", *owners, cwd=tmp_path))
             assert offered & depends, f"{program.name} loads {library}"
 

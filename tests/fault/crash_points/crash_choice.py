@@ -48,6 +48,14 @@ def scene_of(case: Case) -> tuple[str, int, str, str]:
     return case.protocol, len(case.branches), case.story, case.role
 
 
+def essential(cases: list[Case], seed: int) -> set[Case]:
+    """What `--ci` always runs: each scene, and each point of the sources with at least one kind of log entry."""
+    shuffled = random.Random(seed).sample(cases, len(cases))
+    by_point = {case.point: case for case in shuffled}
+    by_scene = {scene_of(case): case for case in (*shuffled, *by_point.values())}
+    return {*by_point.values(), *by_scene.values()}
+
+
 def choose(cases: list[Case], environment: dict[str, str], seed: int) -> list[Case]:
     """What CONCORDAT_CRASH_CASES asks for."""
     asked = environment.get("CONCORDAT_CRASH_CASES", "")

@@ -6,7 +6,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from crash_choice import WANTED, choose, draw, scene_of
+from crash_choice import WANTED, choose, draw, essential, scene_of
 from crash_matrix import all_cases
 from run_seed import seed_of_this_run
 
@@ -29,6 +29,14 @@ def test_every_role_of_every_story_is_in_every_draw_under_each_protocol(draws):
     scenes = {scene_of(case) for case in all_cases()}
     for seed, drawn in enumerate(draws):
         assert scenes - {scene_of(case) for case in drawn} == set(), f"seed {seed}"
+
+
+def test_the_essential_cases_have_every_point_of_the_sources_and_every_scene(draws):
+    for seed, drawn in enumerate(draws):
+        kept = essential(drawn, seed)
+        assert {case.point for case in kept} == {case.point for case in drawn}
+        assert set(map(scene_of, kept)) == set(map(scene_of, drawn))
+        assert len(kept) < WANTED / 2
 
 
 def test_a_draw_is_short(draws):

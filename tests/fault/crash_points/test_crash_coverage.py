@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import cache
 
 import pytest
 from crash_matrix import POINT, all_cases
@@ -36,6 +37,7 @@ def sources() -> dict[str, str]:
     return found
 
 
+@cache
 def points(only: str = "") -> set[str]:
     return {name for path, text in sources().items() if path.startswith(only) for name in POINT.findall(text)}
 

@@ -19,7 +19,7 @@ from queue import Empty, Queue
 from tempfile import mkdtemp
 
 import pytest
-from crash_choice import choose
+from crash_choice import choose, essential
 from crash_matrix import Case, all_cases
 from crash_stage import Stage
 from crash_stories import Report, run
@@ -119,7 +119,13 @@ def table():
     print(f"\n{text}\n{len(rows)} crashes, written to {written}\n{REPETITION}")
 
 
-@pytest.mark.parametrize("case", choose(all_cases(), dict(os.environ), SEED), ids=lambda case: case.label)
+def marked_cases():
+    cases = choose(all_cases(), dict(os.environ), SEED)
+    always = essential(cases, SEED)
+    return [case if case in always else pytest.param(case, marks=pytest.mark.sampled("case", keep=5)) for case in cases]
+
+
+@pytest.mark.parametrize("case", marked_cases(), ids=lambda case: case.label)
 def test_a_crash_at_this_point_leaves_one_outcome(lanes, table, case):
     """The point is reached, its process dies there, and everybody agrees afterwards."""
     print(REPETITION)

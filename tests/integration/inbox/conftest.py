@@ -8,8 +8,11 @@ from inbox_databases import OnMysql, OnPostgres
 from mysql_server import UNSYNCED, MysqlServer
 from postgres import PostgresCluster
 
+# They run the same procedures, so `--ci` chooses one for each test.
+MYSQL_OR_MARIADB = [pytest.param(kind, marks=pytest.mark.sampled("server")) for kind in ("mysql", "mariadb")]
 
-@pytest.fixture(scope="session", params=["postgresql", "mysql", "mariadb"], ids="on_{}".format)
+
+@pytest.fixture(scope="session", params=["postgresql", *MYSQL_OR_MARIADB], ids="on_{}".format)
 def server(request):
     if request.param == "postgresql":
         with PostgresCluster(settings={"fsync": "off"}) as cluster:

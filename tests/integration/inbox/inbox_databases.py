@@ -49,6 +49,7 @@ class OnPostgres(Inbox):
     def install(self, first=1, last=999):
         for path in sorted(MIGRATIONS.glob("participant/*.up.sql"))[first - 1 : last]:
             self.run(path.read_text())
+        self.has_real_clock = True
 
     def install_released(self):
         """Released C++ consumers have the logic of this copy, whatever migrations follow."""
@@ -71,6 +72,11 @@ class OnPostgres(Inbox):
     def set_clock(self, now):
         self.now = now
         self.run("SELECT set_config('test.now', %s, false)", str(now))
+        if self.has_real_clock:
+            self._replace_clock()
+
+    def _replace_clock(self):
+        self.has_real_clock = False
         clock = "coalesce(to_timestamp(current_setting('test.now', true)::bigint / 1000.0), transaction_timestamp())"
         users = (
             "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE proname ~ 'inbox|seen|_receive' AND prosrc ~ 'now[(]'"

@@ -1,6 +1,7 @@
 """What an inbox must answer, and seeded histories of topics to ask it about. The model forgets nothing."""
 
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from inbox_databases import DAY, NEW, REPEAT, UNKNOWN
 
@@ -17,7 +18,7 @@ class Record:
     partition: int = 0
     origin: tuple | None = None  # the place from which it came to a retry topic
 
-    @property
+    @cached_property
     def place(self):
         return (self.topic, self.partition, self.offset, self.time_ms)
 

@@ -82,8 +82,10 @@ def pool():
         yield pool
 
 
-@pytest.fixture(params=["mysql", "mariadb"], ids=["on_mysql", "on_mariadb"])
+@pytest.fixture(params=[pytest.param(kind, marks=pytest.mark.sampled("server")) for kind in ("mysql", "mariadb")],
+                ids="on_{}".format)
 def server(request, servers):
+    """The relay and the inbox have the same code for both kinds, so `--ci` chooses one for each test."""
     return servers(request.param)
 
 

@@ -6,11 +6,18 @@ import itertools
 import json
 from pathlib import Path
 
+import pytest
 from branch_process import Answer, exchange
 from mysql_server import MysqlServer
 from stack import Program, StackFailure, call, free_ports, program, wait_until
 
 NUMBERS = itertools.count(1)
+
+# Reservations have the same code on both servers, so `--ci` chooses one for each test.
+EVERY_STYLE = [
+    "xa_on_mysql",
+    *(pytest.param(f"reservations_on_{kind}", marks=pytest.mark.sampled("style")) for kind in ("mariadb", "mysql")),
+]
 
 
 def new_name() -> str:

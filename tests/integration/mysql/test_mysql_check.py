@@ -17,6 +17,7 @@ SEMI_SYNC = {
 
 
 @pytest.mark.parametrize("kind", ["mariadb", "mysql"], ids=["on_mariadb", "on_mysql"])
+@pytest.mark.sampled("kind")
 def test_each_fault_is_named_and_its_remedy_works(kind, tmp_path):
     source, follower, plugins = SEMI_SYNC[kind]
     with contextlib.ExitStack() as stack:

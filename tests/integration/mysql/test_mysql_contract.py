@@ -4,10 +4,10 @@ import json
 import subprocess
 
 import pytest
-from mysql_branches import work
+from mysql_branches import EVERY_STYLE, work
 from stack import program, wait_until
 
-pytestmark = pytest.mark.parametrize("style", ["xa_on_mysql", "reservations_on_mariadb", "reservations_on_mysql"])
+pytestmark = pytest.mark.parametrize("style", EVERY_STYLE)
 
 
 def findings(database, service, pool, yes, *options):

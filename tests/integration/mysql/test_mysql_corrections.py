@@ -22,6 +22,7 @@ def definitions(database):
 
 
 @pytest.mark.parametrize("commit", ["e141d34", "8b047cc", "a9d3697"])
+@pytest.mark.sampled("commit", "style", keep=2)
 def test_an_upgraded_database_equals_the_sources(new_database, commit):
     upgraded, fresh = new_database(), new_database()
     for path in released.paths(commit, "migrations/participant-mysql"):
@@ -33,6 +34,7 @@ def test_an_upgraded_database_equals_the_sources(new_database, commit):
     assert definitions(upgraded) == definitions(fresh)
 
 
+@pytest.mark.sampled("style")
 def test_a_correction_reaches_a_database_of_0_5_0_under_load(database, tmp_path):
     """`old` keeps the names that it has found first, as a replica of 0.5.0 does."""
 

@@ -12,6 +12,7 @@ CHECKS = json.loads((SOURCE / "participant-sdk/contract/vectors.json").read_text
 
 
 @pytest.mark.parametrize("company", ["alone", "beside_the_sdk"])
+@pytest.mark.sampled("company")
 def test_the_page_passes_the_check(database, page, pool, company):
     def findings(options):
         command = [program("concordat"), "-o", "json", "participant", "check", url, "--no", '{"vote": "no"}']

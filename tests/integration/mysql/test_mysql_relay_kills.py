@@ -159,6 +159,7 @@ class Shop:
         return f"{len(ledger)} events in order with one effect each, {len(self.records) - len(delivered)} repeats"
 
 
+@pytest.mark.sampled("outbox")
 def test_events_survive_kills_of_relays_broker_and_server(outbox, request):
     began, shop = time.monotonic(), Shop(outbox)
     # In a long run the floor must rise between two kills.

@@ -4,13 +4,14 @@ import guards
 import pytest
 from branch_schedules import SEEDS, Mismatch, Schedule
 from corrected_sql import CorrectedSql
+from mysql_branches import EVERY_STYLE
 from mysql_subjects import Procedures, Sdk
 from test_mysql_schema import run_whole
 
 MODELLED_BUGS, OTHER_BUGS = guards.in_functions("mysql")
 
 
-@pytest.mark.parametrize("style", ["xa_on_mysql", "reservations_on_mariadb", "reservations_on_mysql"])
+@pytest.mark.parametrize("style", EVERY_STYLE)
 @pytest.mark.parametrize("kind", [Procedures, Sdk])
 def test_every_schedule_follows_the_model(database, kind):
     with kind(database) as subject:

@@ -92,6 +92,7 @@ def test_apply_completes_the_tables_of_a_service_beside_its_branches(database):
 
 
 @pytest.mark.parametrize("commit", ["8b047cc", "a9d3697"])
+@pytest.mark.sampled("commit")
 def test_a_released_database_keeps_its_rows_and_works(database, commit):
     """The released procedures write the rows. Two branches stay undecided during the upgrade."""
     run_whole(database, released.text(commit, "migrations/participant-mysql.sql"))

@@ -59,6 +59,7 @@ def pairs():
         yield start
 
 
+@pytest.mark.sampled("pair")
 def test_an_event_waits_for_the_replica(pair, kafka, tmp_path, pool):
     outbox = Outbox(pair.primary, kafka, tmp_path)
     topic = outbox.topic()
@@ -74,6 +75,7 @@ def test_an_event_waits_for_the_replica(pair, kafka, tmp_path, pool):
     assert {record["value"] for record in outbox.records(topic)} == {"0", "1"}
 
 
+@pytest.mark.sampled("pair")
 def test_a_server_that_gives_its_replica_up(pair, kafka, tmp_path):
     outbox = Outbox(pair.primary, kafka, tmp_path)
     topic = outbox.topic()
@@ -174,6 +176,7 @@ def test_the_facts_show_the_replica_to_a_user_without_global_rights(pair, tmp_pa
     wait_until(lambda: facts() == ("ON", 1), "the replica is connected", explain=lambda: str(facts()))
 
 
+@pytest.mark.sampled("pair")
 def test_a_replica_that_omits_the_database_follows_once_it_has_an_empty_one(pair):
     """Table filters do not apply to CREATE PROCEDURE. The remedy of docs/guides/mysql.md also works afterwards."""
 

@@ -4,6 +4,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import matrix
 import psycopg
 import pytest
 from stack import program
@@ -77,7 +78,7 @@ def test_dropped_tables_are_named_until_the_remedy_has_restored_their_functions(
         "AND relname LIKE 'concordat%' AND relname <> 'concordat_schema_version'"
     )
     functions = "SELECT proname FROM pg_proc WHERE proname LIKE 'concordat%' ORDER BY 1"
-    for (table,) in tables:
+    for table in matrix.draw("tables to drop and restore", (name for (name,) in tables), 4):
         database.execute(f"DROP TABLE {table} CASCADE")
         done = apply(database.url)
         assert (done.returncode, done.stdout) == (1, "") and table in done.stderr, done.stderr

@@ -44,6 +44,7 @@ def found_as_new(service: BranchService, is_new: str) -> bool:
 @pytest.mark.parametrize("style", STYLES)
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("leftover", [*LEFTOVERS, *NOT_PREPARED])
+@pytest.mark.sampled("ending")
 def test_branch_finds_nothing_of_the_one_before(database: Database, style: str, ending: str, leftover: str) -> None:
     """Else it works in another tenant's schema, or waits for a lock that nobody will release."""
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")

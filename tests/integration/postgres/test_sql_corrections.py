@@ -29,6 +29,7 @@ def corrected_text(database):
 
 @pytest.mark.parametrize("installer", ["command", "bundle"])
 @pytest.mark.parametrize("commit", [None, *released.VERSIONS])
+@pytest.mark.sampled("commit", keep=2)
 def test_an_upgraded_database_equals_the_sources(database, commit, installer):
     database.execute("DROP TABLE item")
     for path in released.paths(commit, "migrations/participant") if commit else ():

@@ -43,6 +43,7 @@ def test_what_the_server_refuses_is_a_no(database: Database, style: str, ending:
 
 @pytest.mark.parametrize("leftover", [*LEFTOVERS, *NOT_PREPARED])
 @pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.sampled("ending")
 def test_sessions_are_as_new_all_the_same(database: Database, ending: str, leftover: str) -> None:
     """Whatever such a statement leaves behind: the next branch may be another tenant's."""
     database.execute("CREATE SCHEMA tenant; CREATE TABLE tenant.item (name text, value bigint)")

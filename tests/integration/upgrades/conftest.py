@@ -10,6 +10,18 @@ from shop import Shop
 from stack import Cluster
 
 
+def pytest_collection_modifyitems(config, items):
+    """Leaves out the tests of releases whose programs this run does not build."""
+
+    def is_left_out(item):
+        parameters = item.callspec.params if hasattr(item, "callspec") else {}
+        commits = (parameters.get(mark.args[0], mark.args[0]) for mark in item.iter_markers("programs_of"))
+        return any(commit in released.VERSIONS and commit not in released.runnable() for commit in commits)
+
+    config.hook.pytest_deselected(items=list(filter(is_left_out, items)))
+    items[:] = [item for item in items if not is_left_out(item)]
+
+
 @pytest.fixture
 def rng(request):
     return generator(request.node.name)

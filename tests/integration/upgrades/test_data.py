@@ -19,6 +19,7 @@ def submit(cluster, xid):
 
 
 @pytest.mark.parametrize("commit", VERSIONS)
+@pytest.mark.programs_of("commit")
 def test_a_group_goes_to_this_version_back_and_forth(commit, tmp_path):
     earlier = released.program(commit, "concordatd")
     xids = []
@@ -45,6 +46,7 @@ def version_of(path):
 
 # The tree has the number of the last release until it gets that of the next one.
 @pytest.mark.parametrize("commit", [commit for commit in VERSIONS if released.VERSIONS[commit] != THIS_VERSION])
+@pytest.mark.programs_of("commit")
 def test_the_version_of_each_node_is_shown(commit, tmp_path):
     """In the middle of an upgrade, whichever node is asked."""
     earlier = released.program(commit, "concordatd")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
 import released
 from callers import Group
 from fake_participant import FakeParticipant
 from stack import call, trust, wait_until
 
 
+@pytest.mark.programs_of("f02bd46")
 def test_keys_beside_a_node_of_an_earlier_version(tmp_path):
     """Whichever version leads, a repeated request is the same transaction; only nodes of this one tell callers apart."""
     group = Group(tmp_path, "serverAuth,clientAuth")

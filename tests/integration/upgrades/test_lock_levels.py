@@ -5,6 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+import pytest
 import released
 from stack import Cluster, Node, call, program, wait_until
 
@@ -24,6 +25,7 @@ def run_once(group: Cluster, folder: Path) -> None:
     assert ran.returncode == 0, (ran.stderr, group.log_tails())
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_new_kinds_of_locks_wait_for_the_last_node(tmp_path: Path) -> None:
     earlier = released.program(EARLIER, "concordatd")
     with Cluster(3, tmp_path) as group:

@@ -2,12 +2,14 @@
 
 import subprocess
 
+import pytest
 import released
 from archived_postgres import ArchivedPostgres
 from snapshots import PATIENT
 from stack import Cluster, call, program, register_participant, wait_until
 
 
+@pytest.mark.programs_of("8b047cc")
 def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
     def run(*command):
         done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
@@ -28,6 +30,7 @@ def test_version_0_5_0_gives_a_restore_point_and_opens_its_state(tmp_path):
         assert "1 participants" in restored.stdout
 
 
+@pytest.mark.programs_of("e141d34")
 def test_backups_during_an_upgrade(tmp_path):
     """Nodes of version 0.4.0 confirm no state themselves."""
     file = tmp_path / "backup"

@@ -43,6 +43,7 @@ class ReservationSchedule(MixedSchedule):
 
 
 @pytest.mark.parametrize(("style", "schedule"), [("prepared", MixedSchedule), ("reservation", ReservationSchedule)])
+@pytest.mark.programs_of("8b047cc")
 def test_every_schedule_follows_the_model(postgres, style, schedule):
     earlier = released.program("8b047cc", "branch_service")
     with contextlib.closing(Database(postgres)) as database:

@@ -2,12 +2,14 @@
 
 import subprocess
 
+import pytest
 import released
 from fake_participant import FakeParticipant
 from plain_service import PlainService
 from stack import Cluster, call, program, register_participant, wait_until
 
 
+@pytest.mark.programs_of("825b72f")
 def test_they_wait_for_the_last_node(tmp_path):
     with FakeParticipant() as orders, PlainService() as cards, Cluster(3, tmp_path) as group:
         first, _, last = group.nodes

@@ -2,6 +2,7 @@
 
 import subprocess
 
+import pytest
 import released
 from checks import Check
 from postgres import UNSYNCED, PostgresCluster
@@ -55,6 +56,7 @@ def go_up_back_and_up(shop, customers, earlier):
     change(group, last, program("concordatd"))
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_the_way_back_ends_when_the_level_is_raised(tmp_path, monkeypatch):
     programs = released.build(EARLIER, "concordatd", "order-service", "inventory-service")
     with PostgresCluster(settings=UNSYNCED) as postgres:
@@ -91,6 +93,7 @@ def test_the_way_back_ends_when_the_level_is_raised(tmp_path, monkeypatch):
             group.close()
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_a_released_founder_keeps_the_group_below_level_6(tmp_path):
     with Cluster(3, tmp_path) as group:
         new, _, old = group.nodes
@@ -105,6 +108,7 @@ def test_a_released_founder_keeps_the_group_below_level_6(tmp_path):
     assert "below level 6, so it is unprotected" in said
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_the_backup_of_an_upgraded_single_node_names_its_url(tmp_path):
     """The log of 0.5.0 does not have it."""
     (tmp_path / "copy").mkdir()

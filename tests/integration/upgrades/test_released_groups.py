@@ -1,5 +1,6 @@
 """A group that version 0.4.0 has founded, alone or with others, has no id and keeps its xids and keys."""
 
+import pytest
 import released
 from plain_service import PlainService
 from stack import Cluster, call, program, register_participant, wait_until
@@ -31,6 +32,7 @@ def made_by(node, cards):
     return xid, key
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_an_unfinished_saga_repeats_its_key_after_an_upgrade_and_a_downgrade(tmp_path):
     earlier = released.program(EARLIER, "concordatd")
     with PlainService() as cards, Cluster(1, tmp_path) as group:
@@ -49,6 +51,7 @@ def test_an_unfinished_saga_repeats_its_key_after_an_upgrade_and_a_downgrade(tmp
         assert len({one.headers["idempotency-key"] for one in cards.calls}) == 1
 
 
+@pytest.mark.programs_of(EARLIER)
 def test_founders_of_two_versions_make_the_same_xids_and_keys(tmp_path):
     with PlainService() as cards, Cluster(3, tmp_path, NO_MEMORY) as group:
         new, _, old = group.nodes

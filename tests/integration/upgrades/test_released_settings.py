@@ -19,6 +19,7 @@ def settings(text):
 
 
 @pytest.mark.parametrize("commit", released.INSTALLED)
+@pytest.mark.programs_of("commit")
 def test_a_node_takes_every_released_setting(commit, tmp_path):
     file = tmp_path / "node.yaml"
     file.write_text(run(released.program(commit, "concordatd"), "--sample-config"), encoding="utf-8")
@@ -26,6 +27,7 @@ def test_a_node_takes_every_released_setting(commit, tmp_path):
 
 
 @pytest.mark.parametrize("commit", released.INSTALLED)
+@pytest.mark.programs_of("commit")
 def test_a_relay_takes_every_released_setting(commit, tmp_path):
     file = tmp_path / "relay.yaml"
     file.write_text(released.text(commit, "cmake/package/concordat-relay/relay.yaml"), encoding="utf-8")

@@ -75,6 +75,7 @@ def order(worker, number):
 
 @pytest.mark.parametrize("round_", range(ROUNDS))
 @pytest.mark.parametrize("earlier_shop", VERSIONS, indirect=True)
+@pytest.mark.programs_of("earlier_shop")
 def test_a_released_version_is_upgraded_under_load(earlier_shop, rng, round_):
     shop, events = earlier_shop
     shop.fill(STOCK, BALANCES)
