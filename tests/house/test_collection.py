@@ -1,4 +1,4 @@
-"""A plain `pytest` can collect all tests at once. That takes ten seconds, so these tests check its two conditions."""
+"""A plain `pytest` can collect all tests at once. That is slow, so these tests check its two conditions."""
 
 import os
 import subprocess
