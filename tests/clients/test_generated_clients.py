@@ -9,12 +9,14 @@ from pathlib import Path
 
 import pytest
 from campaign_clients import CAMPAIGN
+from library_build import Build, files_of_tree
 
 HERE = Path(__file__).resolve().parent
 SPECIFICATION = HERE.parents[1] / "openapi.yaml"
 OAPI_CODEGEN = "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen@v2.9.0"
 OAPI_RUNTIME = "github.com/oapi-codegen/runtime@v1.10.0"
 OPENAPI_PYTHON_CLIENT = "openapi-python-client==0.29.1"
+VERSIONS = {"go": ("go", "version"), "ogen": ("go", "version"), "typescript": ("node", "--version"), "java": ("java", "--full-version")}
 
 
 def make_go(run, folder):
@@ -42,17 +44,23 @@ def make_python(run, folder):
 
 @pytest.fixture(scope="session", params=[make_go, make_typescript, make_python, *CAMPAIGN],
                 ids=["go", "typescript", "python", "ogen", "java", "openapi_generator"])
-def client(request, tmp_path_factory):
-    """client(url): what the program of that language read."""
+def client(request):
+    """client(url): what the program of that language read. It is generated again when one of its inputs changes."""
     language = request.param.__name__.removeprefix("make_")
-    folder = tmp_path_factory.mktemp("client") / language
-    shutil.copytree(HERE / language, folder)
+    version = subprocess.check_output(VERSIONS.get(language, (sys.executable, "--version")), text=True)
+    build = Build(f"client-{language}", files_of_tree(["openapi.yaml", "tests/clients"]), version)
+    folder, saved_command = build.folder / language, build.folder / "command.json"
 
     def run(*command):
         done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         assert done.returncode == 0, f"{command}\n{done.stdout}"
 
-    command = request.param(run, folder)
+    def make():
+        shutil.copytree(HERE / language, folder)
+        saved_command.write_text(json.dumps(request.param(run, folder), default=str), encoding="utf-8")
+
+    build.ensure(make)
+    command = json.loads(saved_command.read_text(encoding="utf-8"))
 
     def read(url):
         done = subprocess.run([*command, url, "shop"], capture_output=True, text=True, timeout=60, check=False)

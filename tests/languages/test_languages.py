@@ -235,13 +235,16 @@ def test_its_own_tests_pass(language: Language, postgres: PostgresCluster, new_d
 
 
 @pytest.mark.timeout(1500, func_only=True)
-def test_the_starter_works_with_the_oldest_spring_boot(postgres: PostgresCluster, new_database: Callable[..., str]) -> None:
+@pytest.mark.sampled("variant", keep=0)  # It needs a second build of everything in Java, so --ci leaves it out.
+@pytest.mark.parametrize("variant", ["oldest"])
+def test_the_starter_works_with_the_oldest_spring_boot(variant: str, postgres: PostgresCluster, new_database: Callable[..., str]) -> None:
     """tests/scenes/test_other_versions.py has the oldest frameworks of the other languages."""
-    java = Language("java", "oldest")
+    java = Language("java", variant)
     run_suite(java, "spring", DATABASE_URL=postgres.url(new_database()))
     assert "/spring-boot-3.2." in (java.build / "tests/classpath").read_text(encoding="utf-8")
 
 
+@pytest.mark.sampled("script")
 @pytest.mark.parametrize("script", sorted(FOLDER.glob("*/outside")), ids=lambda script: script.parent.name)
 def test_a_package_installs_outside_the_checkout(script: Path, tmp_path: Path) -> None:
     """As users install it. The scripts find the blocks of the page's section "Install" in page-1.sh, page-2.sh and so on."""

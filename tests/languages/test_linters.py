@@ -52,7 +52,7 @@ def test_tsc_accepts_the_types():
 
 
 def test_eslint():
-    check(built("typescript").build / "work", "../node_modules/.bin/eslint", "--max-warnings=0", ".")
+    check(built("typescript").build / "work", "../node_modules/.bin/eslint", "--cache", "--max-warnings=0", ".")
 
 
 @each_go_module

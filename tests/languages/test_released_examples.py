@@ -11,7 +11,10 @@ from language import LANGUAGES, Language
 from stack import SOURCE, Cluster, call, free_ports, wait_until
 from suites import run_suite
 
-pytestmark = pytest.mark.timeout(3000)  # without a cache, the programs are built first
+pytestmark = [
+    pytest.mark.timeout(3000),  # without a cache, the programs are built first
+    pytest.mark.sampled("name", "release"),
+]
 
 START_SECONDS = 300
 
