@@ -49,7 +49,7 @@ def lint_python(files: Sequence[Path]) -> bool:
     if not files:
         return True
     linted = succeeds(sys.executable, "-m", "ruff", "check", "--config=ruff.toml", *files)
-    typed = [file for file in files if not file.is_relative_to(SOURCE / "tests")]
+    typed = [file for file in files if "tests" not in file.relative_to(SOURCE).parts]
     return (not typed or succeeds(sys.executable, "-m", "mypy", "--strict", f"--cache-dir={CACHE.parent / 'mypy'}", *typed)) and linted
 
 

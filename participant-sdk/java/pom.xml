@@ -246,6 +246,30 @@
   </build>
 
   <profiles>
+    <!-- The tests use the packaged jar with a newer Spring Boot, so they have their own build. They run when Maven
+         starts in this folder. An installation from elsewhere needs none of their dependencies. -->
+    <profile>
+      <id>tests</id>
+      <activation>
+        <file><exists>${user.dir}/tests/src/concordat</exists></file>
+        <property><name>!maven.test.skip</name></property>
+      </activation>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>exec-maven-plugin</artifactId>
+            <version>3.5.1</version>
+            <configuration>
+              <skip>${skipTests}</skip>
+              <executable>python3</executable>
+              <commandlineArgs>../../tests/languages/own_tests.py java</commandlineArgs>
+            </configuration>
+            <executions><execution><phase>test</phase><goals><goal>exec</goal></goals></execution></executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
     <profile> <!-- for scripts/reference and scripts/release: jars with the sources and the Javadoc -->
       <id>documented</id>
       <activation><property><name>sdk.documented</name></property></activation>

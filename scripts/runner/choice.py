@@ -45,13 +45,15 @@ def changed_tests(files: Iterable[str]) -> set[str]:
     """The words for jobs_of() that run these files. A fixture or a test in another language brings its whole job."""
     words = set()
     for file in files:
+        if file.startswith("participant-sdk/") and "/tests/" in file:
+            words.add("languages")
         below = file.removeprefix("tests/")
         if below == file or file.endswith(".md"):
             continue
         if (folder := below.partition("/")[0]) in _IN_CPP:
             words.add(folder)
         elif owner := _owner(below):
-            is_collected = PurePosixPath(file).match("test_*.py") and not below.startswith("languages/python/")
+            is_collected = PurePosixPath(file).match("test_*.py")
             words.add(file if is_collected else owner.name)
     if not words:
         raise ValueError("no test has changed; name the jobs or files that --stress shall repeat")

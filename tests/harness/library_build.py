@@ -20,7 +20,7 @@ CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "conc
 # A build can have 200 MB, and each edit of a library makes one. Another clone's run may still use the recent ones.
 KEPT_SECONDS = 2 * 3600
 KEPT_BUILDS = 3  # of any age
-_PRODUCTS = {"__pycache__", "node_modules", "target"}
+_PRODUCTS = {"__pycache__", ".pytest_cache", "node_modules", "target"}
 
 
 def files_of_tree(paths):

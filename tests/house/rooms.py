@@ -31,7 +31,7 @@ def rooms_import_only_what_their_plan_allows(tree: SourceTree) -> list[Violation
             allowed[room] = {room, *imports.split()}
         for path, text in tree.below(root, suffixes=(suffix,)).items():
             room = posixpath.dirname(path.removeprefix(root)) or "."
-            if room.startswith("examples") or path.endswith("_test.go"):
+            if room.startswith(("examples", "tests")) or path.endswith("_test.go"):
                 continue
             if room not in allowed:
                 found.append(Violation(path, 1, f"{plan} lacks the folder {room}"))

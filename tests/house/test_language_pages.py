@@ -31,7 +31,8 @@ def test_a_page_has_the_common_headings_and_a_short_beginning(language: str) -> 
 
 @pytest.mark.parametrize("language", LIBRARIES)
 def test_each_code_block_stands_in_an_example_or_a_test(language: str) -> None:
-    folders = SOURCE / "participant-sdk" / language / "examples", SOURCE / "tests/languages" / language
+    library = SOURCE / "participant-sdk" / language
+    folders = library / "examples", library / "tests", SOURCE / "tests/languages" / language
     texts = [b" ".join(path.read_bytes().split()) for folder in folders for path in folder.rglob("*") if path.is_file()]
     for block in blocks_of(language, r"(?!sh\n)\w+"):
         assert any(b" ".join(block.encode().split()) in text for text in texts), block

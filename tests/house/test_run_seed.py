@@ -10,7 +10,7 @@ from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
 HARNESS = TESTS / "harness"
-FOLDERS = ("harness", "integration", "fault", "package/services", "languages")
+FOLDERS = ("harness", "integration", "fault", "package/services", "languages", "../participant-sdk/python/tests")
 # The global generator, a generator without a seed, and hash(), which differs from process to process.
 UNSEEDED = re.compile(r"(?<![\w.])(random\.([a-z_]+\(|SystemRandom|Random\(\))|hash\()")
 # run_seed.py draws the seed. Ports must differ between runs that have the same seed.

@@ -22,7 +22,7 @@ from runner.seeds import Seeds, seed_of
 from runner.summary import print_summary
 
 # Only scripts/campaign runs the first. The job `languages` runs the second by a pytest of its own.
-ELSEWHERE = ("kubernetes/", "languages/python/")
+ELSEWHERE = ("kubernetes/",)
 
 
 def run(*command, **environment):

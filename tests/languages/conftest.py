@@ -12,7 +12,6 @@ from postgres import UNSYNCED, PostgresCluster
 from stack import Cluster, Program, free_ports, program
 
 NUMBERS = itertools.count(1)
-collect_ignore_glob = ["*/*"]  # each language runs its own tests
 
 
 @pytest.fixture(scope="session", params=LANGUAGES)

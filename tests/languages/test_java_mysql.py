@@ -1,4 +1,4 @@
-"""Gives the servers to java/src/store/OnMysql.java."""
+"""Gives the servers to participant-sdk/java/tests/src/store/OnMysql.java."""
 
 import needs
 import pytest

@@ -10,15 +10,16 @@ from language import Language
 
 pytestmark = pytest.mark.timeout(1500)  # without a cache, Go's linters compile the standard library first
 
-GO_TESTS = "tests/languages/go"
+GO_SERVICES = "tests/languages/go"
 each_go_module = pytest.mark.parametrize(
     "module",
     [
         "participant-sdk/go",
         "participant-sdk/go/franz",
         "participant-sdk/go/examples",
+        "participant-sdk/go/tests",
         "participant-sdk/examples/purchase/stock",
-        GO_TESTS,
+        GO_SERVICES,
     ],
 )
 
@@ -38,7 +39,7 @@ def check(folder, *command):
 @pytest.fixture(scope="module")
 def go():
     go = built("go")
-    check(go.copy / GO_TESTS, "go", "build", "-o", go.build / "bin", "tool")
+    check(go.copy / GO_SERVICES, "go", "build", "-o", go.build / "bin", "tool")
     return go
 
 

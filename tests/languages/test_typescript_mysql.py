@@ -1,4 +1,4 @@
-"""Gives the servers to typescript/on_mysql.ts."""
+"""Gives the servers to participant-sdk/typescript/tests/on_mysql.ts."""
 
 import needs
 import pytest

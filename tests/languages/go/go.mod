@@ -1,5 +1,5 @@
-// This path lets the tests import the library's internal packages.
-module example.org/concordat.git/participant-sdk/go/tests
+// This path lets these programs import the library's internal packages.
+module example.org/concordat.git/participant-sdk/go/services
 
 go 1.25.0
 

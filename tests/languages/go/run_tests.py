@@ -1,4 +1,4 @@
-"""run_tests.py REPORT OPTION...: runs the tests of this folder under the race detector, and writes a JUnit file."""
+"""run_tests.py REPORT OPTION...: runs the library's tests under the race detector, and writes a JUnit file."""
 
 import json
 import os
@@ -8,9 +8,11 @@ from collections import defaultdict
 from pathlib import Path
 from xml.etree import ElementTree
 
+TESTS = Path(__file__).parents[3] / "participant-sdk/go/tests"
+
 report, *options = sys.argv[1:]
 done = subprocess.run(
-    ["go", "test", "-C", Path(__file__).parent, "-json", "-race", "-count=1", "-vet=off", *options, "."],
+    ["go", "test", "-C", TESTS, "-json", "-race", "-count=1", "-vet=off", *options, "."],
     env=os.environ | {"CGO_ENABLED": "1", "CC": "gcc"},
     stdout=subprocess.PIPE,
     check=False,

@@ -1,4 +1,4 @@
-<!-- The tests in Java. all.xml builds them with the library and its examples. -->
+<!-- The library's tests and the scene service. all.xml builds them with the library and its examples. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
@@ -13,6 +13,7 @@
 
   <properties>
     <tests.target>${project.basedir}/target</tests.target>
+    <library.tests>${project.basedir}/../../../participant-sdk/java/tests</library.tests>
     <java.version>17</java.version>
     <liquibase.version>4.33.0</liquibase.version> <!-- the last one with an open-source licence -->
     <resilience4j.version>2.3.0</resilience4j.version>
@@ -142,11 +143,18 @@
   <build>
     <directory>${tests.target}</directory>
     <sourceDirectory>src</sourceDirectory>
-    <resources><resource><directory>resources</directory></resource></resources>
+    <resources>
+      <resource><directory>resources</directory></resource>
+      <resource><directory>${library.tests}/resources</directory></resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
+          <compileSourceRoots>
+            <root>${project.build.sourceDirectory}</root>
+            <root>${library.tests}/src</root>
+          </compileSourceRoots>
           <compilerArgs>
             <arg>-Xlint:all,-processing,-classfile</arg>
             <arg>-Werror</arg>

@@ -60,6 +60,8 @@ def assemble(build: Path, kept: Path) -> None:
     work, package = build / "work", build / "work" / "node_modules" / "concordat-sdk"
     shutil.rmtree(work, ignore_errors=True)
     shutil.copytree(HERE, work, ignore=shutil.ignore_patterns("*.py", "__pycache__", "run", "language.json", "oldest"))
+    for test in SDK.glob("tests/*.ts"):
+        shutil.copy(test, work)
     shutil.copytree(SDK / "examples", work, dirs_exist_ok=True)
     shutil.copytree(SDK / "src", work / "sdk")
     shutil.copytree(kept / "generated", work / "generated")
@@ -85,7 +87,7 @@ def main() -> None:
             package.rename(work / "node_modules" / package.name)
         for example in work.glob("bank*.ts"):  # its @nestjs/typeorm would load the kept TypeORM
             example.unlink()
-    for test in HERE.glob("*.ts"):
+    for test in (*HERE.glob("*.ts"), *SDK.glob("tests/*.ts")):
         if not test.name.startswith(TESTS_OF_VARIANT.get(variant, "")):
             (work / test.name).unlink()
     run(work, "npm", "run", "--silent", "compile")

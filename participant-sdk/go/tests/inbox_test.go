@@ -1,0 +1,245 @@
+package tests
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	concordat "example.org/concordat.git/participant-sdk/go"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"gorm.io/gorm"
+)
+
+type publishVector struct {
+	Name, Form, Hex, Key, ID, Returned string
+	Value                              any
+	Topic, Sent                        *string
+	Headers                            map[string]string
+	Repeat                             int
+	Refused                            bool
+}
+
+type onceVector struct {
+	Name    string
+	Applied []bool
+	Records []struct {
+		Topic     string
+		Partition int
+		Offset    int64
+		TimeMS    int64 `json:"time_ms"`
+		Headers   [][2]string
+	}
+}
+
+// eventCases run on each database.
+type eventCases[Tx any] struct {
+	store                                  concordat.Store[Tx]
+	db                                     *sql.DB
+	keyColumn, partitionColumn, endSession string
+}
+
+func onPostgres[Tx any](t *testing.T, url string, store concordat.Store[Tx]) {
+	must(t, newService(store, concordat.Options{}).Install(t.Context()))
+	eventCases[Tx]{store, open(t, url), "key", "partition", "SELECT pg_terminate_backend(pg_backend_pid())"}.run(t)
+	aReadOnlyConnectionIsDropped(t, store)
+}
+
+func TestEventsWithSQL(t *testing.T) {
+	url, role := bareDatabase(t), "role_"+rand.Text()
+	db := open(t, url)
+	onPostgres(t, url, concordat.SQL(db))
+	db.SetMaxOpenConns(1)
+	const limit = "CREATE ROLE %s; GRANT ALL ON concordat_inbox, concordat_inbox_position TO %[1]s; SET ROLE %[1]s"
+	must(t, errorOf(db.Exec(fmt.Sprintf(limit, role))))
+	oldRightsWorkUnlessStrict(t, db)
+}
+
+func TestEventsWithPgx(t *testing.T) {
+	url := bareDatabase(t)
+	pool, err := pgxpool.New(t.Context(), url)
+	must(t, err)
+	defer pool.Close()
+	onPostgres(t, url, concordat.Pgx(pool))
+}
+
+func TestServersEvents(t *testing.T) {
+	db := openMySQL(t, mysqlDSN(t))
+	eventCases[*sql.Tx]{concordat.SQL(db), db, "event_key", "part", "KILL CONNECTION_ID()"}.run(t)
+	oldRightsWorkUnlessStrict(t, openMySQL(t, mysqlLogin(t, "RELEASED_DSN")))
+}
+
+func (c eventCases[Tx]) run(t *testing.T) {
+	var vectors struct {
+		Publish []publishVector
+		Once    []onceVector
+	}
+	text, err := os.ReadFile("../../contract/event-vectors.json")
+	must(t, err)
+	must(t, json.Unmarshal(text, &vectors))
+	equal(t, len(vectors.Publish) > 0 && len(vectors.Once) > 0, true)
+	for _, vector := range vectors.Publish {
+		t.Run(vector.Name, func(t *testing.T) { c.publish(t, vector) })
+	}
+	for _, vector := range vectors.Once {
+		t.Run(vector.Name, func(t *testing.T) { c.once(t, vector) })
+	}
+	t.Run("an unknown record is skipped unless strict", c.unknown)
+	t.Run("a cursor counts only failures of the record", c.park)
+}
+
+func unhex(t *testing.T, text string) []byte {
+	value, err := hex.DecodeString(text)
+	must(t, err)
+	return value
+}
+
+func (c eventCases[Tx]) publish(t *testing.T, v publishVector) {
+	repeat := func(text string) string { return strings.Repeat(text, max(1, v.Repeat)) }
+	forms := map[string]any{
+		"bytes": concordat.Bytes(unhex(t, repeat(v.Hex))), "text": concordat.Text(repeat(fmt.Sprint(v.Value))),
+		"json": concordat.JSON(v.Value), "tombstone": concordat.Tombstone(), "bare": repeat(fmt.Sprint(v.Value)),
+	}
+	topic, service := "order", newService(c.store, concordat.Options{})
+	event := concordat.Event{
+		Topic: *cmp.Or(v.Topic, &topic), Payload: forms[v.Form], Key: string(unhex(t, v.Key)), ID: v.ID,
+		Headers: v.Headers,
+	}
+	must(t, errorOf(c.db.Exec("DELETE FROM concordat_outbox")))
+	err := service.WithTx(t.Context(), func(ctx context.Context, tx Tx) error {
+		return service.Publish(ctx, tx, event)
+	})
+	if v.Refused {
+		contains(t, err, "concordat: ")
+		return
+	}
+	must(t, err)
+	var id string
+	var key, payload []byte
+	must(t, c.db.QueryRow("SELECT event_id, "+c.keyColumn+", payload FROM concordat_outbox").Scan(&id, &key, &payload))
+	equal(t, []any{id, string(key), payload == nil}, []any{cmp.Or(v.Returned, id), event.Key, v.Sent == nil})
+	equal(t, hex.EncodeToString(payload), repeat(*cmp.Or(v.Sent, new(string))))
+}
+
+func isApplied[Tx any](t *testing.T, service *concordat.Participants[Tx], consumer string, record any) (hasRun bool) {
+	must(t, service.Once(t.Context(), consumer, record, func(context.Context, Tx) error { hasRun = true; return nil }))
+	return hasRun
+}
+
+func (c eventCases[Tx]) once(t *testing.T, v onceVector) {
+	service := newService(c.store, concordat.Options{Strict: true})
+	var applied []bool
+	for _, one := range v.Records {
+		stamp := time.UnixMilli(cmp.Or(one.TimeMS, 1766476800000))
+		record := kafkaGoMessage{cmp.Or(one.Topic, "order"), one.Partition, one.Offset, stamp, nil}
+		for _, pair := range one.Headers {
+			record.Headers = append(record.Headers, header[string]{pair[0], unhex(t, pair[1])})
+		}
+		applied = append(applied, isApplied(t, service, v.Name, record))
+	}
+	equal(t, applied, v.Applied)
+}
+
+func (c eventCases[Tx]) unknown(t *testing.T) {
+	must(t, errorOf(c.db.Exec("INSERT INTO concordat_inbox_position (consumer, topic, "+c.partitionColumn+
+		", next_offset, newest_ms, updated_at) VALUES ('late', 'order', 0, 9, 0, now())")))
+	record := concordat.Record{Topic: "order", Offset: 3, Time: time.Unix(1e9, 0)}
+	err := newService(c.store, concordat.Options{Strict: true}).Once(t.Context(), "late", record, nil)
+	equal(t, errors.Is(err, concordat.ErrUnknownRecord), true)
+	options, lines := logged()
+	service := newService(c.store, options)
+	for range 2 {
+		equal(t, isApplied(t, service, "late", record), false)
+	}
+	equal(t, lines.count("offset 3 of order[0]"), 1)
+	labels := map[string]string{"consumer": "late", "result": "unknown"}
+	equal(t, metric(service, "concordat_inbox_records_total", labels), 2)
+}
+
+func (c eventCases[Tx]) park(t *testing.T) {
+	cursor := newService(c.store, concordat.Options{}).Cursor("parking", "order", 0)
+	must(t, cursor.Resume(t.Context()))
+	equal(t, cursor.Offset, -1)
+	cursor.Offset, cursor.Checkpoint, cursor.MaxAttempts = 4, "\x00", 2
+	must(t, cursor.Resume(t.Context()))
+	process := func(handle func(context.Context, Tx) error) error {
+		return cursor.Process(t.Context(), concordat.Record{Topic: "order", Offset: 4}, nil, []byte{0xff}, handle)
+	}
+	contains(t, process(func(ctx context.Context, tx Tx) error {
+		return fmt.Errorf("without a code: %v", c.store.Query(ctx, &tx, nil, c.endSession))
+	}), "without a code")
+	if strings.HasPrefix(c.endSession, "KILL") {
+		for _, number := range []string{"3", "1020", "1206", "3100", "3101", "3572"} {
+			contains(t, process(func(ctx context.Context, tx Tx) error {
+				return c.store.Query(ctx, &tx, nil, "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = "+number)
+			}), number)
+		}
+	}
+	contains(t, process(func(context.Context, Tx) error { return context.DeadlineExceeded }), "deadline")
+	must(t, process(func(context.Context, Tx) error { panic("a bug") }))
+	equal(t, cursor.Offset, 5)
+	equal(t, column(t, c.db, "SELECT payload FROM concordat_inbox_parked"), []string{"\xff"})
+}
+
+func aReadOnlyConnectionIsDropped[Tx any](t *testing.T, store concordat.Store[Tx]) {
+	service, record := newService(store, concordat.Options{}), concordat.Record{Topic: "order"}
+	must(t, store.Query(t.Context(), nil, nil, "SET default_transaction_read_only = on"))
+	contains(t, service.Once(t.Context(), "demoted", record, nil), "25006")
+	equal(t, isApplied(t, service, "demoted", record), true)
+}
+
+func oldRightsWorkUnlessStrict(t *testing.T, db *sql.DB) {
+	record := concordat.Record{Topic: "order", Time: time.Now()}
+	strict := newService(concordat.SQL(db), concordat.Options{Strict: true})
+	contains(t, strict.Once(t.Context(), "old", record, nil), "schema apply")
+	options, lines := logged()
+	service := newService(concordat.SQL(db), options)
+	equal(t, []bool{isApplied(t, service, "old", record), isApplied(t, service, "old", record)}, []bool{true, false})
+	equal(t, lines.count("schema apply"), 1)
+}
+
+func TestServersOnceNoticesAnIgnoredDeadlock(t *testing.T) {
+	observer, service := emptySeats(t), onMySQL(t, openMySQL(t, mysqlDSN(t)), concordat.Options{})
+	record := concordat.Record{Topic: "seats", Time: time.Now()}
+	equal(t, isApplied(t, service, "careless", record), true) // the next transaction is smaller than its rival
+	record.Offset++
+	contains(t, service.Once(t.Context(), "careless", record, func(ctx context.Context, tx *sql.Tx) error {
+		must(t, takeSeat(ctx, tx, 1))
+		_ = loseDeadlock(t, func(seat int) error { return takeSeat(ctx, tx, seat) })
+		return takeSeat(ctx, tx, 2)
+	}), "ignored a deadlock")
+	equal(t, column(t, observer, takenSeats), nil)
+}
+
+func TestOnlyStrictRefusesWhatReleasedProgramsPublish(t *testing.T) {
+	pool := database(t)
+	db := openGORM(t, pool)
+	tx := db.Begin()
+	defer tx.Rollback()
+	options, lines := logged()
+	usual := newService(concordat.GORM(db), options)
+	strict := newService(concordat.GORM(db), concordat.Options{Strict: true})
+	check := func(handle *gorm.DB, event concordat.Event, flaw string) {
+		contains(t, strict.Publish(t.Context(), handle, event), flaw)
+		must(t, usual.Publish(t.Context(), handle, event))
+		equal(t, lines.count(flaw), 1)
+	}
+	check(db, concordat.Event{Topic: "order", Payload: []byte{0}}, "base64")
+	check(db, concordat.Event{Topic: "order"}, "concordat: autocommit:")
+	equal(t, slices.Sorted(slices.Values(takeEvents(t, pool))), []string{` "AA=="`, " null"})
+	check(tx, concordat.Event{Topic: "order", Headers: map[string]string{"id": "7"}}, "header id")
+	check(tx, concordat.Event{Topic: "order", Payload: strings.Repeat("a", 900_000)}, "MaxPayloadBytes")
+	huge := concordat.Event{Topic: "order", Payload: strings.Repeat("a", 1_000_000)}
+	contains(t, usual.Publish(t.Context(), tx, huge), "MaxPayloadBytes")
+	roomy := newService(concordat.GORM(db), concordat.Options{Strict: true, MaxPayloadBytes: 2_000_000})
+	must(t, roomy.Publish(t.Context(), tx, huge))
+}

@@ -1,0 +1,270 @@
+"""publish(), once() and the transactions of a consumer, on every store."""
+
+import asyncio
+import contextlib
+import json
+import time
+import uuid
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+import scene_stores
+import sqlalchemy as sa
+from concordat_sdk import AsyncEvents, Events, Participants, Payload, UnknownRecord, current_branch
+from concordat_sdk._internal import doubts
+from concordat_sdk._internal.events import checks
+from concordat_sdk._internal.events.cursor import Cursor
+from concordat_sdk.concurrency import run
+from concordat_sdk.sqlalchemy import SQLAlchemyStore
+from concordat_sdk.store import resolved
+from concordat_sdk.testing import Rehearsal
+from django.db import connections
+from mysql_server import MysqlServer
+from postgres import UNSYNCED, PostgresCluster
+from support import SOURCE
+from test_frameworks import django_store
+
+VECTORS = json.loads((SOURCE / "participant-sdk/contract/event-vectors.json").read_text(encoding="utf-8"))
+ON_BOTH = ["sqlalchemy", "sqlalchemy-async", "django-unpooled"]
+STORES = ["psycopg", "asyncpg", *ON_BOTH, *(f"{name}-mariadb" for name in ("pymysql", *ON_BOTH))]
+pytestmark = pytest.mark.filterwarnings("ignore:Model .* was already registered")  # each test makes its application
+on_both_servers = pytest.mark.parametrize("shop", ["sqlalchemy", "sqlalchemy-mariadb"], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def servers(url, concordatd):
+    with PostgresCluster(settings=UNSYNCED) as postgres, MysqlServer("mariadb", "--max-allowed-packet=4M") as mariadb:
+        for server in (postgres, mariadb):
+            server.create_database("shop")
+            server.execute("shop", "CREATE TABLE item (id varchar(100) PRIMARY KEY)")
+        postgres.execute("shop", (SOURCE / "migrations/participant.sql").read_text())
+        mariadb.apply_schema("shop")
+        by_store = {name: mariadb if name.endswith("mariadb") else postgres for name in STORES}
+        django_store(url)  # a process has only one set of settings
+        more = scene_stores.django_databases({name: {"database": one.url("shop")} for name, one in by_store.items()})
+        with mock.patch.dict(connections.settings, connections.configure_settings(more) | connections.settings):
+            yield by_store
+            connections.close_all()
+
+
+class Shop:
+    """Gives blocking and asynchronous stores one blocking interface."""
+
+    def __init__(self, name, server, runner):
+        kind = scene_stores.APPLICATIONS[scene_stores.kind_of(name)]
+        self.server, self.is_mysql, self.consumer = server, name.endswith("mariadb"), uuid.uuid4().hex
+        self.wait = lambda value: (runner.run if kind.is_async else run)(resolved(value))
+        self.app = kind(name, server.url("shop"))
+        self.wait(getattr(self.app, "pool", None))
+        self.lenient, self.strict = (
+            (AsyncEvents if kind.is_async else Events)(self.app.store, strict=strict) for strict in (False, True)
+        )
+        self.sql("DELETE FROM item")
+        checks.warned.clear()
+        doubts.logged.clear()
+
+    def close(self):
+        if hasattr(self.app, "pool"):
+            self.wait(self.app.pool.close())
+        if hasattr(self.app, "engine"):
+            self.wait(self.app.engine.dispose())
+
+    def sql(self, text):
+        return self.server.execute("shop", text)
+
+    def effect(self, *statements, swallows=False):
+        async def send(tx):
+            for text in statements:
+                with contextlib.suppress(Exception if swallows else ()):
+                    await resolved(self.app.sql(tx, text))
+
+        return lambda tx, _: send(tx)
+
+    def once(self, record, *statements, events=None, swallows=False):
+        return self.wait(
+            (events or self.strict).once(self.consumer, record, self.effect(*statements, swallows=swallows))
+        )
+
+    def publish(self, *arguments, events=None, **options):
+        """Returns the id, the key and the payload in the outbox."""
+
+        async def write():
+            async with self.lenient._store.transaction() as tx:
+                return await resolved((events or self.lenient).publish(tx, *arguments, **options))
+
+        return self.stored(self.wait(write()))
+
+    def stored(self, event):
+        key = "event_key" if self.is_mysql else "key"
+        return event, *self.sql(f"SELECT {key}, payload FROM concordat_outbox WHERE event_id = '{event}'")[0]
+
+    def failure(self, state, number):
+        return (
+            f"SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = {number}"
+            if self.is_mysql
+            else f"DO $$ BEGIN RAISE SQLSTATE '{state}'; END $$"
+        )
+
+
+@pytest.fixture(params=STORES)
+def shop(request, servers):
+    with asyncio.Runner() as runner, contextlib.closing(Shop(request.param, servers[request.param], runner)) as made:
+        yield made
+
+
+def record_at(offset, **members):
+    return {"topic": "order", "partition": 0, "offset": offset, "time_ms": 1766476800000} | members
+
+
+def insert(item):
+    return f"INSERT INTO item VALUES ('{item}')"
+
+
+def test_the_vectors_of_publish(shop):
+    for case in VECTORS["publish"]:
+        shop.sql("DELETE FROM concordat_outbox")
+        times, key = case.get("repeat", 1), bytes.fromhex(case["key"]) if "key" in case else None
+        values = [bytes.fromhex(case["hex"])] if "hex" in case else [case["value"]] if "value" in case else []
+        form = str if case["form"] == "bare" else getattr(Payload, case["form"])
+        payload = form(*(one * times if times > 1 else one for one in values))
+        with pytest.raises(ValueError) if case.get("refused") else contextlib.nullcontext():
+            found = shop.publish(
+                case.get("topic", "order"), payload, key=key, id=case.get("id"), headers=case.get("headers", {"a": "ü"})
+            )
+        if not case.get("refused"):
+            sent = None if case["sent"] is None else bytes.fromhex(case["sent"]) * times
+            assert found == (case.get("returned", found[0]), key, sent), case["name"]
+
+
+def test_the_vectors_of_once(shop):
+    for case in VECTORS["once"]:
+        shop.consumer = uuid.uuid4().hex
+        records = [
+            record_at(**one) | {"headers": [(name, bytes.fromhex(value)) for name, value in one["headers"]]}
+            for one in case["records"]
+        ]
+        assert list(map(shop.once, records)) == case["applied"], case["name"]
+
+
+@on_both_servers
+def test_bare_values_are_sent_as_before(shop, caplog):
+    for value, sent in ((None, b"null"), ("a", b'"a"'), ({"ü": 1}, b'{"\\u00fc": 1}'), (b"\xff\0", b"\xff\0")):
+        assert shop.publish("order", value, key=7, headers={"id": "7"})[1:] == (b"7", sent)
+    shop.publish("order", b"a" * 999_500)
+    assert [caplog.text.count(words) for words in ("reserved header id", "max_payload_bytes")] == [1, 1]
+    for events, size in ((shop.lenient, 999_501), (shop.strict, 900_001)):
+        with pytest.raises(ValueError, match="max_payload_bytes"):
+            shop.publish("order", b"a" * size, events=events)
+    shop.publish("order", Payload.bytes(b"a" * 1_000_001), events=Events(shop.app.store, max_payload_bytes=1_000_001))
+
+
+@on_both_servers
+def test_a_branch_publishes_a_tombstone(shop):
+    service, event = Participants(shop.app.store, prepared_transactions=False), uuid.uuid4()
+    service.on("orders")(lambda _tx, _: current_branch().publish("order", Payload.tombstone(), key=b"\xff", id=event))
+    Rehearsal(service).step("orders", None)
+    assert shop.stored(event) == (event, b"\xff", None)
+
+
+@on_both_servers
+def test_autocommit_is_refused(shop, caplog):
+    engine = sa.create_engine(shop.app.engine.url, isolation_level="AUTOCOMMIT", poolclass=sa.NullPool)
+    store = SQLAlchemyStore(engine)
+    for one in (store, SimpleNamespace(transaction=store.transaction, query=store.query, is_mysql=store.is_mysql)):
+        with pytest.raises(ValueError, match="autocommit"):
+            shop.once(record_at(0), insert("a"), events=Events(one))
+    assert shop.once(record_at(0), insert("a"))
+    with engine.connect() as connection:
+        with pytest.raises(ValueError, match="autocommit"):
+            Events(store).publish(connection, "order", Payload.json(1))
+        Events(store).publish(connection, "order", 1)
+        assert "autocommit" in caplog.text
+        connection.exec_driver_sql("BEGIN")
+        Events(store).publish(connection, "order", Payload.json(1))
+
+
+@pytest.mark.parametrize(
+    "shop", ["psycopg", "pymysql-mariadb", "django-unpooled", "django-unpooled-mariadb"], indirect=True
+)
+def test_a_caught_error_leaves_nothing_in_the_callers_transaction(shop):
+    store = shop.app.store
+    with store.transaction() as outer:
+        if not hasattr(store, "has_outer_transaction"):
+            store.transaction, store.has_outer_transaction = lambda: contextlib.nullcontext(outer), lambda: True
+        with pytest.raises(Exception, match=r"(?i)duplicate"):
+            shop.once(record_at(0), insert("a"), insert("a"))
+        assert shop.strict.once(shop.consumer, record_at(0), lambda *_: shop.once(record_at(1), insert("b")))
+    assert shop.sql("SELECT id FROM item") == [("b",)]
+
+
+@pytest.mark.parametrize("shop", STORES[:5], indirect=True)
+def test_a_swallowed_error_is_no_success(shop):
+    with pytest.raises(Exception, match="aborted"):
+        shop.once(record_at(0), insert("a"), insert("a"), swallows=True)
+    assert shop.once(record_at(0), insert("a"))
+
+
+@on_both_servers
+def test_an_unknown_record_is_reported(shop, caplog):
+    columns = f"consumer, topic, {'part' if shop.is_mysql else 'partition'}, next_offset, newest_ms, updated_at"
+    shop.sql(f"INSERT INTO concordat_inbox_position ({columns}) VALUES ('{shop.consumer}', 'order', 0, 9, 0, now())")
+    with pytest.raises(UnknownRecord, match=r"offset 3 of order\[0\].*concordat inbox settle"):
+        shop.once(record_at(3))
+    assert [shop.once(record_at(offset), events=shop.lenient) for offset in (3, 4)] == [False, False]
+    assert caplog.text.count("concordat inbox settle") == 1
+    assert 'result="unknown"} 2' in shop.lenient.metrics()
+
+
+@on_both_servers
+def test_the_rights_of_the_last_release_keep_working(shop, caplog, monkeypatch):
+    if shop.is_mysql:
+        shop.server.create_user("modest", "EXECUTE")
+    else:
+        shop.sql("CREATE ROLE modest LOGIN")
+    for table in ("concordat_inbox", "concordat_inbox_position"):
+        shop.sql(f"GRANT ALL ON {table} TO modest")
+    store = SQLAlchemyStore(sa.create_engine(shop.app.engine.url.set(username="modest"), poolclass=sa.NullPool))
+    record = record_at(0, time_ms=int(time.time() * 1000), headers={"id": b"\xff\0"})
+    with pytest.raises(RuntimeError, match="concordat schema apply"):
+        shop.once(record, events=Events(store, strict=True))
+    assert [shop.once(record, events=Events(store)) for _ in range(2)] == [True, False]
+    assert caplog.text.count("concordat schema apply") == 1
+    shop.sql(f"GRANT ALL ON {'shop.*' if shop.is_mysql else 'ALL TABLES IN SCHEMA public'} TO modest")
+    monkeypatch.setattr("concordat_sdk._internal.revisions.LONGEST_AGE", 0)
+    assert not shop.once(record | {"offset": 1}, events=Events(store))
+    assert shop.sql(f"SELECT 1 FROM concordat_inbox_id WHERE consumer = '{shop.consumer}'")
+
+
+def test_only_failures_of_the_record_count_as_attempts(shop):
+    cursor = Cursor(shop.strict._inbox, shop.consumer, "order", 0, 1)
+    shop.wait(cursor.resume(0, None))
+
+    def take(handler, value=b"\xff"):
+        members = record_at(cursor.offset, timestamp=(1, 1), key=None, value=value)
+        message = SimpleNamespace(**{name: lambda one=one: one for name, one in members.items()})
+        with contextlib.suppress(Exception):
+            shop.wait(cursor.take(message, handler))
+        shop.wait(cursor.resume(cursor.offset, cursor.checkpoint))
+        return cursor.offset
+
+    def session():
+        return shop.wait(
+            shop.app.store.query(f"SELECT {'CONNECTION_ID()' if shop.is_mysql else 'pg_backend_pid()'}", (), None)
+        )
+
+    def fail(*_):
+        raise ConnectionRefusedError("deadlock detected")
+
+    before = session()
+    assert take(shop.effect(shop.failure("25006", 1290))) == 0
+    if not hasattr(shop.app, "pool"):  # these pools may have several connections
+        assert session() != before
+    kill = "KILL CONNECTION_ID()" if shop.is_mysql else "SELECT pg_terminate_backend(pg_backend_pid())"
+    outages = [shop.failure("40P01", 1213), shop.failure("53100", 1114), kill]
+    assert [take(shop.effect(text)) for text in (*outages, insert("a"))] == [0, 0, 0, 1]
+    deferred = "CREATE TEMP TABLE t (n int UNIQUE INITIALLY DEFERRED)", "INSERT INTO t VALUES (1), (1)"
+    poison = shop.effect(insert("a")) if shop.is_mysql else shop.effect(*deferred)
+    assert [take(fail), take(fail), take(poison), take(poison, b"a" * 9_000_000)] == [1, 2, 2, 3]
+    parked = f"SELECT record_offset, payload FROM concordat_inbox_parked WHERE consumer = '{shop.consumer}' ORDER BY 1"
+    assert shop.sql(parked) == [(1, b"\xff"), (2, None)]
