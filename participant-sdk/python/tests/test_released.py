@@ -28,7 +28,7 @@ def execute(text):
 
 
 @pytest.fixture
-def environment(monkeypatch, node):
+def environment(monkeypatch, node, url):
     """The examples do not listen, and their coordinator is the node."""
     node.answers = [(200, {"state": "committed", "outcome": "committed"})]
     monkeypatch.setenv("PORT", "1")
