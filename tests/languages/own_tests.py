@@ -13,7 +13,7 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(SOURCE / "scripts"), str(SOURCE / "tests/harness")]
 
-from language import Language  # noqa: E402
+from language import Language
 
 
 def run(language: Language, suite: str, reports: Path, **variables: str) -> int:
