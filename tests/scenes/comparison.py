@@ -7,11 +7,10 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from handlers import MYSQL_READ_COMMITTED
+from handlers import ABORTS, ESCAPES, MYSQL_READ_COMMITTED, SAME, WRONG
 from stack import call
 from stage import new_id, repeat
 
-SAME, ABORTS, WRONG, ESCAPES = "same", "aborts", "wrong", "writes before the decision"
 UNTOUCHED = ["account 100", "ledger 100"]
 MEETING_SECONDS = 20
 

@@ -107,7 +107,7 @@ def peer(node):
 
 @pytest.fixture(scope="session")
 def stores(server_of, group, node, tmp_path_factory):
-    declared, logs, by_language = stage.declarations(), tmp_path_factory.mktemp("scenes"), {}
+    declared, logs, by_language = stage.drawn_declarations(), tmp_path_factory.mktemp("scenes"), {}
     assert declared, "CONCORDAT_STORES names no store"
     for language, one in declared.items():
         ports = free_ports(len(one["stores"]))
@@ -208,4 +208,6 @@ def play(request, cast):
 def play_clients(request, cast):
     """The same for one store of each kind of client."""
     clients = [store for store in cast if store.declared.get("client")]
-    return lambda scene: stage.play(clients, request.node.originalname.removeprefix("test_"), scene)
+    return lambda scene: stage.play(
+        clients, request.node.originalname.removeprefix("test_"), scene, with_substitutes=True
+    )

@@ -80,7 +80,7 @@ def running_owners(server_of, group, node, folder):
         store.secret = secret_file(folder, store.participant).read_text(encoding="ascii").strip()
 
     owners, services = [], []
-    for language, declared in stage.declarations().items():
+    for language, declared in stage.drawn_declarations().items():
         ports = free_ports(2 * len(declared["stores"]))
         stores = [
             stage.Store(language, name, store, ports.pop(), server_of(stage.kind_of(store)), group, "-open")

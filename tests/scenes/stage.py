@@ -10,6 +10,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import matrix
 import open_transactions
 import pytest
 from dialects import DIALECTS
@@ -64,6 +65,43 @@ def declarations():
         if stores:
             found[language] = declared | {"stores": stores}
     return found
+
+
+def draw(what, choices):
+    """What CONCORDAT_STORES names is never left out."""
+    return list(choices) if os.environ.get("CONCORDAT_STORES") else matrix.draw(what, choices)
+
+
+def drawn_declarations():
+    """The declarations of the stores that start. Under `--ci` the seed draws one for each language and database.
+
+    Substitutes start too: the stores with a client, and an ORM if no other store of the language could play a scene.
+    """
+
+    def unplayed(*stores):
+        return set.intersection(*(impossible_on(kind_of(one), one.get("without", {})) for one in stores))
+
+    def started(language, stores):
+        drawn = []
+        for kind in DIALECTS:
+            drawn += draw(f"{language} stores on {kind}", (name for name in stores if kind_of(stores[name]) == kind))
+        kept = {name: store for name, store in stores.items() if name in drawn or store.get("client")}
+        if unplayed(*kept.values()) != unplayed(*stores.values()):
+            ablest = min(stores, key=lambda name: len(unplayed(stores[name])))
+            kept[ablest] = stores[ablest]
+        return {name: store | {"is_substitute": name not in drawn} for name, store in kept.items()}
+
+    return {language: one | {"stores": started(language, one["stores"])} for language, one in declarations().items()}
+
+
+def players(stores):
+    """Leaves out each substitute whose language and database have a drawn store among these."""
+
+    def role(store):
+        return store.name.partition("/")[0], store.kind
+
+    drawn = [store for store in stores if not store.declared.get("is_substitute")]
+    return [store for store in stores if store in drawn or role(store) not in map(role, drawn)]
 
 
 def new_id():
@@ -256,12 +294,14 @@ def scene_service(language, declared, stores, coordinators, log, variables=None,
 
 def sample(stores, name):
     """The stores of one of the SAMPLES, unless the environment asks for more. Samples rely on stores on MySQL."""
+    if matrix.is_sampling():  # The seed has already drawn fewer stores than a sample has.
+        return stores
     if os.environ.get("CONCORDAT_EVERY_STORE") or os.environ.get("CONCORDAT_STORES") or not mysqld():
         return stores
     return [store for store in stores if store.name in SAMPLES[name]]
 
 
-def play(stores, name, scene, leaves_transactions_open=False):
+def play(stores, name, scene, leaves_transactions_open=False, with_substitutes=False):
     """Runs `scene(store)` for all stores to which the scene applies, and reports every store that fails.
 
     A store also fails if one of its connections stays inside a transaction afterwards.
@@ -276,6 +316,7 @@ def play(stores, name, scene, leaves_transactions_open=False):
         return None
 
     cast = [store for store in stores if name not in store.without]
+    cast = cast if with_substitutes else players(cast)
     assert cast or os.environ.get("CONCORDAT_STORES"), "no store takes part in this scene"
     with ThreadPoolExecutor(max(len(cast), 1)) as pool:
         failures = {store: failure for store, failure in zip(cast, pool.map(attempt, cast), strict=True) if failure}

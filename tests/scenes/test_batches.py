@@ -7,6 +7,7 @@ from functools import partial
 import psycopg
 import pytest
 import stage
+from retries import succeeds
 from stack import call
 from stage import new_id, repeat
 
@@ -119,21 +120,26 @@ def test_a_batch_tells_the_vote_that_its_other_prepare_waits_for(play):
         return (answers[winner].get("vote"), answers[1 - winner], repeated["vote"]) == ("yes", early, "yes")
 
     def scene(store):
-        assert any(has_answered_early(store) for _ in range(3))
+        assert succeeds(store.name, partial(has_answered_early, store))
 
     play(scene, lambda store: store.prepares)
 
 
 @pytest.mark.sample("databases")
 def test_a_batch_waits_for_work_that_is_only_slow(cast):
-    """The stores take turns, because the library waits for half a second at most."""
+    """The stores take turns, because the library waits for half a second at most.
+
+    It answers after 50 ms if it cannot ask for blockers then.
+    """
 
     def has_waited(store):
         slow = request_for(store, "commit-one-phase", new_id(), ["sql", "SELECT 1 FROM pg_sleep(0.15)"])
         return send(store, [INVALID, slow]).member("answers")[1].get("outcome") == "committed"
 
     libraries = [store for store in cast if store.kind == "postgresql" and not store.name.startswith("cpp/")]
-    assert [store.name for store in libraries if not any(has_waited(store) for _ in range(5))] == []
+    assert [
+        store.name for store in libraries if not succeeds(store.name, partial(has_waited, store), 5, limit=0.05)
+    ] == []
 
 
 @pytest.mark.sample("databases")
@@ -188,7 +194,7 @@ def test_a_batch_does_not_wait_for_a_step_that_waits_for_a_lock(play):
         return has_committed and early == {"status": 500, "reason": "still running"}
 
     def scene(store):
-        assert any(has_answered_early(store) for _ in range(3))
+        assert succeeds(store.name, partial(has_answered_early, store))
 
     play(scene, lambda store: store.prepares)
 
@@ -220,7 +226,7 @@ def test_unfinished_calls_of_batches_are_limited(play, cast):
                 answers = send(store, [INVALID, *waiting]).member("answers")
                 return any(one["reason"] == "the service is busy" for one in answers)
 
-            assert any(is_full() for _ in range(3))
+            assert any(is_full() for _ in range(3))  # Each batch adds to the calls that still wait.
         assert answers_to(store, waiting[0]) == [{"status": 200}]
 
     play(scene, lambda store: store in chosen)

@@ -53,4 +53,4 @@ def test_client(stores, nobody, case):
                     raise
         return run(store, min(9 * deadline_ms, 60_000))
 
-    stage.play([store for store in stores if store.declared.get("client")], case["name"], scene)
+    stage.play([store for store in stores if store.declared.get("client")], case["name"], scene, with_substitutes=True)

@@ -1,28 +1,22 @@
 """With `strict`, a joined handler does what it does alone, or the transaction aborts and says why.
 
-Without `strict` it may commit another result only where it declares that, and only after a doubt.
-All that 0.5.0 got right still commits.
+Without `strict` it has the verdict that handlers.py declares for the store.
 """
 
 import contextlib
-import json
-import os
-from collections import defaultdict
-from pathlib import Path
 
 import pytest
 import stage
-from comparison import ABORTS, ESCAPES, SAME, UNTOUCHED, WRONG, Comparison, Run, doubts
-from handlers import FAIL, HANDLERS, MYSQL, MYSQL_READ_COMMITTED, NOTE, POSTGRES, READ
+from comparison import UNTOUCHED, Comparison, Run, doubts
+from handlers import ABORTS, ESCAPES, FAIL, HANDLERS, MYSQL, MYSQL_READ_COMMITTED, NOTE, POSTGRES, READ, SAME
+from retries import succeeds
 from stack import call, free_ports
 from test_joining_callee import receipts, rejection, request
 from test_joining_caller import aborts, transaction  # noqa: F401 - fixtures
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
-RELEASED = Path(__file__).with_name("released")
 VARIANTS = {"postgresql": (POSTGRES,), "mysql": (MYSQL, MYSQL_READ_COMMITTED)}
-ATTEMPTS = 3  # a busy machine can make any transaction abort. A wrong result never gets another attempt
 
 
 @pytest.fixture(scope="module")
@@ -69,16 +63,21 @@ def modes_of(name, store, comparison):
     return {"joined": comparison.joined} | ({"function": comparison.as_function} if is_function else {})
 
 
-def judge(run, store, kind, is_allowed):
-    """Runs the handler until its verdict is allowed, or is no abort. `is_allowed` also hears of such a doubt."""
-    for _ in range(ATTEMPTS):
+def expect(run, store, kind, is_allowed, what):
+    """A time limit can make any transaction abort. A wrong result never gets another attempt."""
+    failures = []
+
+    def attempt():
         before = doubts(store, kind) if kind else 0
         verdict = run(store)
-        if is_allowed(verdict, bool(kind) and doubts(store, kind) > before):
-            return None
-        if verdict.word != ABORTS:
-            break
-    return f"{verdict.word}: {verdict.told}\n{store.service.log_tail(8)}"
+        has_doubt = bool(kind) and doubts(store, kind) > before
+        if is_allowed(verdict, has_doubt):
+            return True
+        failures.append(f"{what}: {verdict.word}, {has_doubt=}: {verdict.told}\n{store.service.log_tail(8)}")
+        assert verdict.word == ABORTS, failures[-1]
+        return False
+
+    assert succeeds(store.name, attempt), failures[-1]
 
 
 @pytest.mark.parametrize("name", HANDLERS)
@@ -87,11 +86,9 @@ def test_a_handler_does_what_it_does_alone(stores, strict, node, peer, name):
 
     def scene(store, comparison, variant):
         kind = store.declared.get("refuses", {}).get(name) or (handler.doubt if variant in handler.doubt_on else "")
-        language, _, own_name = store.name.partition("/")
-        released = json.loads((RELEASED / f"{language}.json").read_text(encoding="utf-8"))[own_name]
         for mode, run in modes_of(name, store, comparison).items():
-            was_right = f"{name} {variant} {mode}" in released
-            may_abort = handler.may_abort and not was_right
+            declared = handler.verdict_at(store.name, variant, mode)
+            may_abort = handler.may_abort and declared == ABORTS
 
             def under_strict(verdict, has_doubt, may_abort=may_abort):
                 says_why = has_doubt and f"{kind}:" in verdict.told
@@ -99,47 +96,13 @@ def test_a_handler_does_what_it_does_alone(stores, strict, node, peer, name):
                     return verdict.word == ABORTS and (says_why or (may_abort and not handler.is_refused))
                 return verdict.word == SAME or (handler.limit and verdict.word != ESCAPES)
 
-            def by_default(verdict, has_doubt, may_abort=may_abort, was_right=was_right):
-                if handler.is_refused and not has_doubt:
-                    return False
-                if verdict.word == ESCAPES:
-                    return handler.escapes_by_default
-                if verdict.word == SAME or was_right:
-                    return verdict.word == SAME
-                if verdict.word == WRONG:
-                    return handler.limit or (has_doubt and store.name.startswith(handler.wrong_by_default))
-                return has_doubt or handler.limit or may_abort or handler.aborts_by_default
+            def by_default(verdict, has_doubt, declared=declared):
+                return handler.allows_by_default(declared, verdict.word, has_doubt)
 
-            failure = judge(run, strict[store], kind, under_strict)
-            assert not failure, f"{variant}, {mode}, strict: {failure}"
-            failure = judge(run, store, kind, by_default)
-            assert not failure, f"{variant}, {mode}, by default: {failure}"
+            expect(run, strict[store], kind, under_strict, f"{variant}, {mode}, strict")
+            expect(run, store, kind, by_default, f"{variant}, {mode}, declared as '{declared}' by default")
 
     compare(stores, node, peer, name, scene)
-
-
-if os.environ.get("CONCORDAT_RECORD_RELEASED"):
-
-    def test_record(stores, node, peer):
-        """Writes what is right in every attempt. Run it alone, in a clone whose libraries are those of 0.5.0."""
-        right = defaultdict(lambda: defaultdict(list))
-        for name in HANDLERS:
-
-            def scene(store, comparison, variant, name=name):
-                language, _, own_name = store.name.partition("/")
-                cases = right[language][own_name]
-                for mode, run in modes_of(name, store, comparison).items():
-                    word = "fails alone"
-                    with contextlib.suppress(AssertionError):
-                        attempts = 1 if HANDLERS[name].callers == 1 else ATTEMPTS
-                        word = next((one for _ in range(attempts) if (one := run(store).word) != SAME), SAME)
-                    print(f"{store.name} | {name} | {variant} | {mode} | {word}\n", end="")
-                    cases += [f"{name} {variant} {mode}"] * (word == SAME and not HANDLERS[name].limit)
-
-            compare(stores, node, peer, name, scene)
-        for language, cases in right.items():
-            text = json.dumps(cases, indent=2, sort_keys=True)
-            (RELEASED / f"{language}.json").write_text(f"{text}\n", encoding="utf-8")
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import re
 import subprocess
 
 import pytest
-from stage import new_id
+from stage import new_id, players
 from use_stories import FIRST
 
 pytestmark = pytest.mark.timeout(func_only=True)
@@ -111,7 +111,7 @@ def step(store, xid, members):
 def test_a_branch_has_few_round_trips_and_commits(stores, kind, branch, members):
     """The stores take turns, because a server counts the commits of all its databases."""
     wrong = {}
-    for store in stores:
+    for store in players(stores):
         is_twin = store.kind == "mariadb" and store.name not in ROUND_TRIPS  # of a store on MySQL
         if is_twin or ROUND_TRIPS[store.name][kind] is None:
             continue

@@ -2,6 +2,7 @@
 
 import pytest
 from partners import LOST
+from retries import succeeds
 from stack import wait_until
 from stage import new_id
 from stub import Stub
@@ -93,7 +94,7 @@ def test_a_function_that_fails_releases_its_cut(play_clients):
             assert node.openings == [{"limit": "2000ms"}]
             return node.released == {1}
 
-        wait_until(releases, "the hold is released")
+        assert succeeds(store.name, releases, 10), "the hold is not released"
 
 
 def test_a_cut_at_a_real_node_lists_an_unfinished_saga(play_clients, node, peer):

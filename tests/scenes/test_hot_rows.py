@@ -1,10 +1,12 @@
 """Calls that wait for a row leave its holder what it needs. docs/internals/places.md has the rules."""
 
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
+from retries import BLOCKERS_LIMIT, succeeds
 from stack import wait_until
-from stage import new_id
+from stage import new_id, players
 
 pytestmark = [pytest.mark.timeout(func_only=True), pytest.mark.sample("databases")]
 
@@ -64,7 +66,11 @@ class HotRow:
 
 def failing(cast, scene, kinds=("postgresql", "mysql")):
     """The stores take turns, because a call waits only briefly."""
-    return [store.name for store in cast if store.kind in kinds and not any(scene(store) for _ in range(3))]
+    return [
+        store.name
+        for store in players(cast)
+        if store.kind in kinds and not succeeds(store.name, partial(scene, store), limit=BLOCKERS_LIMIT)
+    ]
 
 
 @pytest.mark.parametrize("at_another_replica", [False, True], ids=["same_replica", "another_replica"])

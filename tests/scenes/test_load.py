@@ -4,10 +4,11 @@ import contextlib
 import http.client
 import json
 import select
+from functools import partial
 
 import pytest
-from stack import wait_until
-from stage import new_id
+from retries import BLOCKERS_LIMIT, succeeds
+from stage import new_id, players
 
 pytestmark = pytest.mark.timeout(func_only=True)
 
@@ -19,7 +20,7 @@ CALLS = 80  # more than places and queue
 def libraries(stores):
     """One store of each library. They take turns, because a call waits only briefly. C++ has tests of its own."""
     on_postgres = [store for store in stores if store.kind == "postgresql" and not store.name.startswith("cpp/")]
-    return {store.name.partition("/")[0]: store for store in on_postgres}.values()
+    return {store.name.partition("/")[0]: store for store in players(on_postgres)}.values()
 
 
 class Burst:
@@ -75,7 +76,7 @@ def test_prepares_wait_for_a_place_and_share_a_commit(libraries):
         return is_full and len(voted) > PLACES and max(map(commits.count, commits)) > PLACES
 
     for store in libraries:
-        wait_until(lambda store=store: has_waited(store), f"calls have waited at {store.name}", 120)
+        assert succeeds(store.name, partial(has_waited, store), 40, BLOCKERS_LIMIT), store.name
 
 
 def test_no_call_waits_long_for_a_place(libraries):
@@ -89,7 +90,7 @@ def test_no_call_waits_long_for_a_place(libraries):
         return statuses == {503}
 
     for store in libraries:
-        assert any(is_refused_in_time(store) for _ in range(3)), store.name
+        assert succeeds(store.name, partial(is_refused_in_time, store)), store.name
 
 
 def test_a_lost_vote_is_repeated_without_a_place(libraries):
@@ -105,4 +106,8 @@ def test_a_lost_vote_is_repeated_without_a_place(libraries):
         burst.release()
         return repeated.status == 200 and repeated.member("vote") == "yes"
 
-    assert [store.name for store in libraries if not any(has_voted_at_once(store) for _ in range(3))] == []
+    assert [
+        store.name
+        for store in libraries
+        if not succeeds(store.name, partial(has_voted_at_once, store), limit=BLOCKERS_LIMIT)
+    ] == []

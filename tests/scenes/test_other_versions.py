@@ -64,6 +64,14 @@ SERVICES = (
 )
 
 
+def drawn_services():
+    """Under `--ci` one language runs its oldest frameworks, and one its released library."""
+    for what, prefix in (("the oldest frameworks", "oldest"), ("the library of 0.5.0", "released")):
+        services = [one for one in SERVICES if one[1].startswith(prefix)]
+        languages = stage.draw(f"scenes with {what}", dict.fromkeys(one[0] for one in services))
+        yield from (one for one in services if one[0] in languages)
+
+
 @pytest.fixture
 def cast(versions):
     return versions
@@ -73,7 +81,7 @@ def cast(versions):
 def versions(server_of, group, node, tmp_path_factory):
     declarations, logs, everything = stage.declarations(), tmp_path_factory.mktemp("versions"), []
     with contextlib.ExitStack() as running:
-        for language, variant, names in SERVICES:
+        for language, variant, names in drawn_services():
             declared = declarations.get(language, {"stores": {}})
             chosen = {name: store for name, store in declared["stores"].items() if name in names}
             if not chosen:

@@ -1,4 +1,4 @@
-"""Tests of stage.py and samples.py."""
+"""Tests of stage.py, samples.py and retries.py."""
 
 import json
 
@@ -6,6 +6,7 @@ import needs
 import open_transactions
 import psycopg
 import pytest
+import retries
 import stage
 from dialects import DIALECTS
 from language import FOLDER
@@ -18,6 +19,34 @@ def test_a_scene_without_a_store_fails_in_a_full_run(monkeypatch):
     monkeypatch.delenv("CONCORDAT_STORES", raising=False)
     with pytest.raises(AssertionError, match="no store takes part"):
         stage.play([], "", print)
+
+
+def test_each_draw_keeps_all_scenes_databases_and_clients_of_each_language(monkeypatch):
+    def coverage(stores):
+        joining = [one for one in stores.values() if stage.kind_of(one) != "mariadb"]
+        return (
+            set.intersection(*({*one.get("without", {}), *one.get("lacks", {})} for one in joining)),
+            {stage.kind_of(one) for one in stores.values() if not one.get("is_substitute")},
+            {name for name, one in stores.items() if one.get("client")},
+        )
+
+    for name in ("CONCORDAT_STORES", "CONCORDAT_REPORTS"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("CONCORDAT_SAMPLE", "1")
+    whole = {language: coverage(one["stores"]) for language, one in stage.declarations().items()}
+    for seed in range(30):
+        monkeypatch.setenv("CONCORDAT_SEED", str(seed))
+        assert {language: coverage(one["stores"]) for language, one in stage.drawn_declarations().items()} == whole
+
+
+@pytest.mark.parametrize(
+    ("limit", "failures", "passes", "lines"), [(0, 1, True, 1), (0, 3, False, 2), (3600, 1, False, 0)]
+)
+def test_a_retry_needs_a_time_limit_and_is_recorded(request, monkeypatch, tmp_path, limit, failures, passes, lines):
+    monkeypatch.setenv("CONCORDAT_REPORTS", str(tmp_path))
+    (tmp_path / "retries").touch()
+    assert retries.succeeds("go/sql", [True, *[False] * failures].pop, limit=limit) == passes
+    assert (tmp_path / "retries").read_text(encoding="utf-8") == f"{request.node.nodeid} go/sql\n" * lines
 
 
 @pytest.mark.parametrize("sample", SAMPLES)
