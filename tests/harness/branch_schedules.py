@@ -182,11 +182,17 @@ class Schedule:
             calls.append(Call("commit-one-phase"))
         with ThreadPoolExecutor(5) as pool:
             answers = list(pool.map(self.ask_until_answered, calls, [self.route(call) for call in calls]))
+        # The contract lets a prepared XA branch be unknown while it is being aborted.
+        has_gap = getattr(self.subject, "stores_abort_after_rollback", False) and not self.branch.reserves
+        has_gap = has_gap and any(call.operation == "abort" for call in calls)
         for order in itertools.permutations(zip(calls, answers, strict=True)):
             branch = self.branch
             for call, answer in order:
                 if branch and self.is_step and (call.operation, answer) == ("status", "prepared") and branch.reserves:
                     continue  # between the two transactions of a step
+                is_in_gap = has_gap and branch and (self.branch.state, branch.state) == ("prepared", "aborted")
+                if is_in_gap and (call.operation, answer) == ("status", "unknown"):
+                    continue
                 branch = branch and allowed(branch, call).get(answer)
             if branch:
                 self.branch = branch
