@@ -21,6 +21,11 @@ from stack import STEADY, Cluster, call, free_ports, register_participant, wait_
 
 SCRIPTS = SOURCE / "coordinator/console"
 PICTURES = SOURCE / "build/results/console"
+# For each new context, even a headless Chromium renders the pop-ups of its address bar, which costs a second of processor time.
+# This list replaces Playwright's own, so its second line repeats the features that disturb tests or use the network.
+UNUSED_FEATURES = ("WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess,"
+                   "DestroyProfileOnBrowserClose,DialMediaRouteProvider,HttpsUpgrades,MediaRouter,OptimizationHints,PaintHolding,Translate")
+CHROMIUM_OPTIONS = ["--no-sandbox", "--disable-gpu", f"--disable-features={UNUSED_FEATURES}"]
 expect.set_options(timeout=30_000)  # the coordinator pauses for longer each time before it asks a participant again
 
 
@@ -161,7 +166,7 @@ def browser() -> Iterator[Browser]:
     with sync_playwright() as playwright:
         program = shutil.which("chromium")
         assert program, "scripts/setup installs chromium"
-        opened = playwright.chromium.launch(executable_path=program, args=["--no-sandbox"])
+        opened = playwright.chromium.launch(executable_path=program, args=CHROMIUM_OPTIONS)
         yield opened
         opened.close()
 
@@ -171,7 +176,7 @@ def of_somebody_who(browser: Browser, font_size: int, options: dict) -> BrowserC
     folder = Path(tempfile.mkdtemp(prefix="browser-"))
     (folder / "Default").mkdir()
     (folder / "Default/Preferences").write_text(json.dumps({"webkit": {"webprefs": {"default_font_size": font_size}}}), encoding="utf-8")
-    context = browser.browser_type.launch_persistent_context(folder, executable_path=shutil.which("chromium"), args=["--no-sandbox"], **options)
+    context = browser.browser_type.launch_persistent_context(folder, executable_path=shutil.which("chromium"), args=CHROMIUM_OPTIONS, **options)
     context.on("close", lambda _: shutil.rmtree(folder, ignore_errors=True))
     return context
 

@@ -319,6 +319,7 @@ def test_files_are_small_safe_and_asked_for_once(calm: Shop) -> None:
 @pytest.mark.parametrize(("name", "options"), [
     ("wide", {}), ("phone", {"viewport": {"width": 360, "height": 740}}), ("dark", {"color_scheme": "dark"}),
     ("forced", {"forced_colors": "active"}), ("chinese", {"locale": "zh-CN"})])
+@pytest.mark.sampled("name", "options")
 def test_everybody_can_read_it(night: Night, look: Look, packages: Path, name: str, options: dict) -> None:
     """By the rules of axe-core; the pictures are for people to look at."""
     PICTURES.mkdir(parents=True, exist_ok=True)

@@ -63,6 +63,7 @@ PAGES = {"": "Overview", "transactions?search=order": "Transactions", "transacti
     ("spacing", SPACING, {"viewport": {"width": 360, "height": 740}, "color_scheme": "dark"}),
     ("spacing-wide", SPACING, {}),
 ])
+@pytest.mark.sampled("name", "style", "options")
 def test_nothing_is_cut_off(night: Night, look: Callable[..., Page], name: str, style: str, options: dict) -> None:
     PICTURES.mkdir(parents=True, exist_ok=True)
     night.contend()

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import ClassVar
 
 import yaml
-from rendering import CHART, HELM, render, run
+from rendering import CHART, HELM, objects_in, render, run
 
 KINDS = {
     "v1": ("Service", "ConfigMap", "Pod", "ServiceAccount", "PersistentVolumeClaim", "Secret"),
@@ -104,7 +104,7 @@ class Cluster:
         """The objects of an upgrade, rendered in the sight of those that are there."""
         text = run(HELM, "template", "shop", chart, "--namespace", "shop", "--is-upgrade", "--dry-run=server",
                    "--disable-openapi-validation", "--values", "-", text=yaml.safe_dump(values), KUBECONFIG=str(self.access))
-        return [item for item in yaml.safe_load_all(text) if item]
+        return objects_in(text)
 
     def refusal(self, values: dict) -> str:
         try:

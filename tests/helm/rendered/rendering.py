@@ -29,8 +29,13 @@ def template(values: Path | dict, *options: str, chart: Path = CHART, version: s
                "--values", values if is_file else "-", *options, text="" if is_file else yaml.safe_dump(values))
 
 
+def objects_in(text: str) -> list[dict]:
+    """Uses libyaml, because the parser in Python takes longer than helm itself."""
+    return [item for item in yaml.load_all(text, yaml.CSafeLoader) if item]
+
+
 def render(values: Path | dict, *options: str, chart: Path = CHART, version: str = NEWEST) -> list[dict]:
-    return [item for item in yaml.safe_load_all(template(values, *options, chart=chart, version=version)) if item]
+    return objects_in(template(values, *options, chart=chart, version=version))
 
 
 def refusal(values: dict, *options: str, chart: Path = CHART) -> str:

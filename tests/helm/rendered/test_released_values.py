@@ -7,6 +7,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
+import matrix
 import needs
 import pytest
 import released
@@ -34,7 +35,7 @@ class Upgrade:
     after: list[dict]
 
 
-@pytest.fixture(scope="module", params=RELEASED)
+@pytest.fixture(scope="module", params=matrix.draw("values of released charts", RELEASED, 2))
 def upgrades(request, tmp_path_factory) -> dict[str, Upgrade]:
     needs.history(RELEASED[request.param])
     folder = tmp_path_factory.mktemp("released")

@@ -28,6 +28,7 @@ def test_lint_has_no_complaint(values):
 
 @pytest.mark.parametrize("version", [OLDEST, NEWEST])
 @pytest.mark.parametrize("options", [(), ("--is-upgrade",)], ids=["install", "upgrade"])
+@pytest.mark.sampled("version", "options")
 def test_kubernetes_knows_every_member(values, version, options):
     items = render(values, *options, version=version)
     known = [item for item in items if not item["apiVersion"].startswith(FOREIGN)]

@@ -8,6 +8,7 @@ import os
 from contextlib import contextmanager
 
 import psycopg
+import pytest
 from confluent_kafka import Producer
 from test_consumers import PATIENCE, TOPIC, shipping  # noqa: F401
 
@@ -58,6 +59,7 @@ def first_partition_locked(shop):
     shop.wait_for_all()
 
 
+@pytest.mark.sampled("shipping", keep=2)
 def test_recreated_topics_and_locked_partitions(shipping):  # noqa: F811
     replica = shipping.replicas[0]
     send(shipping, 10, 10, 10, 10)

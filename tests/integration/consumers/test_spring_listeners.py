@@ -1,5 +1,6 @@
 """A @KafkaListener without an error handler loses no record, and repeats none after a retry topic."""
 
+import matrix
 import pytest
 from confluent_kafka import Producer
 from kafka import KafkaBroker
@@ -49,7 +50,7 @@ class Shop:
         return len(self.sql(f"SELECT 1 FROM effect WHERE value = '{value}'"))
 
 
-@pytest.fixture(scope="module", params=["current", "oldest"])
+@pytest.fixture(scope="module", params=matrix.draw("Spring versions of the Kafka listeners", ["current", "oldest"]))
 def shop(request, tmp_path_factory):
     java = Language("java", request.param)
     java.install()

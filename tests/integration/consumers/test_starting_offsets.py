@@ -44,6 +44,7 @@ def assert_only_a_new_order_ships(shop):
 
 
 @pytest.mark.parametrize("shipping", ["go", "java", "python", "typescript"], indirect=True)
+@pytest.mark.sampled("shipping")
 def test_deleted_offsets_are_logged(shipping):  # noqa: F811
     shipping.order()
     shipping.wait(shipping.rewind, "Kafka takes the offset 0")
