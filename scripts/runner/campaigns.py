@@ -30,9 +30,12 @@ def _tests(*paths: str, workers: int = 1, **counts: object) -> Work:
     return Pytest(paths, workers=workers, options=("-s",), counts=counts)
 
 
-def _part(name: str, *works: Work, build: Build | None = BUILD_PROGRAMS) -> tuple[str, Job]:
-    targets = Targets(build, EVERYTHING) if build else None
-    return name, Job(f"campaign-{name}", in_turn(*works), _NEEDS, targets, alone=True)
+def _part(
+    name: str, *works: Work, build: Build | None = BUILD_PROGRAMS, targets: tuple[str, ...] = EVERYTHING
+) -> tuple[str, Job]:
+    """A part that names its targets needs nothing but their build."""
+    needs = _NEEDS if targets == EVERYTHING else ()
+    return name, Job(f"campaign-{name}", in_turn(*works), needs, Targets(build, targets) if build else None, alone=True)
 
 
 _PARTS = (
@@ -77,8 +80,15 @@ _PARTS = (
     ),
     _part(
         "simulation",
+        shell(
+            'build/release/bin/simulation_explore --minutes "$CONCORDAT_MINUTES" --seed "$CONCORDAT_SEED"', MINUTES=120
+        ),
+        targets=("simulation_explore",),
+    ),
+    _part(
+        "properties",
         shell(f"CONCORDAT_SEEDS=2000 {_CTEST} -R '^((core|log|relay)_unit_test|unit_(wire|participant))$'"),
-        shell(f"{_CTEST} -L '^simulation$'", SEEDS=100_000),
+        shell("build/release/bin/simulation_test --gtest_filter='Simulation.keeps_its*'", SEEDS=2000),
     ),
     _part("processes", _tests("integration", "fault"), build=BUILD_SANITIZED),
     _part("kills", _tests("fault/test_kill_cycles.py", "fault/test_three_phase.py", CYCLES=2000, IN_FLIGHT=1000)),

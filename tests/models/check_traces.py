@@ -24,7 +24,7 @@ sys.dont_write_bytecode = True
 import transitions  # noqa: E402
 
 SERVER_XID = re.compile(r"g\d+-\d+-\d+")
-NOT_A_STEP = {"world"}  # faults: they explain a trace, they are no part of the protocol
+NOT_A_STEP = {"world", "leader"}  # faults and answers: they explain a trace, they are no part of the protocol
 LAST = "name_taken_again"  # what follows belongs to two transactions, and a trace does not say which step to which
 
 

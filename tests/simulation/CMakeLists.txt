@@ -68,4 +68,9 @@ set_tests_properties(simulation_second_half_test PROPERTIES ENVIRONMENT "CONCORD
 concordat_add_executable(simulation_story SOURCES story_main.cpp PRIVATE concordat_simulation
                                                                          concordat_dep::fmt)
 
+concordat_add_executable(simulation_explore SOURCES explore_main.cpp PRIVATE concordat_simulation
+                                                                             concordat_dep::fmt)
+add_dependencies(concordat_layer_simulation simulation_explore)
+concordat_register_test(simulation_explore_test simulation 900 $<TARGET_FILE:simulation_explore> --seed 1 --runs 1)
+
 concordat_add_existing_subdirectories(mutants)

@@ -152,6 +152,7 @@ void World::call(log::Peer from, core::ParticipantCall call) {
                 if (result.key.attempt != core::recheck_attempt) {
                     ledger_.sagas().heard(from, result, timeline_.now());
                 }
+                tell_answer(from, result);
                 node(from).call_result(result);
             }
         });

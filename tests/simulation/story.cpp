@@ -1,4 +1,4 @@
-// What the log says, as lines for whoever listens.
+// What the log says and what leaders hear, as lines for whoever listens.
 
 #include "coordinator/core/transactions/views.hpp"
 #include "tests/simulation/world.hpp"
@@ -48,6 +48,30 @@ void World::applied(const log::Entry& entry, const std::vector<core::Command>& c
         voters_ = *log::decode_configuration(*entry.bytes);
         std::erase_if(voters_, [](const log::VotingMember& member) { return !member.votes; });
     }
+}
+
+void World::tell_answer(log::Peer to, const core::CallResult& result) {
+    if (!timeline_.is_heard()) {
+        return;
+    }
+    static constexpr const char* kinds[] = {"votes",     "done",    "refused",    "later",
+                                            "no answer", "outcome", "not served", "ballot"};
+    static_assert(std::size(kinds) == std::variant_size_v<core::CallResult::Answer>);
+    std::string text = "node" + std::to_string(log::node_of(to)) + ", " +
+                       std::string(name_of(result.key.operation)) + " of branch " +
+                       std::to_string(result.key.branch.value()) + ": " +
+                       (result.was_sent ? kinds[result.answer.index()] : "not sent");
+    if (const auto* voted = std::get_if<core::CallResult::Voted>(&result.answer)) {
+        text.append(" ").append(name_of(voted->vote)).append(" " + voted->reason);
+    } else if (const auto* decided = std::get_if<core::CallResult::Decided>(&result.answer)) {
+        text.append(" ").append(name_of(decided->outcome)).append(" " + decided->reason);
+    } else if (const auto* refused = std::get_if<core::CallResult::Refused>(&result.answer)) {
+        text.append(" " + refused->reason);
+    }
+    if (result.first_use) {
+        text.append(", first used under " + core::to_text(result.first_use->use.stamp));
+    }
+    timeline_.tell(result.key.xid.value(), "leader", "hears", text);
 }
 
 void World::tell_applied(const core::Command& command) {

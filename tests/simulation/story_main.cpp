@@ -12,11 +12,7 @@ namespace {
 constexpr const char* usage =
     "usage: simulation_story --seed N [--xid X] [--bug NAME] [--course NAME]\n"
     "Prints what happened to every transaction of a simulated run, or to X alone.\n"
-    "Courses: trouble, lost_majority, restored_group, plain_services, plain_restored,\n"
-    "reused_saga, old_leader_disk, restored_everywhere, founded_beside_old_disks,\n"
-    "only_voter_disk, slow_leader,\n"
-    "cuts, cuts_restored, empty_group, old_disks, repeated_commits, moved_participants,\n"
-    "second_database, flash_sale, tickets\n";
+    "Courses:\n";
 
 } // namespace
 
@@ -44,6 +40,9 @@ int main(int count, char** arguments) {
     }
     if (!understood) {
         fmt::print(stderr, "{}", usage);
+        for (const auto& [name, course] : concordat::simulation::all_courses()) {
+            fmt::print(stderr, "  {}\n", name);
+        }
         return 2;
     }
     fmt::print("{}", concordat::simulation::tell_story(request));

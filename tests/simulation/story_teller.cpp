@@ -121,7 +121,7 @@ std::optional<Bug> bug_named(std::string_view name) {
     return std::nullopt;
 }
 
-std::optional<Course> course_named(std::string_view name) {
+const std::map<std::string_view, Course>& all_courses() {
     static const std::map<std::string_view, Course> courses{
         {"trouble", Course::trouble},
         {"lost_majority", Course::lost_majority},
@@ -144,8 +144,12 @@ std::optional<Course> course_named(std::string_view name) {
         {"moved_participants", Course::moved_participants},
         {"second_database", Course::second_database},
     };
-    const auto found = courses.find(name);
-    return found == courses.end() ? std::nullopt : std::optional{found->second};
+    return courses;
+}
+
+std::optional<Course> course_named(std::string_view name) {
+    const auto found = all_courses().find(name);
+    return found == all_courses().end() ? std::nullopt : std::optional{found->second};
 }
 
 } // namespace concordat::simulation

@@ -6,6 +6,7 @@
 #include "tests/simulation/faults.hpp"
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -25,6 +26,7 @@ struct StoryRequest {
 /// Name of a bug as in its declaration.
 [[nodiscard]] std::string_view name_of(Bug bug);
 [[nodiscard]] std::optional<Bug> bug_named(std::string_view name);
+[[nodiscard]] const std::map<std::string_view, Course>& all_courses();
 [[nodiscard]] std::optional<Course> course_named(std::string_view name);
 
 } // namespace concordat::simulation

@@ -142,6 +142,7 @@ private:
                          std::function<void(const core::Reply&)> answer) override;
     void send(const std::string& to, std::function<void(Participant&)> action) override;
     void tell_applied(const core::Command& command);
+    void tell_answer(log::Peer to, const core::CallResult& result);
 
     void follow(Course course);
     void go_through_trouble();
