@@ -75,8 +75,14 @@ def test_a_restored_group_undoes_a_new_saga_while_a_participant_is_down(bank):
     bank.restore(bank.node)
     bank.serve(*PAID)
     bank.services["credit"].kill()
-    assert bank.ask("PUT", SAGA | {"wait_for": "completion"}, Prefer="wait=30").member("state") == "aborted"
-    assert bank.databases["debit"].execute("SELECT amount FROM ledger ORDER BY 1") == [(-10,), (10,)]
+    assert bank.ask("PUT", SAGA, Prefer="wait=30").member("outcome") == "aborted"
+    amounts = "SELECT amount FROM ledger ORDER BY 1"
+    bank.wait(lambda: bank.databases["debit"].execute(amounts) == [(-10,), (10,)], "the debit is undone")
+    # A lost use of the xid may have done the credit, so the saga ends only when that service has answered.
+    assert bank.ask().member("state") == "aborting"
+    bank.serve("credit")
+    bank.wait(lambda: bank.ask().member("state") == "aborted", "the saga ends")
+    assert bank.settled_books() == {"debit": 0, "credit": 0}
 
 
 def test_a_refusal_of_a_later_database_undoes_nothing(bank):

@@ -98,4 +98,6 @@ HISTORIES = [
         (*WRONG_BOOKS, "C8", "S1", "S2", "S3", "S4"),
         (statement(USES, "call.database = branch.spec.database;", ""),),
     ),
+    Mutant("lost_step_not_sealed", "S3", "a repeated saga closes a step that a lost group may have done, if its service is down",
+        "restore", ("S3",), (expression(_TRANSACTIONS + "saga/driver.cpp", "branch.was_unsent && !may_have_lost_use", "branch.was_unsent"),),),
 ]

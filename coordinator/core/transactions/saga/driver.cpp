@@ -377,9 +377,12 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
         return false;
     }
     // A client may have used its xid before, when nobody remembers it any more. So a participant
-    // that can be reached is asked.
+    // that can be reached is asked. After a restore every participant is asked: even a lost use
+    // that cannot have committed may have done the step, and not have undone it yet.
+    const bool may_have_lost_use =
+        state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_);
     return is_own(transaction, state_.epoch()) ||
-           (branch.was_unsent && !may_have_past(transaction));
+           (branch.was_unsent && !may_have_lost_use && !may_have_past(transaction));
 }
 
 /// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.
