@@ -258,6 +258,10 @@ std::string text_of(const ParticipantCall& call) {
     }
     text += call.plain && call.plain->poll_target ? " polls " + *call.plain->poll_target : "";
     text += call.reason.empty() ? "" : " because " + call.reason;
+    if (call.key.operation == Operation::commit_one_phase &&
+        call.protocol == Protocol::three_phase) {
+        text += " as 3pc";
+    }
     return text;
 }
 

@@ -44,6 +44,9 @@ void TwoPhaseDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
     } else if (branch.operation == Operation::commit_one_phase) {
         branch.may_be_prepared = true;
         transaction.one_phase_sent = true;
+        // A single branch has no quorum. If it took itself for a three-phase branch, its recovery
+        // would wait for a ballot that nobody can run.
+        call.protocol = Protocol::two_phase;
         call.payload = branch.spec.payload;
     }
 }
