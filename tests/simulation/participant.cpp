@@ -451,7 +451,9 @@ void Participant::decided(const std::string& branch, const std::string& outcome)
         return;
     }
     if (outcome == "read_only") {
-        return; // voted() tells
+        // The vote is stored, even if its answer is lost and voted() never tells of it.
+        guarded([&] { host_.ledger().voted_yes(xid, name_); });
+        return;
     }
     if (outcome_of(outcome) == core::Outcome::aborted) {
         ended(xid, core::Outcome::aborted, "tombstone");
