@@ -31,7 +31,6 @@ core::CoordinatorOptions with_seed(core::CoordinatorOptions options) {
     std::random_device device;
     options.seed = (static_cast<std::uint64_t>(device()) << 32) | device();
     options.has_random_sequences = true;
-    options.logs_rechecks = true;
     return options;
 }
 

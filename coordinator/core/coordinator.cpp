@@ -25,7 +25,7 @@ bool has_decided(std::size_t kind, const Applied& effect) {
 Coordinator::Coordinator(const CoordinatorOptions& options)
     : options_(options),
       capabilities_(options_.seed),
-      state_(options_.retention, options_.logs_rechecks),
+      state_(options_.retention),
       budget_(state_, options_),
       turn_(options_),
       registry_(turn_, state_),

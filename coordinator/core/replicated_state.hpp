@@ -65,8 +65,8 @@ struct Restore {
 
 class ReplicatedState {
 public:
-    explicit ReplicatedState(RetentionLimits limits, bool keeps_last_commits = false)
-        : transactions_(limits, keeps_last_commits), registry_(limits.audit_entries) {}
+    explicit ReplicatedState(RetentionLimits limits)
+        : transactions_(limits), registry_(limits.audit_entries) {}
 
     /// Applies one command of the entry at `index`, by the table that it concerns.
     Applied apply(LogIndex index, Command&& command);

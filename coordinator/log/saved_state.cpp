@@ -197,7 +197,7 @@ SavedOrNot save_state(const Options& options, const core::RetentionLimits& limit
         return failure(fmt::format("{} is no node's data directory: {}",
                                    options.data_directory.string(), exists.error().message));
     }
-    core::ReplicatedState state{limits, /*keeps_last_commits=*/true};
+    core::ReplicatedState state{limits};
     StorageOptions storage;
     storage.directory = options.data_directory;
     storage.node = options.node.value();

@@ -60,7 +60,6 @@ std::expected<void, std::string> Node::start() {
     options.plain_reading = &http::plain::reading;
     options.silence_holds_up = std::chrono::milliseconds{silence_holds_up};
     options.recheck_after = host_.recheck_after();
-    options.logs_rechecks = options.recheck_after != core::Duration::zero();
     process_ = std::make_unique<Process>(options, static_cast<app::CoordinatorOutlet&>(*this),
                                          [this](core::RequestToken token, core::Reply&& reply) {
                                              host_.reply(id_, token, std::move(reply));

@@ -260,7 +260,7 @@ void Rechecks::show_losses(const ParticipantName& participant) {
 
 /// When the level is raised, the log gets what this leader has found before.
 void Rechecks::follow_level() {
-    if (!is_logged_ && options_.logs_rechecks && turn_.is_serving() && !state_.stamp().empty()) {
+    if (!is_logged_ && turn_.is_serving() && !state_.stamp().empty()) {
         is_logged_ = true;
         for (NoteLosses& found : known_.capture()) {
             turn_.propose(std::move(found));

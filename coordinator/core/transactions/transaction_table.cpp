@@ -37,8 +37,8 @@ bool may_repeat_plain_calls(const TransactionRecord& record) {
 
 } // namespace
 
-TransactionTable::TransactionTable(RetentionLimits limits, bool keeps_last_commits)
-    : names_(0), plain_names_(0), aborts_(0, 0), keeps_last_commits_(keeps_last_commits) {
+TransactionTable::TransactionTable(RetentionLimits limits)
+    : names_(0), plain_names_(0), aborts_(0, 0) {
     set_limits(limits);
     transactions_.max_load_factor(entries_per_bucket);
     by_key_.max_load_factor(entries_per_bucket);
@@ -300,11 +300,7 @@ void TransactionTable::forget_oldest() {
     if (record.state == TransactionState::aborted) {
         aborts_.remember(place->second);
     }
-    if (keeps_last_commits_) {
-        last_commits_.remember(place->second);
-    } else {
-        last_commits_.note_gap();
-    }
+    last_commits_.remember(place->second);
     transactions_.erase(place);
 }
 
@@ -374,7 +370,7 @@ void TransactionTable::capture(SnapshotContent& content) const {
     content.names = names_.capture();
     content.plain_names = plain_names_.capture();
     content.aborts = aborts_.capture();
-    if (keeps_last_commits_ && !content.stamp.empty()) {
+    if (!content.stamp.empty()) {
         content.last_commits = last_commits_.capture();
         content.has_all_last_commits = !last_commits_.has_gap();
     }

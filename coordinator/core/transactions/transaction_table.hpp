@@ -123,7 +123,7 @@ using FinishedRecords = SharedPages<std::shared_ptr<const TransactionRecord>>;
 
 class TransactionTable {
 public:
-    explicit TransactionTable(RetentionLimits limits, bool keeps_last_commits = false);
+    explicit TransactionTable(RetentionLimits limits);
 
     // A Decide for a decided transaction, a Begin for a known xid, an End for an undecided one have
     // no effect. Bugs (illegal transitions) end the process. A Decide(aborted) for an unknown xid
@@ -209,7 +209,6 @@ private:
     FinishedNames plain_names_;
     ForgottenAborts aborts_;
     LastCommits last_commits_;
-    bool keeps_last_commits_;
 };
 
 } // namespace concordat::core

@@ -15,7 +15,6 @@ protected:
     static CoordinatorOptions options() {
         CoordinatorOptions options = defaults();
         options.recheck_after = 1s;
-        options.logs_rechecks = true;
         options.retention.finished_transactions = 20;
         options.retention.remembered_names = 0;
         return options;

@@ -113,7 +113,7 @@ TEST(SnapshotCodec, refuses_lists_that_contradict_each_other) {
 
 /// What a node has that starts from a snapshot of this state.
 core::ReplicatedState restarted(const core::ReplicatedState& state) {
-    core::ReplicatedState copy{{}, true};
+    core::ReplicatedState copy{core::RetentionLimits{}};
     copy.restore(decode_snapshot(encode_snapshot(state.capture())).value());
     return copy;
 }
@@ -148,7 +148,7 @@ TEST(SnapshotCodec, keeps_a_bounded_list_of_losses_with_repairs_and_the_restore_
 core::ReplicatedState forgetful_state(core::RunId run) {
     const core::RetentionLimits limits{.finished_transactions = 1};
     const core::WallTime at{std::chrono::seconds{1}};
-    core::ReplicatedState state{limits, true};
+    core::ReplicatedState state{limits};
     state.apply(core::LogIndex{1},
                 core::RaiseLevel{{core::GroupId{1}, core::RunId{1}}, at, limits});
     std::uint64_t last = 1;

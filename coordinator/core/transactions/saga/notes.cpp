@@ -58,7 +58,7 @@ void SagaDriver::log_notes(VolatileTransaction& transaction) {
     // A recheck needs to know the steps that were done after the abort.
     const bool keeps_late_steps = transaction.stage == Stage::delivering &&
                                   transaction.proposed_outcome == Outcome::aborted &&
-                                  options_.logs_rechecks && !state_.stamp().empty();
+                                  !state_.stamp().empty();
     for (StepEnded& ended : notes) {
         if (!is_said || ended.result || (keeps_late_steps && ended.how == StepEnd::done)) {
             turn_.propose(std::move(ended));
