@@ -171,7 +171,7 @@ struct HookRequest {
 struct InquiryRequest {
     Xid xid;
     /// The branch in doubt, where the participant says it. It may have been prepared for a
-    /// transaction whose BEGIN was lost; what was begun under the same xid afterwards is not its.
+    /// transaction that the log has lost; what was begun under the same xid afterwards is not its.
     std::optional<BranchNumber> branch{};
     ParticipantName participant{}; ///< with `branch`
     /// It has asked all other participants: none of them has an outcome.

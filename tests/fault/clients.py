@@ -72,8 +72,7 @@ def wait_for_outcome(url: str, xid: str, wanted: str, cluster: Cluster, stale: b
 
 
 def settle(cluster: Cluster, witness) -> None:
-    """I5: every branch learns its outcome. As the SDK does, the witness asks about what nobody tells it: a transaction
-    whose BEGIN never became durable is known to no leader, and only the inquiry makes it aborted for good."""
+    """I5: every branch learns its outcome. As the SDK does, the witness asks about what nobody tells it."""
 
     def resolved() -> bool:
         for xid in witness.undecided():

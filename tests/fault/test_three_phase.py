@@ -193,7 +193,7 @@ def counters(leader, decided):
 
 def test_three_phases_cost_one_more_round_and_one_more_entry(make_stage):
     """3PC costs PRE-COMMIT to each participant and the entry PRECOMMIT more than 2PC, and nothing else."""
-    # With one entry in flight no entry waits for a later sync, so the count of syncs does not depend on the votes' speed.
+    # With one entry in flight no entry waits for a later sync, so the count of syncs does not depend on timing.
     stage = make_stage([PREPARED, PREPARED, PREPARED], group={**CALM, "log.max_inflight_entries": "1"})
     leader = stage.group.wait_for_leader()
     count, decided = 20, 1

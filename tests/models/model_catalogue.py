@@ -103,7 +103,7 @@ B2 = "BALLOTS=2"
 N3 = "N=3"
 
 RULES = (
-    Rule("P1", "BEGIN and PREPARE go in parallel; what the log does not know is aborted there before it is answered",
+    Rule("P1", "an older leader may lose a BEGIN; what the log does not know is aborted there before it is answered",
          (mutant(TWO, "UNKNOWN_ANSWERED_UNLOGGED", "an unknown xid is answered without logging ABORT"),)),
     Rule("P2", "commit needs every vote",
          (mutant(TWO, "COMMIT_WITHOUT_ALL_VOTES", "I2: one yes is enough"),)),
@@ -205,7 +205,7 @@ RULES = (
          (undoing("S4", "UNDO_BEFORE_DECIDED", "undone as soon as another step is refused", L1, R1),
           undoing("S4", "UNDO_WITHOUT_SEAL", "undone without asking whether it was done", L1, R1))),
     Rule("S5", "no plain step before BEGIN is committed; none is in effect without those that it comes after",
-         (undoing("S5", "STEP_BEFORE_BEGIN", "called in parallel with BEGIN, as PREPARE is", L1, R1),
+         (undoing("S5", "STEP_BEFORE_BEGIN", "called in parallel with BEGIN", L1, R1),
           undoing("S5", "AFTER_IGNORED", "called before the one before it is done", L1, R1),
           undoing("S5", "UNDO_OUT_OF_ORDER", "undone before the one after it", L1, R1, "NO_PIVOT"))),
     Rule("S6", "when the pivot took effect, the decision is commit",

@@ -109,6 +109,16 @@ def test_a_story_that_keeps_the_rules_is_allowed(protocol, story):
     assert replay.steps == story.count("; ") + 2
 
 
+@pytest.mark.parametrize(("xid", "story", "row"), [
+    ("x", "a vote_yes; log decide_abort; a aborted", "two_tombstone"),
+    ("g1-7-1", "a vote_yes; a aborted", "two_aborted_closed"),
+])
+def test_a_branch_whose_begin_an_older_leader_has_lost_may_abort(xid, story, row):
+    replay = check_traces.Replay()
+    replay.run(line.replace("\tx\t", f"\t{xid}\t") for line in lines(TWO, story)[1:])
+    assert replay.taken[row] == 1
+
+
 # The last step of each breaks a rule; everything before it is allowed.
 FORBIDDEN = (
     (TWO, "a vote_yes; log decide_commit"),                                     # a vote is missing

@@ -7,7 +7,8 @@
  * read any number of times at any later moment, or never. All state is durable where it is written, so a
  * crash with restart is a process that takes no step for a while.
  *
- * PREPARE is sent in parallel with appending BEGIN, so a BEGIN may be lost although participants have seen
+ * A leader sends PREPARE when BEGIN is in the log. One of 0.6.0 or older sends it in parallel, and may lead during
+ * an upgrade. So each leader here may do either, and a BEGIN may be lost although participants have seen
  * its PREPARE. Every BEGIN makes a secret of its own, the capability that participants show each other; the
  * one in the log must be the one that they hold, whatever PREPAREs of older epochs are still on their way.
  *
@@ -197,14 +198,14 @@ proctype Leader(byte me) {
 #endif
         }
     :: atomic { view[me] != log -> view[me] = log }          /* learns of entries late, or never */
-    /* The client's BEGIN, and PREPARE in parallel with it; or PREPARE again of what the log has begun. */
+    /* The client's BEGIN; an older leader's PREPARE in parallel with it; PREPARE of what the log has begun. */
     :: atomic { LEADS && MAY_BEGIN && log == UNKNOWN && (!sent_prepare[me] || shown[me] == me + 1) ->
         TAKEN(two_begin) log = BEGUN; begun_by = me + 1 }
     :: atomic { MAY_BEGIN && view[me] == UNKNOWN && epoch > me && !sent_prepare[me] ->
         sent_prepare[me] = 1; shown[me] = me + 1 }
     :: atomic { view[me] == BEGUN && LEADS && MINE && !sent_prepare[me] ->
         sent_prepare[me] = 1; shown[me] = begun_by }
-    /* The decision may stand right behind its BEGIN. */
+    /* An older leader's decision may stand right behind its BEGIN. */
     :: atomic { LEADS && log == UNKNOWN && ALL_YES_TO(me) && shown[me] == me + 1 ->
         TAKEN(two_begin) begun_by = me + 1; log = BEGUN; TAKEN(two_commit) decide(COMMITTED) }
     :: atomic { LEADS && log == BEGUN && MINE && ALL_YES_TO(me) -> TAKEN(two_commit) decide(COMMITTED) }

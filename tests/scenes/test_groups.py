@@ -143,7 +143,7 @@ def test_a_delayed_first_attempt_has_no_effect(play_callers, groups):
 
 
 def test_a_branch_of_a_failed_leader_is_no_part_of_the_repetition(play_callers, groups):
-    """A leader sends PREPARE before BEGIN is durable. Its group later aborts that branch, whatever c has decided."""
+    """A leader of 0.6.0 can lose the BEGIN of a branch. Its group later aborts that branch, whatever c has decided."""
 
     def scene(caller):
         xid, store, old = key_for("ca"), caller.store, groups["a"]

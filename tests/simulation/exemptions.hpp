@@ -53,9 +53,6 @@ inline constexpr Exemption without_stamps{"Branches without a stamp"};
 inline constexpr Exemption unnoticed_loss{"Empty or old disks at all nodes, without a restore"};
 /// The deadline of a second use is not watched, nor that of a repeatable xid in a restored group.
 inline constexpr Exemption unproven_abort{"waits until a participant shows that it may abort"};
-/// They have different capabilities. An operator resolves the waits.
-inline constexpr Exemption peers_of_two_uses{
-    "Branches that have voted in different uses cannot ask each other"};
 /// After a restore, what clients were told of lost decisions is void.
 inline constexpr Exemption lost_history{"lacks what happened after its backup"};
 /// Without ids, clients repeat lost commits only while all participants answer a restored group.

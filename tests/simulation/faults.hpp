@@ -58,6 +58,8 @@ enum class Course : std::uint8_t {
     repeated_commits,
     /// Participants no longer reach each other at the addresses that their prepares have named.
     moved_participants,
+    /// Services never reach each other, and all nodes crash several times amid transactions.
+    isolated_services,
     /// A service with an empty database shares the name and the address of a participant.
     second_database,
     /// All clients want one row. Nothing goes wrong, except that some votes are lost.

@@ -301,12 +301,12 @@ void Ledger::calling(const core::ParticipantCall& call) {
             throw Violation("Q5: PRE-COMMIT of " + xid + " before PRECOMMIT is in the log");
         }
         return;
+    case core::Operation::prepare:
     case core::Operation::commit_one_phase:
         if (record == nullptr && !decisions_.contains(xid)) {
-            throw Violation("C1: one-phase commit of " + xid + " before BEGIN is in the log");
+            throw Violation("C1: a branch of " + xid + " is called before BEGIN is in the log");
         }
         return;
-    case core::Operation::prepare:
     case core::Operation::learn:
     case core::Operation::seal:
         return;

@@ -104,22 +104,6 @@ void World::resolve_waits() {
     });
 }
 
-/// Only listed branches of an earlier run, whose xid the log has aborted since.
-void World::resolve_aborted_repetitions() {
-    inquire(leader() != 0 ? leader() : some_voter(), core::ListWaitsRequest{},
-            [this](const core::Reply& reply) {
-                if (const auto* waits = std::get_if<core::WaitsReply>(&reply)) {
-                    for (const core::ListedWait& wait : waits->items) {
-                        if (wait.cause == core::ListedWait::Cause::unknown_history &&
-                            ledger_.decision_of(wait.xid.value()) == core::Outcome::aborted) {
-                            tell_leader(
-                                core::ResolveRequest{.xid = wait.xid, .all_registered = true});
-                        }
-                    }
-                }
-            });
-}
-
 void World::repeat_lost_commits() {
     const bool all_have_ids = timeline_.chance(700);
     if (all_have_ids) {
@@ -194,9 +178,24 @@ void World::move_participants() {
     make_trouble();
     timeline_.run_until(timeline_.now() + timeline_.pick(15'000));
     heal();
-    timeline_.run_until(timeline_.now() + 20'000);
-    resolve_waits();
     come_to_rest();
+}
+
+/// No operator helps, so the log alone must end every branch.
+void World::isolate_services() {
+    peers_have_moved_ = true;
+    bring_up();
+    for (int outage = 0; outage < 4; ++outage) {
+        timeline_.run_until(timeline_.now() + 3'000);
+        leave_branches_in_doubt();
+        timeline_.run_until(timeline_.now() + timeline_.pick(5'000));
+        heal_nodes();
+        make_trouble();
+        timeline_.run_until(timeline_.now() + timeline_.pick(3'000));
+        cut_all_power();
+        heal();
+        come_to_rest();
+    }
 }
 
 } // namespace concordat::simulation

@@ -241,6 +241,10 @@ TEST(Simulation, ends_the_branches_of_participants_that_have_moved) {
     expect_no_violation("moved_participants");
 }
 
+TEST(Simulation, needs_no_peer_and_no_operator_after_a_crash_of_all_nodes) {
+    expect_no_violation("isolated_services");
+}
+
 TEST(Simulation, keeps_each_branch_at_its_database) {
     expect_no_violation("second_database");
 }

@@ -142,6 +142,7 @@ const std::map<std::string_view, Course>& all_courses() {
         {"old_disks", Course::old_disks},
         {"repeated_commits", Course::repeated_commits},
         {"moved_participants", Course::moved_participants},
+        {"isolated_services", Course::isolated_services},
         {"second_database", Course::second_database},
     };
     return courses;

@@ -96,6 +96,9 @@ void World::follow(Course course) {
     case Course::moved_participants:
         move_participants();
         break;
+    case Course::isolated_services:
+        isolate_services();
+        break;
     case Course::second_database:
         share_an_address();
         break;
@@ -217,9 +220,6 @@ void World::come_to_rest() {
         if (timeline_.now() >= deadline) {
             throw Violation("I5: not at rest long after the faults have healed: " + why +
                             describe());
-        }
-        if (exempt::peers_of_two_uses.covers(timeline_.now() == deadline - longest_recovery / 2)) {
-            resolve_aborted_repetitions();
         }
         timeline_.run_until(timeline_.now() + 250);
     }

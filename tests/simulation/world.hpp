@@ -168,9 +168,9 @@ private:
     void leave_branches_in_doubt();
     void lose_history_unnoticed(bool disks_are_empty);
     void resolve_waits();
-    void resolve_aborted_repetitions();
     void repeat_lost_commits();
     void move_participants();
+    void isolate_services();
     void upgrade_participants();
     void repeat_submissions(bool with_lock);
     void share_an_address();

@@ -367,9 +367,6 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     if (!is_queued) {
         transaction.driver->start(transaction);
     }
-    if (transaction.stage == Stage::preparing && waiter.until != WaitFor::begun) {
-        turn_.let_wait(transaction.begin_ticket); // the votes are under way, and an entry follows
-    }
 }
 
 Xid Transactions::next_server_xid() {

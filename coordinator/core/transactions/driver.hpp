@@ -40,7 +40,7 @@ public:
     [[nodiscard]] virtual std::optional<Rejected> check(const BeginRequest& request) const;
     /// Proposes BEGIN.
     virtual void begin(VolatileTransaction& transaction, std::vector<BranchSpec> branches) = 0;
-    /// It has its locks, if it asked for any. Nobody need be called before BEGIN is committed.
+    /// It has its locks, if it asked for any. No branch starts before BEGIN is committed.
     virtual void start(VolatileTransaction& transaction) = 0;
     virtual void enlist(VolatileTransaction& transaction, BranchSpec branch) = 0;
     /// Interactive: its client has what it wants. Why it cannot be committed, or nothing.

@@ -3,7 +3,6 @@
 //
 //   the stamp of another group, or an awaited service    421
 //   known, unless it is aborted under another stamp      its outcome, or "undecided"
-//   aborted with a proof, and no recent restore          aborted
 //   a branch without a stamp, and several groups         404
 //   the current stamp, and no recent restore             aborted, after a tombstone
 //   otherwise                                            404, until no peer has an outcome
@@ -126,13 +125,7 @@ void Transactions::serve(RequestToken token, const InquiryRequest& request) {
                 outcome_of_run(*record, step_run_of(*request.branch),
                                is_finished(record->state) ? nullptr : live_.find(request.xid));
         }
-        // A restart of all nodes has lost a BEGIN, and the repetition has a proof. After a restore
-        // the xid may belong to another request, so only an abort that compares the uses ends it.
-        const bool is_proven = record->evidence == Evidence::never_committed &&
-                               record->begin.mode == Mode::submit && request.branch &&
-                               !is_foreign_branch && !state_.may_lack_history(turn_.wall());
-        if (is_proven || holds_for(*record, outcome, request.stamp) ||
-            !leaves_to_peers(token, request)) {
+        if (holds_for(*record, outcome, request.stamp) || !leaves_to_peers(token, request)) {
             waits_.erase(request.xid);
             turn_.reply(token, InquiryReply{request.xid, outcome});
         }

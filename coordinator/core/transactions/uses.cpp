@@ -137,8 +137,7 @@ void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedSt
         result.answer = as_refusal(branch.operation, used_at_other_databases);
         return;
     }
-    // Within one run, a use that the log lacks has lost its BEGIN, and was never decided.
-    if (first == own || (!is_committed && first.stamp == own.stamp)) {
+    if (first == own) {
         branch.may_roll_back = true;
         if (!is_of_lost_group(transaction, state)) {
             note_never_committed(transaction);

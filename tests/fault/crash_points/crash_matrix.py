@@ -213,9 +213,8 @@ def of_recovery() -> list[Case]:
     matrix.add("inventory", "recovery.finish", outcomes=COMMITTED)
     matrix.story = "inquiry"
     matrix.add("asking", "recovery.finish", outcomes=ABORTED)
-    # Until ABORT is logged the old leader can come back, with BEGIN on its disk, and be elected.
-    matrix.add("node", "leader.request.*", "inquiry")
-    matrix.add("node", "leader.append.*", "decide_abort")
+    matrix.add("node", "leader.request.*", "inquiry", outcomes=ABORTED)
+    matrix.add("node", "leader.append.*", "decide_abort", outcomes=ABORTED)
     matrix.add("node", "leader.reply.*", "inquiry", outcomes=ABORTED)
     unasked = Matrix("3pc", THREE)
     unasked.story = "unasked"

@@ -66,10 +66,9 @@ class Line:
 class Client(threading.Thread):
     """Insists under one xid, node after node, until a node says the outcome."""
 
-    def __init__(self, stage: Stage, xid: str, body: dict, first: int, insists: bool = True,
-                 patience: float = 5) -> None:
+    def __init__(self, stage: Stage, xid: str, body: dict, first: int, patience: float = 5) -> None:
         super().__init__(daemon=True)
-        self.stage, self.xid, self.body, self.position, self.insists = stage, xid, body, first, insists
+        self.stage, self.xid, self.body, self.position = stage, xid, body, first
         self.patience = patience
         self.outcome: str | None = None
         self.error: str | None = None
@@ -84,7 +83,7 @@ class Client(threading.Thread):
             if answer.status == 200:
                 self.outcome = answer.json["outcome"]
                 return
-            if not self.insists or answer.status not in (0, 202, 429, 500, 503, 504):
+            if answer.status not in (0, 202, 429, 500, 503, 504):
                 break
             self.position += 1
             time.sleep(NODE_PAUSE)

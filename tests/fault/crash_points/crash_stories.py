@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 
 from crash_matrix import Case
@@ -331,28 +332,42 @@ class Peers(Orphaned):
         return victims
 
 
+def lose_begin(stage: Stage, xid: str, body: dict) -> bool:
+    """Kills all nodes, and prepares the branches of a transaction that no log has. Returns whether all voted yes.
+
+    A leader of 0.6.0 can leave such branches behind. Today's leader logs BEGIN first, so the test sends the calls.
+    """
+    view = f"{stage.cluster.urls[0]}/v1/cluster?consistency=leader"
+    stamp = wait_until(lambda: call("GET", view).member("stamp"), "the group's stamp", explain=stage.log_tails)
+    stage.kill_nodes()
+    peers = [{"branch": number, "participant": branch["participant"], "base_url": stage.urls[branch["participant"]]}
+             for number, branch in enumerate(body["branches"])]
+    prepare = {"operation": "prepare", "epoch": 1, "attempt": 1, "protocol": body["protocol"], "capability": "4f2a",
+               "coordinators": [f"{url}/v1/g/{stamp}" for url in stage.cluster.urls], "participants": peers}
+    if body["protocol"] == "3pc":
+        prepare |= {"quorum": len(peers) // 2 + 1, "coordinator_is_acceptor": len(peers) % 2 == 0}
+
+    def vote(peer: dict, branch: dict) -> str | None:
+        url = f"{peer['base_url']}/v1/branches/{xid}/{peer['branch']}/prepare"
+        return call("POST", url, prepare | branch).member("vote")
+
+    with ThreadPoolExecutor(len(peers)) as threads:
+        return set(threads.map(vote, peers, body["branches"])) == {"yes"}
+
+
 class Inquiry(Story):
-    """Nobody remembers the transaction, for BEGIN was on the dead leader's disk only; prepared participants ask."""
+    """The nodes return without the BEGIN of a transaction, and its prepared participants ask them."""
 
     def crash(self) -> list[str]:
         plan, evidence = self.plan()
-        leader, followers = self.stage.leader(), self.stage.followers()
-        forgetting = [Line(name, "log.receive.begin.before", evidence=f"evidence-{name}") for name in followers]
-        self.stage.arm(forgetting + [Line(leader, "leader.result.prepare.after", 2, evidence="evidence-leader")])
         xid = self.stage.next_xid()
         body = self.stage.body(xid, self.case.protocol, self.case.branches)
-        impatient = Client(self.stage, xid, body, self.stage.nodes().index(leader), insists=False)
-        victims = []
-        if wait_for_victims(self.stage, ["evidence-leader"], [impatient]):
-            # A follower that is not hit now has not been sent BEGIN, and does not know of it either.
-            for line in forgetting:
-                self.stage.victim_of(line.evidence, some_time_after(lambda: True, 0.2))
-            self.stage.start_the_dead(followers)
-            self.stage.arm(plan)
-            victims = wait_for_orphans(self.stage, evidence)
+        assert lose_begin(self.stage, xid, body), f"{xid}: a branch has not voted yes"
+        self.stage.arm(plan)
+        self.stage.start_the_dead()
+        victims = wait_for_orphans(self.stage, evidence)
         self.revive()
-        if victims:
-            self.stage.wait_until_settled()
+        self.stage.wait_until_settled()
         self.hear([Client(self.stage, xid, body, 0)])
         return victims
 
@@ -362,23 +377,15 @@ class Unrecorded(Orphaned):
 
     def crash(self) -> list[str]:
         plan, evidence = self.plan()
-        leader, nodes = self.stage.leader(), self.stage.nodes()
-        self.stage.arm(plan + [Line(name, "log.persist.begin.before", action="hold", evidence=f"evidence-{name}")
-                               for name in nodes])
+        self.stage.arm(plan)
         xid = self.stage.next_xid()
         body = self.stage.body(xid, self.case.protocol, self.case.branches)
-        impatient = Client(self.stage, xid, body, nodes.index(leader), insists=False)
-        wait_until(lambda: self.all_are_prepared() or not impatient.is_alive(), "all votes, or the client gives up")
-        is_held = self.all_are_prepared() and any(self.stage.evidence(f"evidence-{name}") for name in nodes)
-        self.stage.kill_nodes()  # what is held stands still for ever
-        victims = self.finish_alone(evidence) if is_held else []
+        all_have_voted = lose_begin(self.stage, xid, body)  # An early ballot can overtake a PREPARE.
+        victims = self.finish_alone(evidence)
         self.revive()
-        assert not victims or self.status_of(xid) == 404, f"{xid}: BEGIN was held back, and yet it is recorded"
+        assert self.status_of(xid) == 404, f"{xid} was never submitted, and yet it is recorded"
         self.hear([Client(self.stage, xid, body, 0)])
-        return victims
-
-    def all_are_prepared(self) -> bool:
-        return len(self.stage.prepared()) == len(self.case.branches)
+        return victims if all_have_voted else []
 
     def status_of(self, xid: str) -> int:
         url = f"{self.stage.cluster.nodes[0].url}/v1/transactions/{xid}"

@@ -1,4 +1,4 @@
-"""A BEGIN may be lost although its PREPAREs have arrived. Submitted again, the same xid may name other work."""
+"""A restore or a 0.6.0 leader can lose a prepared branch's BEGIN. Submitted again, the same xid may name other work."""
 
 from __future__ import annotations
 

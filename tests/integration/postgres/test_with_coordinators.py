@@ -94,7 +94,8 @@ def test_participants_end_what_dead_coordinators_left_and_agree_with_them_later(
         def known(xid=xid):
             answer = call("GET", f"{coordinators.nodes[0].url}/v1/transactions/{xid}")
             if answer.status == 404 and told[xid] is None:
-                return "aborted"  # presumed: they died before BEGIN was in the log, which PREPARE does not wait for
+                assert not any(xid in rows for rows in decided), f"{xid} has reached a participant, but not the log"
+                return "aborted"  # They died before BEGIN was in the log.
             return answer.member("outcome") if answer.status == 200 else None
 
         outcomes[xid] = wait_until(known, f"the coordinators to know {xid}")

@@ -100,4 +100,6 @@ HISTORIES = [
     ),
     Mutant("lost_step_not_sealed", "S3", "a repeated saga closes a step that a lost group may have done, if its service is down",
         "restore", ("S3",), (expression(_TRANSACTIONS + "saga/driver.cpp", "branch.was_unsent && !may_have_lost_use", "branch.was_unsent"),),),
+    Mutant("prepare_sent_before_begin", "C1", "branches prepare before the log has their transaction",
+        "histories", ("C1",), (expression(_TRANSACTIONS + "two_phase/plan.cpp", "!transaction.begun", "false"),),),
 ]

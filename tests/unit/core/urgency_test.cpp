@@ -20,6 +20,15 @@ protected:
         }
         core.request(next_token(), std::move(request));
     }
+    /// Leaves a transaction whose END is part of the next entry.
+    void make_an_end_due() {
+        submit();
+        turn();
+        answer_all();
+        turn();
+        answer_all();
+        core.advance(now += 1s, {});
+    }
     /// Of this turn's entry, which is then committed.
     Urgency urgency() {
         Actions actions = core.take_actions();
@@ -30,16 +39,17 @@ protected:
     }
 };
 
-TEST_F(UrgencyOfEntries, lets_begin_wait_while_the_participants_vote) {
+TEST_F(UrgencyOfEntries, hurries_a_begin_because_the_votes_wait_for_it) {
     for (const Protocol protocol : {Protocol::two_phase, Protocol::three_phase}) {
         submit([&](BeginRequest& request) { request.protocol = protocol; });
-        EXPECT_EQ(urgency(), Urgency::may_wait);
+        EXPECT_EQ(urgency(), Urgency::awaited);
     }
+    turn();
     answer_all();
     EXPECT_EQ(urgency(), Urgency::awaited) << "DECIDE and PRECOMMIT";
 }
 
-TEST_F(UrgencyOfEntries, lets_a_late_end_wait_with_the_next_begin) {
+TEST_F(UrgencyOfEntries, sends_a_late_end_with_the_next_begin) {
     submit();
     turn();
     answer_all();
@@ -48,7 +58,12 @@ TEST_F(UrgencyOfEntries, lets_a_late_end_wait_with_the_next_begin) {
     submit();
     const Actions actions = core.take_actions();
     EXPECT_EQ(actions.append.size(), 2U);
-    EXPECT_EQ(actions.urgency, Urgency::may_wait);
+    EXPECT_EQ(actions.urgency, Urgency::awaited);
+}
+
+TEST_F(UrgencyOfEntries, lets_a_late_end_wait_if_it_is_alone) {
+    make_an_end_due();
+    EXPECT_EQ(urgency(), Urgency::may_wait);
 }
 
 TEST_F(UrgencyOfEntries, hurries_an_end_that_a_client_waits_for) {
@@ -74,14 +89,14 @@ TEST_F(UrgencyOfEntries, hurries_a_begin_that_a_client_or_a_call_waits_for) {
             }
         }};
     for (std::size_t i = 0; i < changes.size(); ++i) {
-        submit(); // may wait, but not in this company
+        make_an_end_due(); // may wait, but not in this company
         submit(changes[i]);
         EXPECT_EQ(urgency(), Urgency::awaited) << "change " << i;
     }
 }
 
 TEST_F(UrgencyOfEntries, hurries_the_entry_that_a_read_waits_for) {
-    submit();
+    make_an_end_due();
     GetRequest read;
     read.xid = Xid{"other"};
     core.request(next_token(), std::move(read));
@@ -89,7 +104,7 @@ TEST_F(UrgencyOfEntries, hurries_the_entry_that_a_read_waits_for) {
 }
 
 TEST_F(UrgencyOfEntries, hurries_what_the_log_has_refused) {
-    submit();
+    make_an_end_due();
     core.append_failed(AppendRefusal::overloaded, core.take_actions().append);
     now += 1s;
     core.advance(now, {});

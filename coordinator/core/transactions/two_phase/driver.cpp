@@ -147,7 +147,8 @@ void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
 
 void TwoPhaseDriver::begun(VolatileTransaction& transaction, const TransactionRecord& record) {
     share_payloads(transaction, record);
-    if (transaction.stage == Stage::one_phase && !transaction.decision_proposed) {
+    if ((transaction.stage == Stage::one_phase || transaction.stage == Stage::preparing) &&
+        !transaction.decision_proposed) {
         advance(transaction);
     }
 }

@@ -21,8 +21,12 @@ void keep_first_by_name(const VolatileTransaction& transaction,
     branches = {*first};
 }
 
-/// A commit needs every vote; one refusal is enough for an abort.
+/// A commit needs every vote; one refusal is enough for an abort. No branch is asked before BEGIN
+/// is durable, so the log knows every prepared branch, also after a crash of all nodes.
 void plan_votes(const VolatileTransaction& transaction, NextStep& next) {
+    if (!transaction.begun) {
+        return;
+    }
     std::size_t missing = 0;
     for (const VolatileBranch& branch : transaction.branches) {
         if (branch.vote == VoteState::no) {

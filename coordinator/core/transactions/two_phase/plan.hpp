@@ -3,7 +3,7 @@
 // What a transaction of two-phase commit needs next. Pure functions of what is known about it:
 // whoever wants to know when it may commit reads this file, and nothing else.
 //
-//   two-phase commit         every vote ──▶ decision ──▶ delivery ──▶ END
+//   two-phase commit         BEGIN is durable ──▶ every vote ──▶ decision ──▶ delivery ──▶ END
 //   one-phase (one branch)   BEGIN is durable ──▶ the participant decides ──▶ decision ──▶ …
 //
 // How calls are made, repeated and given up, and what is logged, is the work of TwoPhaseDriver.
