@@ -350,7 +350,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
     transaction.locks = std::move(request.locks);
     const bool is_queued = !transaction.locks.empty();
     if (is_queued) {
-        transaction.stage = Stage::queued;
+        transaction.move_to(Stage::queued);
         budget_.add(weight::of_locks(transaction.locks));
     }
     for (BranchSpec& branch : request.branches) {

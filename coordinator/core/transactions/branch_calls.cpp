@@ -426,7 +426,7 @@ Duration BranchCalls::plain_pause(const VolatileBranch& branch, Duration back_of
     Duration pause = back_off;
     Duration grown = std::min((turn_.now() - branch.since) / 2, longest_plain_pause);
     const VolatileTransaction& transaction = *branch.transaction;
-    if (!transaction.decision_proposed && turn_.now() < transaction.deadline) {
+    if (!transaction.decision && turn_.now() < transaction.deadline) {
         grown = std::min(grown, (transaction.deadline - turn_.now()) / 4); // it may succeed in time
     }
     if (branch.heard_nothing && grown > options_.retry_cap) {

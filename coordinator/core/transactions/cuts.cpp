@@ -24,9 +24,8 @@ bool commits_as_a_whole(const VolatileTransaction& transaction) {
 
 /// K2: a branch at a chosen participant that may commit although decisions are held back.
 const VolatileBranch* committing_branch(const VolatileTransaction& transaction) {
-    const bool may_commit = transaction.decision_proposed
-                                ? transaction.proposed_outcome == Outcome::committed
-                                : transaction.precommit_proposed;
+    const bool may_commit = transaction.decision ? transaction.decision == Outcome::committed
+                                                 : transaction.precommit_proposed;
     if (!may_commit || !commits_as_a_whole(transaction)) {
         return nullptr;
     }

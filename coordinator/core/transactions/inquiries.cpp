@@ -133,11 +133,11 @@ void Transactions::serve(RequestToken token, const InquiryRequest& request) {
     }
     if (VolatileTransaction* transaction = live_.find_known(request.xid)) {
         if (!transaction->is_live()) {
-            if (transaction->proposed_outcome == Outcome::committed ||
+            if (transaction->decision == Outcome::committed ||
                 transaction->begin.run == request.stamp.run || !leaves_to_peers(token, request)) {
-                turn_.reply(token, InquiryReply{request.xid, transaction->proposed_outcome});
+                turn_.reply(token, InquiryReply{request.xid, transaction->outcome()});
             }
-        } else if (transaction->superseded && !transaction->decision_proposed) {
+        } else if (transaction->superseded && !transaction->decision) {
             // A ballot among participants stands in the way of ballot 0: they must finish it, and
             // do so when no coordinator answers them. What they decide is learnt (Q9).
             turn_.reply(token, Rejected{RejectCode::overloaded, "the participants are deciding",

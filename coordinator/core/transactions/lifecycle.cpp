@@ -131,9 +131,8 @@ void Lifecycle::wake_at(VolatileTransaction& transaction, Instant at) {
 // ------------------------------------------------------------------------------------- decision
 
 void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& decision) {
-    CONCORDAT_ASSERT(!transaction.decision_proposed);
-    transaction.decision_proposed = true;
-    transaction.proposed_outcome = decision.outcome;
+    CONCORDAT_ASSERT(!transaction.decision);
+    transaction.decision = decision.outcome;
     if (decision.outcome == Outcome::aborted) {
         decision.evidence = transaction.evidence;
     }
@@ -167,9 +166,8 @@ void Lifecycle::release_commits() {
 void Lifecycle::decided(VolatileTransaction& transaction, const Decide& decision) {
     const auto protocol = static_cast<std::size_t>(transaction.begin.protocol);
     timers_.cancel(transaction.deadline_timer);
-    transaction.stage = Stage::delivering;
-    transaction.decision_proposed = true;
-    transaction.proposed_outcome = decision.outcome;
+    transaction.move_to(Stage::delivering);
+    transaction.decision = decision.outcome;
     live_.decided(transaction);
     live_.note(transaction,
                decision.outcome == Outcome::committed ? EventKind::decided_commit

@@ -18,7 +18,7 @@ constexpr std::size_t events_reserved = 8;
 constexpr std::size_t most_overdrawing = 16;
 
 bool is_in_hands_of_client(const VolatileTransaction& transaction, Instant now) {
-    return transaction.begin.mode == Mode::interactive && !transaction.decision_proposed &&
+    return transaction.begin.mode == Mode::interactive && !transaction.decision &&
            (transaction.stage == Stage::open || transaction.stage == Stage::stepping) &&
            now < transaction.deadline;
 }
@@ -161,7 +161,7 @@ void LiveTransactions::finished(VolatileTransaction& transaction) {
             branch.spec.payload.reset();
         }
     }
-    transaction.stage = Stage::finished;
+    transaction.move_to(Stage::finished);
     --live_;
     unlink_by_age(transaction);
     recent_.push_back(&transaction);

@@ -86,7 +86,7 @@ void Transactions::serve(RequestToken token, EnlistRequest&& request, bool confi
         return;
     }
     const bool has_steps = transaction->driver == &sagas_;
-    if (transaction->stage != Stage::open || transaction->decision_proposed || has_steps) {
+    if (transaction->stage != Stage::open || transaction->decision || has_steps) {
         turn_.reject(token, RejectCode::registration_closed,
                      has_steps ? "a saga has steps instead of branches"
                                : "branches can no longer be enlisted",
@@ -156,7 +156,7 @@ void Transactions::serve(RequestToken token, DecideRequest&& request, bool confi
 void Transactions::decide_live(RequestToken token, DecideRequest&& request,
                                VolatileTransaction& transaction) {
     const bool decided = transaction.stage == Stage::delivering;
-    if (decided && transaction.proposed_outcome != request.wanted) {
+    if (decided && transaction.decision != request.wanted) {
         turn_.reject(token, RejectCode::already_decided,
                      already(decision_of(*state_.find(transaction.xid))), request.xid);
         return;
@@ -168,11 +168,11 @@ void Transactions::decide_live(RequestToken token, DecideRequest&& request,
     }
     const bool has_come_before = request.wanted == Outcome::committed
                                      ? transaction.stage != Stage::open
-                                     : transaction.decision_proposed;
+                                     : transaction.decision.has_value();
     if (!turn_.has_room(token, has_come_before)) {
         return;
     }
-    const bool is_open = transaction.stage == Stage::open && !transaction.decision_proposed;
+    const bool is_open = transaction.stage == Stage::open && !transaction.decision;
     if (is_open && request.wanted == Outcome::committed) {
         if (auto why_not = transaction.driver->commit(transaction, request)) {
             turn_.reject(token, RejectCode::steps_differ, std::move(*why_not), request.xid);

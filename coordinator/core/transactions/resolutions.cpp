@@ -113,7 +113,7 @@ void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
 /// A transaction that waits for a database has no lost outcome. The operator only says that the
 /// database which answers now has taken its place.
 void Resolutions::reroute(RequestToken token, ResolveRequest&& request, VolatileTransaction& live) {
-    const Outcome possible = live.decision_proposed    ? live.proposed_outcome
+    const Outcome possible = live.decision             ? live.outcome()
                              : live.precommit_proposed ? Outcome::committed
                                                        : Outcome::aborted;
     const std::string outcome(name_of(possible));
@@ -219,7 +219,7 @@ std::optional<Rejected> Resolutions::objection(const Job& job) const {
     const bool is_witnessed = job.witnesses.contains(wanted);
     const auto logged = logged_outcome(job.request.xid);
     const VolatileTransaction* live = live_.find(job.request.xid);
-    if (live != nullptr && !logged && (live->stage != Stage::sealing || live->decision_proposed)) {
+    if (live != nullptr && !logged && (live->stage != Stage::sealing || live->decision)) {
         return rejected(
             RejectCode::nothing_to_settle,
             "the group is deciding this transaction; `txn get` shows what it waits for");

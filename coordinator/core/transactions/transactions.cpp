@@ -132,8 +132,7 @@ void Transactions::applied(std::size_t kind, const Applied& effect) {
 
 void Transactions::has_locks(const Xid& xid) {
     VolatileTransaction* transaction = live_.find(xid);
-    if (transaction == nullptr || transaction->stage != Stage::queued ||
-        transaction->decision_proposed) {
+    if (transaction == nullptr || transaction->stage != Stage::queued || transaction->decision) {
         return;
     }
     live_.note(*transaction, EventKind::locked);

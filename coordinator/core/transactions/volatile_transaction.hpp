@@ -3,6 +3,7 @@
 // What only the leader knows about a transaction and what a new leader finds out again: votes,
 // attempts, retries, waiting clients, the story so far.
 
+#include "coordinator/core/assert.hpp"
 #include "coordinator/core/client_requests.hpp"
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/participant_calls.hpp"
@@ -10,34 +11,19 @@
 #include "coordinator/core/transactions/call_scheduler.hpp"
 #include "coordinator/core/transactions/quorum/leader_ballot.hpp"
 #include "coordinator/core/transactions/saga/saga.hpp"
+#include "coordinator/core/transactions/stage.hpp"
 #include "coordinator/core/transactions/two_phase/vote_state.hpp"
 #include "coordinator/core/turn.hpp"
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace concordat::core {
 
 class Driver;
-
-/// What the leader is doing for the transaction.
-///
-///   queued ──▶ one of the following
-///   open ──▶ preparing ──▶ precommitting (3PC) ──▶ delivering ──▶ finished
-///   one_phase, stepping (saga) ───────────────────────┘
-enum class Stage : std::uint8_t {
-    queued,        ///< it waits for its locks, and nobody was called
-    open,          ///< interactive: branches may still be enlisted
-    preparing,     ///< votes are collected
-    one_phase,     ///< the single participant decides by itself
-    sealing,       ///< it is to abort, and a lost group may have committed it
-    precommitting, ///< quorum 3PC: accepts are collected
-    stepping,      ///< saga: step after step is done
-    delivering,    ///< decided; acknowledgements are collected
-    finished       ///< END is applied; kept a while for readers of its timeline
-};
 
 enum class EventKind : std::uint8_t {
     begun,
@@ -139,12 +125,18 @@ struct VolatileBranch : QueuedCall {
     }
 };
 
+/// The leader's working state of one transaction. It is lost with the leadership, so safety must
+/// never depend on it alone: the next leader assumes that every call which the log allows was sent.
 struct VolatileTransaction {
     Xid xid;
     /// As it is logged, but its branches and, once it is applied, its metadata and idempotency key.
     Begin begin;
-    Driver* driver = nullptr; ///< of its protocol
-    Stage stage = Stage::preparing;
+    Driver* driver = nullptr;     ///< of its protocol
+    Stage stage = Stage::created; ///< Only move_to() changes it.
+    /// The outcome that this leader has proposed, and from Stage::delivering on the one in the log.
+    /// The two differ if an earlier entry has decided first. Before that stage it must reach no
+    /// client and no participant, because the proposal can still be lost.
+    std::optional<Outcome> decision;
     bool begun = false;              ///< BEGIN is applied
     bool one_phase_sent = false;     ///< the participant may have committed by itself
     bool precommit_proposed = false; ///< from now on no unilateral abort
@@ -152,7 +144,6 @@ struct VolatileTransaction {
     bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
     Evidence evidence = Evidence::none;
     bool was_committed = false; ///< an earlier use with the same request, at some branch
-    bool decision_proposed = false;
     bool end_proposed = false;
     bool in_order = false;      ///< its branches are prepared one after another
     bool is_taken_over = false; ///< from an earlier leader
@@ -161,7 +152,6 @@ struct VolatileTransaction {
     bool may_overdraw = false;   ///< see LiveTransactions::may_get_result
     Ticket begin_ticket = 0;
     Ticket decision_ticket = 0;
-    Outcome proposed_outcome = Outcome::aborted; ///< with decision_proposed
     Instant deadline;
     Instant accepted_at;
     Instant unfinished_since; ///< counts for the attention mark
@@ -187,6 +177,15 @@ struct VolatileTransaction {
     VolatileTransaction* older = nullptr;
     VolatileTransaction* younger = nullptr;
 
+    void move_to(Stage next) noexcept {
+        CONCORDAT_ASSERT(may_follow(stage, next));
+        stage = next;
+    }
+    /// The transaction must have a decision.
+    [[nodiscard]] Outcome outcome() const noexcept {
+        CONCORDAT_ASSERT(decision.has_value());
+        return *decision;
+    }
     [[nodiscard]] bool is_live() const noexcept { return stage != Stage::finished; }
 };
 

@@ -22,10 +22,10 @@ std::optional<ListedWait> wait_for_proof(const VolatileTransaction& transaction,
         why = &*transaction.saga->turned_back;
     }
     const bool holds_undos_back = transaction.saga && transaction.stage == Stage::delivering &&
-                                  transaction.proposed_outcome == Outcome::aborted &&
+                                  transaction.decision == Outcome::aborted &&
                                   transaction.evidence == Evidence::earlier_use;
     const Instant since = why == nullptr ? transaction.accepted_at : why->gives_up_at;
-    if (now < since || (!holds_undos_back && (why == nullptr || transaction.decision_proposed))) {
+    if (now < since || (!holds_undos_back && (why == nullptr || transaction.decision))) {
         return std::nullopt;
     }
     ListedWait wait{.cause = transaction.saga ? ListedWait::Cause::unproven_undo
@@ -57,8 +57,8 @@ std::optional<ListedWait> wait_for_database(const VolatileTransaction& transacti
                               .xid = transaction.xid,
                               .database = branch.spec.database,
                               .age = now - branch.since,
-                              .commits = transaction.decision_proposed
-                                             ? transaction.proposed_outcome == Outcome::committed
+                              .commits = transaction.decision
+                                             ? transaction.decision == Outcome::committed
                                              : transaction.precommit_proposed};
         }
         wait->branches.insert({branch.spec.participant, BranchNumber{branch.shown_as}});

@@ -59,7 +59,7 @@ SENDING = [
         "inquiry_answered_before_commit", "I3", "participants are told a decision that is only proposed",
         "world", ("I3",),
         (expression(INQUIRIES, "!transaction->is_live()",
-                    "!transaction->is_live() || transaction->decision_proposed"),)),
+                    "!transaction->is_live() || transaction->decision"),)),
     Mutant(
         "leadership_lost_taken_for_failure", "C5", "who waits when leadership is lost is told 'aborted'",
         "world", ("I3",),
@@ -126,8 +126,8 @@ DECIDING = [
                    branch.spec.participant.value());"""),)),
     Mutant(
         "deadline_aborts_proposed_commit", "C2", "the deadline aborts what is proposed to be committed",
-        "world", ("assertion: !transaction.decision_proposed",),
-        (expression(DRIVER, "!transaction.decision_proposed && !transaction.one_phase_sent",
+        "world", ("assertion: !transaction.decision",),
+        (expression(DRIVER, "!transaction.decision && !transaction.one_phase_sent",
                     "!transaction.one_phase_sent"),)),
     Mutant(
         "abort_after_precommit", "Q4", "the deadline aborts although PRECOMMIT is logged",
@@ -144,8 +144,8 @@ DECIDING = [
     Mutant(
         "one_phase_aborted_in_flight", "C4", "the deadline aborts what a participant may have committed by itself",
         "world", ("I1", "I4", "I6"),
-        (expression(DRIVER, "!transaction.decision_proposed && !transaction.one_phase_sent",
-                    "!transaction.decision_proposed"),)),
+        (expression(DRIVER, "!transaction.decision && !transaction.one_phase_sent",
+                    "!transaction.decision"),)),
     Mutant(
         "one_phase_aborted_after_later", "P12", "'later' to one copy of a call lets the deadline abort without a seal",
         "world", ("I4",),
@@ -216,8 +216,7 @@ ENDING = [
             }""", """
             if (is_decided(record.state)) {
                 transaction.stage = Stage::delivering;
-                transaction.decision_proposed = true;
-                transaction.proposed_outcome = record.decision->outcome;
+                transaction.decision = record.decision->outcome;
                 live_.decided(transaction);
                 life_.propose_end(transaction);
                 return;

@@ -69,9 +69,9 @@ CUTS: list[Mutant] = [
         (
             expression(
                 HOLD,
-                "transaction.proposed_outcome == Outcome::committed",
+                "transaction.decision == Outcome::committed",
                 """
-            transaction.proposed_outcome == Outcome::committed && transaction.stage == Stage::delivering""",
+            transaction.decision == Outcome::committed && transaction.stage == Stage::delivering""",
             ),
         ),
     ),
@@ -89,7 +89,7 @@ CUTS: list[Mutant] = [
         "a cut lists only the sagas that are undecided",
         "cuts",
         (HALF_SAGA,),
-        (expression(HOLD, "!each->end_proposed", "!each->decision_proposed"),),
+        (expression(HOLD, "!each->end_proposed", "!each->decision"),),
     ),
     Mutant(
         "hold_without_limit",

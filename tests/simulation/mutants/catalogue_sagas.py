@@ -78,8 +78,8 @@ SAGAS: list[Mutant] = [
     Mutant(
         "run_of_a_deposed_leader_not_sealed", "S3", "a conflict heard while the abort is proposed closes the step",
         "restore", ("S",),
-        (expression(ANSWERS, "may_run_again && transaction.decision_proposed", """
-            may_run_again && transaction.decision_proposed &&
+        (expression(ANSWERS, "may_run_again && transaction.decision", """
+            may_run_again && transaction.decision &&
             (branch.step = StepState::refused, true)"""),)),
     Mutant(
         "reason_settles_a_step", "S10", "a refusal whose reason contains the word counts as settled by an operator",

@@ -115,7 +115,7 @@ TEST(Plan, delivers_to_all_who_may_be_prepared) {
     using enum VoteState;
     VolatileTransaction decided =
         transaction(Protocol::two_phase, Stage::delivering, {yes, read_only, yes});
-    decided.proposed_outcome = Outcome::committed;
+    decided.decision = Outcome::committed;
     EXPECT_EQ(next(decided).operation, Operation::commit);
     EXPECT_EQ(next(decided).branches, numbers({0, 2}));
     decided.branches[0].vote = committed;
@@ -126,7 +126,7 @@ TEST(Plan, delivers_to_all_who_may_be_prepared) {
 
     VolatileTransaction refusal =
         transaction(Protocol::two_phase, Stage::delivering, {no, asked, asked});
-    refusal.proposed_outcome = Outcome::aborted;
+    refusal.decision = Outcome::aborted;
     refusal.branches[2].may_be_prepared = false;
     EXPECT_EQ(next(refusal).operation, Operation::abort);
     EXPECT_EQ(next(refusal).branches, numbers({1}));

@@ -21,7 +21,7 @@ bool QuorumDriver::may_abort(const VolatileTransaction& transaction) const {
 
 void QuorumDriver::precommitted(VolatileTransaction& transaction) {
     live_.note(transaction, EventKind::precommitted);
-    transaction.stage = Stage::precommitting;
+    transaction.move_to(Stage::precommitting);
     advance(transaction);
 }
 
@@ -59,7 +59,7 @@ void QuorumDriver::answered(VolatileBranch& branch, CallResult& result) {
     if ((branch.operation != Operation::pre_commit && branch.operation != Operation::learn) ||
         branch.transaction->stage == Stage::sealing) {
         TwoPhaseDriver::answered(branch, result);
-    } else if (branch.transaction->decision_proposed) {
+    } else if (branch.transaction->decision) {
         return;
     } else if (branch.operation == Operation::pre_commit) {
         pre_commit_answered(branch, result);

@@ -23,7 +23,7 @@ void QuorumDriver::outbid_at(const VolatileBranch& branch) {
 
 void QuorumDriver::woken(VolatileTransaction& transaction) {
     LeaderBallot& own = *transaction.ballot;
-    if (transaction.decision_proposed ||
+    if (transaction.decision ||
         own.highest_seen.round > std::numeric_limits<std::uint32_t>::max() - lead_in_rounds) {
         return;
     }

@@ -88,9 +88,6 @@ void SagaDriver::add_step(VolatileTransaction& transaction, const BranchSpec& ac
 }
 
 void SagaDriver::begin(VolatileTransaction& transaction, std::vector<BranchSpec> steps) {
-    if (transaction.stage != Stage::queued) {
-        transaction.stage = first_stage(transaction);
-    }
     for (BranchSpec& step : steps) {
         plain_.mark(step);
     }
@@ -99,7 +96,7 @@ void SagaDriver::begin(VolatileTransaction& transaction, std::vector<BranchSpec>
 }
 
 void SagaDriver::start(VolatileTransaction& transaction) {
-    transaction.stage = first_stage(transaction);
+    transaction.move_to(first_stage(transaction));
     if (!transaction.begun) { // their announcements travel with BEGIN
         const SagaPlan& plan = transaction.saga->plan;
         start(transaction, plan.to_start({}, false) & plan.plain());
@@ -161,7 +158,7 @@ void SagaDriver::resume(const TransactionRecord& record) {
     } else {
         const bool is_queued =
             record.begun_index != in_lost_group && life_.waits_for_locks(transaction.xid);
-        transaction.stage = is_queued ? Stage::queued : first_stage(transaction);
+        transaction.move_to(is_queued ? Stage::queued : first_stage(transaction));
         transaction.saga->steps_taken_over = is_queued ? 0 : record.steps.size();
         if (record.begun_index != in_lost_group) {
             life_.set_deadline(transaction, record.begin);
@@ -236,7 +233,7 @@ bool SagaDriver::is_stuck(const VolatileBranch& branch) const {
                             !may_pass(branch.refusal, branch.run);
     // A pause keeps a step on hold from being called, but not from being released.
     const bool is_awaited_hold =
-        branch.step == StepState::reserving && (branch.tries > 0 || !transaction.decision_proposed);
+        branch.step == StepState::reserving && (branch.tries > 0 || !transaction.decision);
     const bool is_silent = (branch.step == StepState::undoing ||
                             branch.step == StepState::closing || is_awaited_hold) &&
                            (branch.plain || !branch.last_error.empty()) &&
@@ -272,8 +269,8 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
     }
     const SagaPlan& plan = transaction.saga->plan;
     SagaProgress now = progress(transaction);
-    const bool turns_back = transaction.decision_proposed
-                                ? transaction.proposed_outcome == Outcome::aborted
+    const bool turns_back = transaction.decision
+                                ? transaction.decision == Outcome::aborted
                                 : transaction.saga->turned_back ||
                                       (transaction.stage == Stage::stepping && plan.may_abort(now));
     if (turns_back && close_without_asking(transaction, now)) {
@@ -282,7 +279,7 @@ void SagaDriver::advance(VolatileTransaction& transaction) {
     watch_plain_calls(transaction);
     if (transaction.stage == Stage::delivering) {
         deliver(transaction, now);
-    } else if (transaction.decision_proposed) {
+    } else if (transaction.decision) {
         return;
     } else if (transaction.stage == Stage::open) {
         if (transaction.saga->turned_back) {
@@ -319,9 +316,9 @@ void SagaDriver::start_compensation(VolatileTransaction& transaction, const Saga
 
 void SagaDriver::deliver(VolatileTransaction& transaction, const SagaProgress& now) {
     const SagaPlan& plan = transaction.saga->plan;
-    if (plan.is_over(now, transaction.proposed_outcome)) {
+    if (plan.is_over(now, transaction.outcome())) {
         end(transaction);
-    } else if (transaction.proposed_outcome == Outcome::committed) {
+    } else if (transaction.decision == Outcome::committed) {
         confirm(transaction, now.held);
         start(transaction, plan.to_start(now, true));
     } else {
@@ -406,7 +403,7 @@ bool SagaDriver::close_without_asking(VolatileTransaction& transaction, SagaProg
         if (branch.plain) {
             plain_.finish(branch);
         }
-        if (branch.plain && branch.step != StepState::waiting && transaction.decision_proposed) {
+        if (branch.plain && branch.step != StepState::waiting && transaction.decision) {
             wait_for_log(transaction); // without its take-back the next leader would call it
         }
         calls_.stop(branch);
@@ -458,8 +455,7 @@ void SagaDriver::confirm(VolatileTransaction& transaction, StepSet steps) {
 
 void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
                        std::string detail) {
-    if (!is_undecided(transaction) || transaction.decision_proposed ||
-        transaction.saga->turned_back) {
+    if (!is_undecided(transaction) || transaction.decision || transaction.saga->turned_back) {
         return;
     }
     if (transaction.saga->plan.decides_first() && is_of_lost_group(transaction, state_)) {
@@ -470,7 +466,7 @@ void SagaDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
     }
     if (transaction.stage == Stage::queued) {
         // Steps may be done all the same: by a saga of this name that is forgotten.
-        transaction.stage = first_stage(transaction);
+        transaction.move_to(first_stage(transaction));
     }
     TurnedBack& why = transaction.saga->turned_back.emplace();
     why.reason = reason;

@@ -57,7 +57,7 @@ void SagaDriver::log_notes(VolatileTransaction& transaction) {
         transaction.stage == Stage::delivering || transaction.saga->plan.may_commit(now);
     // A recheck needs to know the steps that were done after the abort.
     const bool keeps_late_steps = transaction.stage == Stage::delivering &&
-                                  transaction.proposed_outcome == Outcome::aborted &&
+                                  transaction.decision == Outcome::aborted &&
                                   !state_.stamp().empty();
     for (StepEnded& ended : notes) {
         if (!is_said || ended.result || (keeps_late_steps && ended.how == StepEnd::done)) {

@@ -96,8 +96,7 @@ void SagaDriver::watch_open_parts(VolatileTransaction& transaction) {
     Saga& saga = *transaction.saga;
     for (const auto& [step, part] : saga.open_parts) {
         VolatileBranch& branch = action_of(transaction, step);
-        if (part.count == 0 || branch.step != StepState::reserving ||
-            transaction.decision_proposed) {
+        if (part.count == 0 || branch.step != StepState::reserving || transaction.decision) {
             continue;
         }
         const Duration silence = turn_.now() - part.heard_at;

@@ -131,8 +131,7 @@ StepResult ParticipantSteps::confirmed_or_released(VolatileBranch& branch, CallR
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     const auto* refusal = std::get_if<CallResult::Refused>(&result.answer);
     const bool has_other_outcome =
-        refusal != nullptr ||
-        (decided != nullptr && decided->outcome != transaction.proposed_outcome);
+        refusal != nullptr || (decided != nullptr && decided->outcome != transaction.outcome());
     if (has_other_outcome && !std::exchange(branch.has_other_outcome, true)) {
         ++figures_.heuristic_alarms;
         live_.note(transaction, EventKind::alarm, &branch,

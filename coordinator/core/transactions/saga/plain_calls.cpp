@@ -42,8 +42,7 @@ bool SagaDriver::hook(VolatileBranch& branch, CallResult::Answer&& answer) {
 
 void SagaDriver::refused_by_plain_service(VolatileBranch& branch, std::string reason) {
     VolatileTransaction& transaction = *branch.transaction;
-    const bool is_committed =
-        transaction.decision_proposed && transaction.proposed_outcome == Outcome::committed;
+    const bool is_committed = transaction.decision == Outcome::committed;
     if (undoes(branch) || is_committed) {
         refused_after_decision(branch, std::move(reason));
     } else {
@@ -103,7 +102,7 @@ void SagaDriver::watch_plain_calls(VolatileTransaction& transaction) {
 /// A plain service or a paused participant may cause no event before the saga stops waiting for it.
 void SagaDriver::wake_when_stuck(VolatileTransaction& transaction) {
     if (const auto& why = transaction.saga->turned_back;
-        why && !transaction.decision_proposed && turn_.now() < why->gives_up_at) {
+        why && !transaction.decision && turn_.now() < why->gives_up_at) {
         life_.wake_at(transaction, why->gives_up_at);
     }
     for (const VolatileBranch& branch : transaction.branches) {
@@ -140,7 +139,7 @@ void SagaDriver::resume_calls(VolatileTransaction& transaction, std::size_t step
 }
 
 bool SagaDriver::waits_for_person(const VolatileTransaction& transaction) {
-    return transaction.saga->in_doubt != 0 && !transaction.decision_proposed &&
+    return transaction.saga->in_doubt != 0 && !transaction.decision &&
            !transaction.saga->turned_back && std::ranges::any_of(transaction.branches, is_lost);
 }
 

@@ -29,9 +29,8 @@ bool is_polled(const PlainFunction& function) {
 /// A saga that turns back calls a step only to find out what became of it.
 bool may_begin(const VolatileBranch& branch) {
     const VolatileTransaction& transaction = *branch.transaction;
-    return undoes(branch) ||
-           (transaction.decision_proposed ? transaction.proposed_outcome == Outcome::committed
-                                          : !transaction.saga->turned_back);
+    return undoes(branch) || (transaction.decision ? transaction.decision == Outcome::committed
+                                                   : !transaction.saga->turned_back);
 }
 
 std::string not_quiet_for(Duration time) {

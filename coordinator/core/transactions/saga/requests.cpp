@@ -120,7 +120,7 @@ std::optional<std::string> SagaDriver::commit(VolatileTransaction& transaction,
         return steps_differ(transaction, std::move(*missing));
     }
     close_parts(transaction, request.counts);
-    if (transaction.begin.joined && transaction.decision_proposed) {
+    if (transaction.begin.joined && transaction.decision) {
         return std::nullopt; // the client hears of the abort
     }
     if (waits || (expects_answer(transaction) && !waits_for_person(transaction))) {
@@ -247,7 +247,7 @@ bool Transactions::may_join(RequestToken token, const VolatileTransaction& trans
                             const BranchSpec& step) {
     std::optional<Rejected> refusal;
     const bool is_open = transaction.saga && transaction.stage == Stage::open &&
-                         !transaction.decision_proposed && !transaction.saga->turned_back;
+                         !transaction.decision && !transaction.saga->turned_back;
     if (transaction.stage == Stage::queued) {
         refusal.emplace().code = RejectCode::lock_taken;
         refusal->detail = waits_for_locks;
@@ -297,8 +297,8 @@ void Transactions::serve(RequestToken token, SettleRequest&& request, bool confi
         }
         return;
     }
-    if (transaction->stage == Stage::one_phase && !transaction->decision_proposed &&
-        request.force && request.step == "0") {
+    if (transaction->stage == Stage::one_phase && !transaction->decision && request.force &&
+        request.step == "0") {
         if (turn_.has_room(token)) { // the operator's word stands in for the seal
             transaction->one_phase_sent = false;
             transaction->branches.front().may_be_prepared = false;

@@ -118,7 +118,7 @@ void SagaDriver::settled(VolatileBranch& branch) {
     }
     live_.note(transaction, EventKind::step_settled, &branch, why);
     ++figures_.steps[static_cast<std::size_t>(StepEnd::settled)];
-    if (transaction.decision_proposed) {
+    if (transaction.decision) {
         log_settled(branch);
     } else {
         abort(transaction, DecisionReason::operator_aborted, std::move(why));

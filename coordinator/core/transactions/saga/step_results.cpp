@@ -119,7 +119,7 @@ void SagaDriver::found(VolatileBranch& branch, StepResult&& finding) {
 
 void SagaDriver::again_later(VolatileBranch& branch, CallResult& result) {
     const VolatileTransaction& transaction = *branch.transaction;
-    if (transaction.stage == Stage::delivering || !transaction.decision_proposed ||
+    if (transaction.stage == Stage::delivering || !transaction.decision ||
         branch.step == StepState::closing) {
         calls_.again_later(branch, result);
         if (transaction.saga->turned_back || transaction.stage == Stage::delivering) {
@@ -192,7 +192,7 @@ void SagaDriver::refused(VolatileBranch& branch, std::string reason) {
     const bool may_run_again =
         may_pass(branch.refusal, branch.run + 1) && branch.operation != Operation::prepare;
     live_.note(transaction, EventKind::step_refused, &branch, reason);
-    if (may_run_again && transaction.decision_proposed) {
+    if (may_run_again && transaction.decision) {
         return; // an earlier leader may have run it again: all runs are sealed after the decision
     }
     if (may_run_again) {

@@ -7,12 +7,12 @@ namespace {
 
 /// It may have been done or not.
 void note_settled(const VolatileTransaction& transaction, StepSet step, SagaProgress& now) {
-    if (!transaction.decision_proposed) {
+    if (!transaction.decision) {
         now.settled |= step;
         return;
     }
     now.done |= step;
-    now.closed |= transaction.proposed_outcome == Outcome::aborted ? step : 0;
+    now.closed |= transaction.decision == Outcome::aborted ? step : 0;
 }
 
 } // namespace

@@ -102,7 +102,7 @@ void show_steps(TransactionView& view, const TransactionRecord& record,
             branch.is_delayed =
                 action.step == StepState::waiting && (known->saga->delayed & step_bit(i)) != 0;
             const OpenPart* part = known->saga->open_part(i);
-            branch.is_open = part != nullptr && part->count == 0 && !known->decision_proposed;
+            branch.is_open = part != nullptr && part->count == 0 && !known->decision;
             branch.attempts = shown.tries;
             branch.last_error = shown.last_error;
             branch.result = known->saga->results[i];

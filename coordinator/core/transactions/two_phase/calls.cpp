@@ -52,7 +52,7 @@ void TwoPhaseDriver::fill(VolatileBranch& branch, ParticipantCall& call) {
 }
 
 void TwoPhaseDriver::answered(VolatileBranch& branch, CallResult& result) {
-    const bool is_settled = branch.transaction->decision_proposed;
+    const bool is_settled = branch.transaction->decision.has_value();
     if (kind_of_refusal(result.answer) == RefusalKind::conflict) {
         branch.lane->contended_until = turn_.now() + contention_lasts;
     }
@@ -94,7 +94,7 @@ void TwoPhaseDriver::prepare_answered(VolatileBranch& branch, CallResult& result
     } else if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
         if (decided->outcome == Outcome::committed && state_.is_restored()) {
             // Its client submits again what this group has lost. The first who knows is enough.
-            if (!branch.transaction->decision_proposed) {
+            if (!branch.transaction->decision) {
                 participants_decided(branch, Outcome::committed);
             }
             return;
@@ -104,7 +104,7 @@ void TwoPhaseDriver::prepare_answered(VolatileBranch& branch, CallResult& result
             alarm(branch, "committed before it was asked to prepare");
         }
         voted(branch, Vote::no, "the branch has an outcome already");
-    } else if (!branch.transaction->decision_proposed) {
+    } else if (!branch.transaction->decision) {
         calls_.again_later(branch, result);
     }
 }
@@ -127,7 +127,7 @@ void TwoPhaseDriver::voted(VolatileBranch& branch, Vote vote, std::string reason
         branch.last_error = std::move(reason);
         break;
     }
-    if (!transaction.decision_proposed) {
+    if (!transaction.decision) {
         advance(transaction);
     }
 }
@@ -192,7 +192,7 @@ void TwoPhaseDriver::delivery_answered(VolatileBranch& branch, CallResult& resul
     const bool commit = branch.operation == Operation::commit;
     const auto* decided = std::get_if<CallResult::Decided>(&result.answer);
     if (std::holds_alternative<CallResult::Done>(result.answer) ||
-        (decided != nullptr && decided->outcome == branch.transaction->proposed_outcome)) {
+        (decided != nullptr && decided->outcome == branch.transaction->outcome())) {
         acknowledged(branch, commit ? VoteState::committed : VoteState::aborted);
         return;
     }

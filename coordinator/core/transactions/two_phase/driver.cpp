@@ -116,9 +116,9 @@ void TwoPhaseDriver::enlist(VolatileTransaction& transaction, BranchSpec branch)
 
 void TwoPhaseDriver::start(VolatileTransaction& transaction) {
     if (transaction.begin.mode == Mode::interactive) {
-        transaction.stage = Stage::open;
+        transaction.move_to(Stage::open);
     } else if (is_one_phase(transaction.begin.mode, transaction.branches.size())) {
-        transaction.stage = Stage::one_phase;
+        transaction.move_to(Stage::one_phase);
         transaction.branches.front().vote = VoteState::asked;
         advance(transaction);
     } else {
@@ -135,7 +135,7 @@ std::optional<std::string> TwoPhaseDriver::commit(VolatileTransaction& transacti
 
 /// Nothing more is enlisted.
 void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
-    transaction.stage = Stage::preparing;
+    transaction.move_to(Stage::preparing);
     transaction.in_order =
         transaction.branches.size() > 1 &&
         std::ranges::any_of(transaction.branches, [this](const VolatileBranch& branch) {
@@ -148,7 +148,7 @@ void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
 void TwoPhaseDriver::begun(VolatileTransaction& transaction, const TransactionRecord& record) {
     share_payloads(transaction, record);
     if ((transaction.stage == Stage::one_phase || transaction.stage == Stage::preparing) &&
-        !transaction.decision_proposed) {
+        !transaction.decision) {
         advance(transaction);
     }
 }
@@ -169,7 +169,7 @@ VolatileTransaction& TwoPhaseDriver::take_over(const TransactionRecord& record) 
         branch.may_have_arrived = !is_queued;
     }
     if (is_queued) {
-        transaction.stage = Stage::queued;
+        transaction.move_to(Stage::queued);
     }
     return transaction;
 }
@@ -190,7 +190,7 @@ void TwoPhaseDriver::resume(const TransactionRecord& record) {
 // -------------------------------------------------------------------------------------- deciding
 
 bool TwoPhaseDriver::may_abort(const VolatileTransaction& transaction) const {
-    return !transaction.decision_proposed && !transaction.one_phase_sent &&
+    return !transaction.decision && !transaction.one_phase_sent &&
            (transaction.stage == Stage::queued || transaction.stage == Stage::open ||
             transaction.stage == Stage::preparing || transaction.stage == Stage::one_phase);
 }
@@ -198,7 +198,7 @@ bool TwoPhaseDriver::may_abort(const VolatileTransaction& transaction) const {
 void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
                            std::string detail) {
     const bool is_operator = reason == DecisionReason::operator_aborted;
-    const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision_proposed;
+    const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision;
     if ((may_abort(transaction) || is_sealing) && follows_earlier_commit(transaction)) {
         return;
     }
@@ -206,7 +206,7 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
         seek_proof(transaction, reason, std::move(detail));
     } else if (may_abort(transaction) || (is_sealing && is_operator)) {
         decide(transaction, Outcome::aborted, reason, std::move(detail));
-    } else if (transaction.stage == Stage::one_phase && !transaction.decision_proposed &&
+    } else if (transaction.stage == Stage::one_phase && !transaction.decision &&
                !transaction.wanted_abort) {
         transaction.wanted_abort =
             std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
@@ -224,7 +224,7 @@ void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reas
 void TwoPhaseDriver::deadline_passed(VolatileTransaction& transaction) {
     if (transaction.stage == Stage::delivering) {
         // Presumed abort: who cannot be reached for this long asks by itself when it comes back.
-        CONCORDAT_ASSERT(transaction.proposed_outcome == Outcome::aborted);
+        CONCORDAT_ASSERT(transaction.decision == Outcome::aborted);
         if (transaction.end_proposed) {
             return;
         }

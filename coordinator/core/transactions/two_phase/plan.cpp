@@ -65,14 +65,14 @@ void plan_one_phase(const VolatileTransaction& transaction, NextStep& next) {
 
 /// The decision goes to everybody who may be prepared, until each has acknowledged it.
 void plan_delivery(const VolatileTransaction& transaction, NextStep& next) {
-    const bool commit = transaction.proposed_outcome == Outcome::committed;
+    const bool commit = transaction.decision == Outcome::committed;
     const VoteState under_way = commit ? VoteState::committing : VoteState::aborting;
     bool is_done = true;
     for (const VolatileBranch& branch : transaction.branches) {
         if (branch.vote == under_way) {
             is_done = false;
         } else if (branch.vote != VoteState::aborted &&
-                   needs_delivery(branch, transaction.proposed_outcome)) {
+                   needs_delivery(branch, transaction.outcome())) {
             next.branches.push_back(branch.branch);
         }
     }
@@ -105,6 +105,7 @@ void plan(const VolatileTransaction& transaction, NextStep& next) {
     case Stage::delivering:
         plan_delivery(transaction, next);
         return;
+    case Stage::created:
     case Stage::queued:
     case Stage::open:
     case Stage::sealing:

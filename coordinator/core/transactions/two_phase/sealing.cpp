@@ -41,7 +41,7 @@ void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason
     transaction.wanted_abort =
         std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
     transaction.wanted_abort->gives_up_at = turn_.now();
-    transaction.stage = Stage::sealing;
+    transaction.move_to(Stage::sealing);
     timers_.cancel(transaction.deadline_timer);
     live_.note(transaction, EventKind::turned_back, nullptr, transaction.wanted_abort->detail);
     for (VolatileBranch& branch : transaction.branches) {
