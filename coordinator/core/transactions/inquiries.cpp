@@ -1,11 +1,5 @@
-// What became of a transaction, for participants in doubt. Only the history that would hold its
-// record may say that there is none. The first row that fits gives the answer:
-//
-//   the stamp of another group, or an awaited service    421
-//   known, unless it is aborted under another stamp      its outcome, or "undecided"
-//   a branch without a stamp, and several groups         404
-//   the current stamp, and no recent restore             aborted, after a tombstone
-//   otherwise                                            404, until no peer has an outcome
+// Answers participants in doubt. inquiry_rule.hpp has the rule. This file gathers the facts for it,
+// and carries its verdict out.
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
@@ -25,7 +19,8 @@ constexpr const char* of_another_run =
 
 constexpr const char* forgotten_perhaps = "the branch is older than the memory of this group: its "
                                           "peers know the outcome, if there is one";
-/// A younger branch has lost its BEGIN, and must not wait for all of its peers.
+/// A younger branch is not forgotten. A leader before 0.7.0 may have lost its BEGIN, and it must
+/// not wait for all of its peers.
 constexpr Duration min_forgotten_age = std::chrono::minutes{1};
 
 /// The decided transaction does not have the branch that is asked for.
@@ -64,6 +59,14 @@ std::optional<Outcome> outcome_of_run(const TransactionRecord& record, const Ste
                                                               : Outcome::aborted;
 }
 
+InquiryFacts::Record record_of(std::optional<Outcome> outcome) {
+    using enum InquiryFacts::Record;
+    if (!outcome) {
+        return open_step;
+    }
+    return outcome == Outcome::committed ? committed : aborted;
+}
+
 } // namespace
 
 /// A state from before the raise of the level may lack the id that its group drew for stamps.
@@ -72,138 +75,126 @@ bool Transactions::is_of_other_group(const Stamp& stamp) const {
     return !stamp.empty() && stamp.group != own && !(own == GroupId{} && state_.is_restored());
 }
 
-/// Under another stamp, a lost history may have committed the xid.
-bool Transactions::holds_for(const TransactionRecord& record, std::optional<Outcome> outcome,
-                             const Stamp& stamp) {
-    return outcome != Outcome::aborted || stamp.empty() || stamp.run == record.begin.run ||
+bool Transactions::covers(const TransactionRecord& record, const Stamp& stamp) {
+    return stamp.empty() || stamp.run == record.begin.run ||
            decision_of(record).reason == DecisionReason::operator_aborted;
 }
 
-bool Transactions::refuses_stranger(RequestToken token, const InquiryRequest& request) {
-    if (is_of_other_group(request.stamp)) {
-        waits_.note(ListedWait::Cause::other_group, request);
-        turn_.reject(token, RejectCode::misdirected,
-                     "the branch belongs to group " + to_text(request.stamp.group) +
-                         ", and this is group " +
-                         to_text(state_.stamp().empty() ? state_.group() : state_.stamp().group),
-                     request.xid);
-        return true;
-    }
+InquiryFacts Transactions::facts_of(const InquiryRequest& request) {
+    const TransactionTable& table = state_.transactions();
     const ParticipantDefinition* service = state_.find_participant(request.participant);
-    if (service != nullptr && service->awaited) {
-        turn_.reject(token, RejectCode::misdirected,
-                     "this group was restored, and '" + request.participant.value() +
-                         "' has not registered here",
-                     request.xid);
-        return true;
-    }
-    return false;
-}
+    // Only joined work that has not voted asks without a stamp and without a branch.
+    const bool has_not_voted = request.stamp.empty() && !request.branch && !request.is_ballot;
+    InquiryFacts facts;
+    facts.is_of_other_group = is_of_other_group(request.stamp);
+    facts.is_service_awaited = service != nullptr && service->awaited;
+    facts.has_current_stamp = request.stamp == state_.stamp() || has_not_voted;
+    facts.was_restored_lately = state_.may_lack_history(turn_.wall());
+    // Work that has not voted is routed by its xid, but the xid of a key names no group.
+    facts.may_be_of_other_group =
+        request.stamp.empty() && state_.registry().groups() &&
+        (!facts.has_current_stamp || !split_key_xid(request.xid).request.empty());
+    facts.is_older_than_memory = table.names().is_full() && request.age >= min_forgotten_age &&
+                                 request.age > turn_.wall() - table.complete_since();
+    facts.peers_are_undecided = request.peers_are_undecided;
+    facts.lost_calls_may_arrive = turn_.now() < in_office_since_ + options_.lost_calls_last;
+    facts.is_xid_closed = table.is_closed(request.xid);
 
-/// A decision is final and is told at once. "Undecided" is always a safe answer.
-void Transactions::serve(RequestToken token, const InquiryRequest& request) {
-    if (refuses_stranger(token, request)) {
-        return;
-    }
     const TransactionRecord* record = find_or_remember(request.xid);
+    const VolatileTransaction* transaction = live_.find_known(request.xid);
     if (record != nullptr && record->decision) {
-        const bool is_foreign_branch = is_foreign(*record, request);
-        if (is_foreign_branch && record->decision->outcome == Outcome::committed &&
-            state_.find_participant(request.participant) == nullptr) {
-            // Whoever got its own name wrong would roll back a branch that is committed.
-            turn_.reject(token, RejectCode::invalid_request,
-                         "Concordat-Branch names no registered participant; the name is the one "
-                         "that \"participant\" of the PREPARE had",
-                         request.xid);
-            return;
-        }
         std::optional<Outcome> outcome = record->decision->outcome;
-        if (is_foreign_branch) {
+        if (is_foreign(*record, request)) {
+            facts.has_wrong_name = outcome == Outcome::committed && service == nullptr;
             outcome = Outcome::aborted;
         } else if (request.branch && !record->steps.empty()) {
             outcome =
                 outcome_of_run(*record, step_run_of(*request.branch),
                                is_finished(record->state) ? nullptr : live_.find(request.xid));
         }
-        if (holds_for(*record, outcome, request.stamp) || !leaves_to_peers(token, request)) {
-            waits_.erase(request.xid);
-            turn_.reply(token, InquiryReply{request.xid, outcome});
-        }
-        return;
+        facts.record = record_of(outcome);
+        facts.record_covers_branch = covers(*record, request.stamp);
+    } else if (transaction != nullptr && !transaction->is_live()) {
+        // The log has forgotten the transaction, and only this leader still remembers it.
+        facts.record = record_of(transaction->outcome());
+        facts.record_covers_branch = transaction->begin.run == request.stamp.run;
+    } else if (transaction != nullptr) {
+        facts.record = InquiryFacts::Record::running;
+        facts.peers_are_deciding = transaction->superseded && !transaction->decision;
+        facts.is_overdue =
+            turn_.now() >= transaction->deadline && transaction->driver->may_abort(*transaction);
     }
-    if (VolatileTransaction* transaction = live_.find_known(request.xid)) {
-        if (!transaction->is_live()) {
-            if (transaction->decision == Outcome::committed ||
-                transaction->begin.run == request.stamp.run || !leaves_to_peers(token, request)) {
-                turn_.reply(token, InquiryReply{request.xid, transaction->outcome()});
-            }
-        } else if (transaction->superseded && !transaction->decision) {
-            // A ballot among participants stands in the way of ballot 0: they must finish it, and
-            // do so when no coordinator answers them. What they decide is learnt (Q9).
-            turn_.reply(token, Rejected{RejectCode::overloaded, "the participants are deciding",
-                                        request.xid, election_retry_after, std::nullopt, false,
-                                        Limit::ballot});
-        } else if (turn_.now() >= transaction->deadline &&
-                   transaction->driver->may_abort(*transaction)) {
-            transaction->driver->deadline_passed(*transaction);
-            inquire_later(token, request);
-        } else {
-            turn_.reply(token, InquiryReply{request.xid, std::nullopt});
-        }
-        return;
-    }
-    inquire_about_unknown(token, request);
+    return facts;
 }
 
-bool Transactions::may_have_forgotten(Duration age) const {
-    const TransactionTable& table = state_.transactions();
-    return table.names().is_full() && age >= min_forgotten_age &&
-           age > turn_.wall() - table.complete_since();
-}
-
-/// Answers 404 if another history may have committed the branch. An inquiry without a stamp and
-/// without a branch is about joined work that has not voted, so no commit includes it.
-bool Transactions::leaves_to_peers(RequestToken token, const InquiryRequest& request) {
-    const bool is_own = request.stamp == state_.stamp() ||
-                        (request.stamp.empty() && !request.branch && !request.is_ballot);
-    const bool may_be_committed =
-        !request.peers_are_undecided || turn_.now() < in_office_since_ + options_.lost_calls_last;
-    const bool is_restored = state_.may_lack_history(turn_.wall());
-    // Without a stamp, a branch may belong to another group of the list. Other inquiries are routed
-    // by their xid, but the xid of a key names no group.
-    const bool may_be_anothers = request.stamp.empty() && state_.registry().groups() &&
-                                 (!is_own || !split_key_xid(request.xid).request.empty());
-    if (!may_be_anothers && ((is_own && !is_restored) || !may_be_committed)) {
-        return false;
-    }
-    waits_.note(ListedWait::Cause::unknown_history, request);
-    turn_.reject(token, RejectCode::transaction_not_found,
-                 is_restored ? not_known_any_more : of_another_run, request.xid);
-    return true;
-}
-
-void Transactions::inquire_about_unknown(RequestToken token, const InquiryRequest& request) {
-    if (leaves_to_peers(token, request)) {
-        return;
-    }
-    if (!request.peers_are_undecided && may_have_forgotten(request.age)) {
-        // A restore of its database may have brought back a branch that had committed.
+void Transactions::serve(RequestToken token, const InquiryRequest& request) {
+    const Xid& xid = request.xid;
+    const InquiryFacts facts = facts_of(request);
+    const auto tell = [&](Outcome outcome) {
+        waits_.erase(xid);
+        turn_.reply(token, InquiryReply{xid, outcome});
+    };
+    const auto send_to_peers = [&](const char* why) {
         waits_.note(ListedWait::Cause::unknown_history, request);
-        turn_.reject(token, RejectCode::transaction_not_found, forgotten_perhaps, request.xid);
+        turn_.reject(token, RejectCode::transaction_not_found, why, xid);
+    };
+    switch (judge(facts)) {
+    case InquiryVerdict::committed:
+        tell(Outcome::committed);
+        return;
+    case InquiryVerdict::aborted:
+        tell(Outcome::aborted);
+        return;
+    case InquiryVerdict::undecided:
+        turn_.reply(token, InquiryReply{xid, std::nullopt});
+        return;
+    case InquiryVerdict::abort_overdue: {
+        VolatileTransaction& transaction = *live_.find(xid);
+        transaction.driver->deadline_passed(transaction);
+        inquire_later(token, request);
         return;
     }
+    case InquiryVerdict::presume_abort:
+        presume_abort(token, request);
+        return;
+    case InquiryVerdict::ask_peers:
+        send_to_peers(facts.was_restored_lately ? not_known_any_more : of_another_run);
+        return;
+    case InquiryVerdict::ask_peers_of_old_branch:
+        send_to_peers(forgotten_perhaps);
+        return;
+    case InquiryVerdict::finish_ballot: // The leader learns what they decide (Q9).
+        turn_.reply(token, Rejected{RejectCode::overloaded, "the participants are deciding", xid,
+                                    election_retry_after, std::nullopt, false, Limit::ballot});
+        return;
+    case InquiryVerdict::other_group:
+        waits_.note(ListedWait::Cause::other_group, request);
+        turn_.reject(token, RejectCode::misdirected,
+                     "the branch belongs to group " + to_text(request.stamp.group) +
+                         ", and this is group " +
+                         to_text(state_.stamp().empty() ? state_.group() : state_.stamp().group),
+                     xid);
+        return;
+    case InquiryVerdict::service_awaited:
+        turn_.reject(token, RejectCode::misdirected,
+                     "this group was restored, and '" + request.participant.value() +
+                         "' has not registered here",
+                     xid);
+        return;
+    case InquiryVerdict::wrong_name:
+        turn_.reject(token, RejectCode::invalid_request,
+                     "Concordat-Branch names no registered participant; the name is the one "
+                     "that \"participant\" of the PREPARE had",
+                     xid);
+        return;
+    }
+}
+
+void Transactions::presume_abort(RequestToken token, const InquiryRequest& request) {
     waits_.erase(request.xid);
-    if (state_.transactions().is_closed(request.xid)) {
-        // Forgotten: a commit is forgotten only after everybody acknowledged it, so who is still
-        // in doubt belongs to an abort.
-        turn_.reply(token, InquiryReply{request.xid, Outcome::aborted});
-        return;
-    }
     if (!parse_xid(request.xid.value())) {
         turn_.reject(token, RejectCode::invalid_request, "xid must match [A-Za-z0-9._-]{1,64}");
-        return;
-    }
-    if (turn_.has_room(token)) {
+    } else if (turn_.has_room(token)) {
         const bool is_stamped = !request.stamp.empty() && !state_.stamp().empty();
         propose_tombstone(request.xid, DecisionReason::inquiry_before_decision, {},
                           is_stamped ? request.stamp.run : state_.stamp().run);

@@ -13,6 +13,7 @@
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/branch_calls.hpp"
 #include "coordinator/core/transactions/cuts.hpp"
+#include "coordinator/core/transactions/inquiry_rule.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/quorum/driver.hpp"
 #include "coordinator/core/transactions/rechecks.hpp"
@@ -154,15 +155,11 @@ private:
     }
     /// The record, or what is left of a forgotten one; that is valid until the next call.
     [[nodiscard]] const TransactionRecord* find_or_remember(const Xid& xid);
-    /// Whether the name of a branch of this age may have been dropped.
-    [[nodiscard]] bool may_have_forgotten(Duration age) const;
     [[nodiscard]] bool is_of_other_group(const Stamp& stamp) const;
-    [[nodiscard]] static bool holds_for(const TransactionRecord& record,
-                                        std::optional<Outcome> outcome, const Stamp& stamp);
-    // True: the inquiry has its answer.
-    [[nodiscard]] bool refuses_stranger(RequestToken token, const InquiryRequest& request);
-    [[nodiscard]] bool leaves_to_peers(RequestToken token, const InquiryRequest& request);
-    void inquire_about_unknown(RequestToken token, const InquiryRequest& request);
+    /// See InquiryFacts::record_covers_branch. The record must be decided.
+    [[nodiscard]] static bool covers(const TransactionRecord& record, const Stamp& stamp);
+    [[nodiscard]] InquiryFacts facts_of(const InquiryRequest& request);
+    void presume_abort(RequestToken token, const InquiryRequest& request);
     void inquire_later(RequestToken token, const InquiryRequest& request);
 
     /// The abort of a transaction that is not known.

@@ -13,6 +13,7 @@ concordat_add_test(
         group_id_test.cpp
         history_test.cpp
         ids_test.cpp
+        inquiry_rule_test.cpp
         lock_history.cpp
         lock_table_test.cpp
         locks_test.cpp

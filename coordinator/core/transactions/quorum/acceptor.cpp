@@ -47,7 +47,7 @@ void Transactions::promise_or_accept(RequestToken token, const Request& request)
     if (transaction == nullptr || is_of_other_group(request.stamp)) {
         const TransactionRecord* record = state_.find(xid);
         if (record != nullptr && record->decision && !is_of_other_group(request.stamp) &&
-            holds_for(*record, record->decision->outcome, request.stamp)) {
+            (record->decision->outcome == Outcome::committed || covers(*record, request.stamp))) {
             answer_ballot(token, request);
         } else {
             serve(token, inquiry);
