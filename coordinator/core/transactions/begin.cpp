@@ -357,6 +357,7 @@ void Transactions::create(RequestToken token, BeginRequest&& request) {
         registry_.bind(branch);
     }
     begin.nonce = may_be_repetition ? make_nonce(capabilities_.next_number(), request.branches) : 0;
+    transaction.earlier_uses = EarlierUses(begin);
     transaction.driver->begin(transaction, std::move(request.branches));
 
     Waiter waiter;

@@ -88,7 +88,7 @@ VolatileTransaction& Lifecycle::take_over(const TransactionRecord& record, Drive
     VolatileTransaction& transaction = live_.insert(begin.xid, std::max(age, Duration::zero()));
     transaction.begin = begin;
     transaction.driver = &driver;
-    transaction.evidence = record.evidence;
+    transaction.earlier_uses = EarlierUses(begin, record.evidence);
     transaction.is_taken_over = true;
     live_.keep(transaction, weight::of_transaction(begin));
     transaction.begin.branches.clear();
@@ -134,7 +134,7 @@ void Lifecycle::propose_decision(VolatileTransaction& transaction, Decide&& deci
     CONCORDAT_ASSERT(!transaction.decision);
     transaction.decision = decision.outcome;
     if (decision.outcome == Outcome::aborted) {
-        decision.evidence = transaction.evidence;
+        decision.evidence = transaction.earlier_uses.evidence();
     }
     if (waits_for_cut(transaction, decision)) {
         held_commits_.emplace_back(transaction.xid, std::move(decision));

@@ -154,7 +154,7 @@ void Transactions::answered(CallResult& result) {
         resolutions_.answered(result);
     } else if (VolatileBranch* branch = calls_.answered(result)) {
         compare_uses(*branch, result, state_);
-        if (branch->meets_stranger || branch->transaction->evidence == Evidence::earlier_use) {
+        if (branch->meets_stranger || branch->transaction->earlier_uses.may_have_committed()) {
             waits_.note_suspect();
         }
         rechecks_.observe(*branch, result);

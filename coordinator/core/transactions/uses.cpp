@@ -3,6 +3,7 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace concordat::core {
 namespace {
@@ -63,17 +64,50 @@ CallResult::Answer as_refusal(Operation operation, const char* reason) {
     return CallResult::Decided{Outcome::aborted, reason};
 }
 
-/// A branch that is prepared under another stamp has refused the abort.
-CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
-                                       const ReplicatedState& state) {
-    const VolatileTransaction& transaction = *branch.transaction;
-    // An earlier use of an interactive transaction may have had other branches.
-    branch.may_roll_back = transaction.evidence == Evidence::never_committed &&
-                           transaction.begin.mode == Mode::submit &&
-                           (transaction.saga || !transaction.was_committed);
+/// Says which use did the work that a branch reports.
+enum class WorkOrigin : std::uint8_t { other_request, other_databases, this_use, earlier_use };
+
+WorkOrigin origin_of(const Use& first, const Use& own) noexcept {
+    if (first.digest != own.digest) {
+        return WorkOrigin::other_request;
+    }
+    if (had_other_databases(first, own)) {
+        return WorkOrigin::other_databases;
+    }
+    return first == own ? WorkOrigin::this_use : WorkOrigin::earlier_use;
+}
+
+/// A participant without `seal` gets an abort instead, which leaves a tombstone too.
+bool shows_tombstone(const VolatileBranch& branch, const CallResult& result) {
+    const bool is_sealed_by_abort = branch.operation == Operation::abort && branch.spec.step &&
+                                    !branch.spec.step->hold &&
+                                    std::holds_alternative<CallResult::Done>(result.answer);
+    return !result.first_use && (is_tombstone(result.answer) || is_sealed_by_abort);
+}
+
+/// A branch that is prepared under another stamp refuses an abort that names this use.
+bool refuses_abort(const VolatileBranch& branch, const CallResult::Answer& answer,
+                   const FirstUse& first) {
+    return branch.operation == Operation::abort && !first.is_committed &&
+           std::holds_alternative<CallResult::Refused>(answer);
+}
+
+/// Says whether the abort of this use may also roll back what an earlier one has prepared. An
+/// earlier use of an interactive transaction may have had other branches, so no proof covers it.
+bool may_roll_back_earlier_use(const VolatileTransaction& transaction, const Use& first,
+                               const ReplicatedState& state) {
+    const EarlierUses& earlier = transaction.earlier_uses;
     const auto& decision = state.find(transaction.xid)->decision;
-    branch.may_roll_back |= !transaction.saga && first.stamp.group == state.stamp().group &&
+    const bool is_proven = earlier.cannot_have_committed() &&
+                           transaction.begin.mode == Mode::submit &&
+                           (transaction.saga || !earlier.has_committed_branch());
+    const bool is_ordered = !transaction.saga && first.stamp.group == state.stamp().group &&
                             decision && decision->reason == DecisionReason::operator_aborted;
+    return is_proven || is_ordered;
+}
+
+CallResult::Answer after_refused_abort(const VolatileBranch& branch, const Use& first) {
+    const VolatileTransaction& transaction = *branch.transaction;
     const bool may_get_proof =
         transaction.saga && (transaction.saga->plan.open(progress_of(transaction)) &
                              ~transaction.saga->plan.on_hold()) != 0;
@@ -82,6 +116,41 @@ CallResult::Answer after_refused_abort(VolatileBranch& branch, const Use& first,
                                  "the branch is prepared under the stamp " + to_text(first.stamp)};
     }
     return CallResult::Done{}; // it asks its peers, and is listed as a wait if they do not know
+}
+
+/// Returns what an answer about the work of an earlier use means for this use.
+CallResult::Answer effective_answer(const VolatileBranch& branch, CallResult::Answer answer,
+                                    const FirstUse& first, const Use& own) {
+    const VolatileTransaction& transaction = *branch.transaction;
+    const bool is_refused = std::holds_alternative<CallResult::Refused>(answer);
+    if (refuses_abort(branch, answer, first)) {
+        return after_refused_abort(branch, first.use);
+    }
+    if (branch.operation == Operation::commit_one_phase && is_refused && !transaction.saga) {
+        // A reservation has refused the epoch. Once it is reserved, its recovery confirms it.
+        return first.is_committed
+                   ? CallResult::Answer{CallResult::Decided{Outcome::committed, {}}}
+                   : CallResult::Later{{}, "an earlier use of this xid has reserved it"};
+    }
+    if (branch.operation != Operation::prepare) {
+        return answer;
+    }
+    // Unless this epoch is higher, the branch keeps its first capability. No ballot of this use
+    // could then end it after PRECOMMIT. The epochs of two groups are often equal.
+    if (transaction.begin.protocol == Protocol::three_phase && !first.is_committed &&
+        !transaction.earlier_uses.has_committed_branch() &&
+        (first.use.stamp.group != own.stamp.group || is_refused)) {
+        return CallResult::Voted{Vote::no,
+                                 "an earlier use of this xid is still in doubt, and may commit"};
+    }
+    const bool uses_plain_result =
+        branch.spec.step && (branch.spec.step->uses & transaction.saga->plan.plain()) != 0;
+    if (is_refused && transaction.begin.mode == Mode::submit && first.use.stamp != own.stamp &&
+        !uses_plain_result) {
+        // The payload is the same, so the branch has refused the epoch of another history.
+        return CallResult::Voted{Vote::yes, {}};
+    }
+    return answer;
 }
 
 } // namespace
@@ -112,65 +181,39 @@ void name_use(const VolatileBranch& branch, const ReplicatedState& state, Partic
 
 void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedState& state) {
     VolatileTransaction& transaction = *branch.transaction;
-    if (transaction.begin.nonce == 0) {
+    EarlierUses& earlier = transaction.earlier_uses;
+    if (!earlier.are_possible()) {
         return;
     }
-    // A participant without `seal` gets an abort instead.
-    const bool is_sealed_by_abort = branch.operation == Operation::abort && branch.spec.step &&
-                                    !branch.spec.step->hold &&
-                                    std::holds_alternative<CallResult::Done>(result.answer);
-    branch.shows_tombstone =
-        !result.first_use && (is_tombstone(result.answer) || is_sealed_by_abort);
+    branch.shows_tombstone = shows_tombstone(branch, result);
     if (branch.shows_tombstone && !transaction.saga) { // a step may have a later run
-        note_never_committed(transaction);
+        earlier.note_proof();
     }
     if (!result.first_use) {
         return;
     }
-    const auto& [first, is_committed] = *result.first_use;
+    const FirstUse& first = *result.first_use;
     const Use own = use_of(branch, state);
-    if (first.digest != own.digest) {
+    switch (origin_of(first.use, own)) {
+    case WorkOrigin::other_request:
         result.answer = as_refusal(branch.operation, used_by_other_request);
         return;
-    }
-    if (had_other_databases(first, own)) {
+    case WorkOrigin::other_databases:
         result.answer = as_refusal(branch.operation, used_at_other_databases);
         return;
-    }
-    if (first == own) {
+    case WorkOrigin::this_use:
         branch.may_roll_back = true;
-        if (!is_of_lost_group(transaction, state)) {
-            note_never_committed(transaction);
+        if (!is_of_lost_group(transaction, state)) { // Otherwise this use may have committed.
+            earlier.note_proof();
         }
         return;
-    }
-    const bool is_submitted = transaction.begin.mode == Mode::submit;
-    transaction.evidence = std::max(transaction.evidence, Evidence::earlier_use);
-    transaction.was_committed |= is_committed && is_submitted;
-    // Unless this epoch is higher, the branch keeps its first capability. No ballot of this use
-    // could then end it after PRECOMMIT. The epochs of two groups are often equal.
-    if (transaction.begin.protocol == Protocol::three_phase &&
-        branch.operation == Operation::prepare && !is_committed && !transaction.was_committed &&
-        (first.stamp.group != own.stamp.group ||
-         std::holds_alternative<CallResult::Refused>(result.answer))) {
-        result.answer = CallResult::Voted{
-            Vote::no, "an earlier use of this xid is still in doubt, and may commit"};
-    }
-    if (!std::holds_alternative<CallResult::Refused>(result.answer)) {
+    case WorkOrigin::earlier_use:
+        earlier.note_work(first.is_committed && transaction.begin.mode == Mode::submit);
+        if (refuses_abort(branch, result.answer, first)) {
+            branch.may_roll_back = may_roll_back_earlier_use(transaction, first.use, state);
+        }
+        result.answer = effective_answer(branch, std::move(result.answer), first, own);
         return;
-    }
-    if (branch.operation == Operation::abort && !is_committed) {
-        result.answer = after_refused_abort(branch, first, state);
-    } else if (branch.operation == Operation::commit_one_phase && !transaction.saga) {
-        // A reservation has refused the epoch. Once it is reserved, its recovery confirms it.
-        result.answer = is_committed
-                            ? CallResult::Answer{CallResult::Decided{Outcome::committed, {}}}
-                            : CallResult::Later{{}, "an earlier use of this xid has reserved it"};
-    } else if (branch.operation == Operation::prepare && is_submitted && first.stamp != own.stamp &&
-               !(branch.spec.step &&
-                 (branch.spec.step->uses & transaction.saga->plan.plain()) != 0)) {
-        // The payload is the same, so the branch has refused the epoch of another history.
-        result.answer = CallResult::Voted{Vote::yes, {}};
     }
 }
 

@@ -27,10 +27,4 @@ void name_use(const VolatileBranch& branch, const ReplicatedState& state, Partic
 /// Notes the evidence in an answer, and replaces an answer that is about another use.
 void compare_uses(VolatileBranch& branch, CallResult& result, const ReplicatedState& state);
 
-inline void note_never_committed(VolatileTransaction& transaction) noexcept {
-    if (transaction.begin.nonce != 0) {
-        transaction.evidence = Evidence::never_committed;
-    }
-}
-
 } // namespace concordat::core

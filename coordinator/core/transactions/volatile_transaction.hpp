@@ -9,6 +9,7 @@
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/timer_queue.hpp"
 #include "coordinator/core/transactions/call_scheduler.hpp"
+#include "coordinator/core/transactions/earlier_uses.hpp"
 #include "coordinator/core/transactions/quorum/leader_ballot.hpp"
 #include "coordinator/core/transactions/saga/saga.hpp"
 #include "coordinator/core/transactions/stage.hpp"
@@ -141,9 +142,7 @@ struct VolatileTransaction {
     bool one_phase_sent = false;     ///< the participant may have committed by itself
     bool precommit_proposed = false; ///< from now on no unilateral abort
     bool superseded = false;         ///< quorum 3PC: a participant promised more than ballot 0
-    bool has_past = false; ///< a seal has found work at every branch, so no deadline aborts it
-    Evidence evidence = Evidence::none;
-    bool was_committed = false; ///< an earlier use with the same request, at some branch
+    EarlierUses earlier_uses;
     bool end_proposed = false;
     bool in_order = false;      ///< its branches are prepared one after another
     bool is_taken_over = false; ///< from an earlier leader

@@ -23,7 +23,7 @@ std::optional<ListedWait> wait_for_proof(const VolatileTransaction& transaction,
     }
     const bool holds_undos_back = transaction.saga && transaction.stage == Stage::delivering &&
                                   transaction.decision == Outcome::aborted &&
-                                  transaction.evidence == Evidence::earlier_use;
+                                  transaction.earlier_uses.may_have_committed();
     const Instant since = why == nullptr ? transaction.accepted_at : why->gives_up_at;
     if (now < since || (!holds_undos_back && (why == nullptr || transaction.decision))) {
         return std::nullopt;
@@ -131,9 +131,8 @@ std::vector<ListedWait> WaitList::own_waits() const {
     for (const auto* each = may_wait ? live_.oldest() : nullptr; each != nullptr;
          each = each->younger) {
         auto wait = wait_for_database(*each, turn_.now());
-        has_suspects_ |= wait || each->evidence == Evidence::earlier_use;
-        if (!wait && (each->evidence == Evidence::earlier_use ||
-                      (each->evidence == Evidence::none && state_.is_restored()))) {
+        has_suspects_ |= wait || each->earlier_uses.may_have_committed();
+        if (!wait && each->earlier_uses.need_proof(state_.is_restored())) {
             wait = wait_for_proof(*each, turn_.now());
         }
         if (wait) {

@@ -127,16 +127,15 @@ DECIDING = [
     Mutant(
         "deadline_aborts_proposed_commit", "C2", "the deadline aborts what is proposed to be committed",
         "world", ("assertion: !transaction.decision",),
-        (expression(DRIVER, "!transaction.decision && !transaction.one_phase_sent",
-                    "!transaction.one_phase_sent"),)),
+        (expression(DRIVER, "transaction.decision.has_value()", "false"),)),
     Mutant(
         "abort_after_precommit", "Q4", "the deadline aborts although PRECOMMIT is logged",
         "world", ("Q4", "I1", "I4"),
-        (expression(QUORUM, "!transaction.precommit_proposed", "true"),
-         expression(DRIVER, """
-            (transaction.stage == Stage::queued || transaction.stage == Stage::open ||
-            transaction.stage == Stage::preparing || transaction.stage == Stage::one_phase)""",
-                    "transaction.stage != Stage::delivering && transaction.stage != Stage::finished"),
+        (expression(DRIVER, "transaction.one_phase_sent || transaction.precommit_proposed", "transaction.one_phase_sent"),
+         statement(DRIVER, "live_.note(transaction, EventKind::deadline_passed);", """
+            if (transaction.stage == Stage::precommitting) {
+                transaction.stage = Stage::preparing;
+            }"""),
          expression(TABLE, """
             record->state == TransactionState::precommitted &&
             decide.outcome == Outcome::aborted &&
@@ -144,8 +143,8 @@ DECIDING = [
     Mutant(
         "one_phase_aborted_in_flight", "C4", "the deadline aborts what a participant may have committed by itself",
         "world", ("I1", "I4", "I6"),
-        (expression(DRIVER, "!transaction.decision && !transaction.one_phase_sent",
-                    "!transaction.decision"),)),
+        (expression(DRIVER, "transaction.one_phase_sent || transaction.precommit_proposed",
+                    "transaction.precommit_proposed"),)),
     Mutant(
         "one_phase_aborted_after_later", "P12", "'later' to one copy of a call lets the deadline abort without a seal",
         "world", ("I4",),

@@ -88,7 +88,7 @@ HISTORIES = [
         "a repeated saga undoes the steps of its earlier use",
         "histories",
         ("S11",),
-        (expression(_TRANSACTIONS + "saga/driver.cpp", "transaction.evidence != Evidence::earlier_use", "true"),),
+        (expression(_TRANSACTIONS + "saga/driver.cpp", "(!transaction.earlier_uses.may_have_committed())", "true"),),
     ),
     Mutant(
         "call_names_no_database",
@@ -99,7 +99,7 @@ HISTORIES = [
         (statement(USES, "call.database = branch.spec.database;", ""),),
     ),
     Mutant("lost_step_not_sealed", "S3", "a repeated saga closes a step that a lost group may have done, if its service is down",
-        "restore", ("S3",), (expression(_TRANSACTIONS + "saga/driver.cpp", "branch.was_unsent && !may_have_lost_use", "branch.was_unsent"),),),
+        "restore", ("S3",), (expression(_TRANSACTIONS + "saga/driver.cpp", "branch.was_unsent && !may_have_lost_use(transaction)", "branch.was_unsent"),),),
     Mutant("prepare_sent_before_begin", "C1", "branches prepare before the log has their transaction",
         "histories", ("C1",), (expression(_TRANSACTIONS + "two_phase/plan.cpp", "!transaction.begun", "false"),),),
 ]

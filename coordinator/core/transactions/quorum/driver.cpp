@@ -15,10 +15,6 @@ void QuorumDriver::advance(VolatileTransaction& transaction) {
     }
 }
 
-bool QuorumDriver::may_abort(const VolatileTransaction& transaction) const {
-    return !transaction.precommit_proposed && TwoPhaseDriver::may_abort(transaction);
-}
-
 void QuorumDriver::precommitted(VolatileTransaction& transaction) {
     live_.note(transaction, EventKind::precommitted);
     transaction.move_to(Stage::precommitting);

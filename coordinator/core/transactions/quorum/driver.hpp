@@ -16,8 +16,6 @@ class QuorumDriver : public TwoPhaseDriver {
 public:
     using TwoPhaseDriver::TwoPhaseDriver;
 
-    /// No more once PRECOMMIT is proposed (Q4).
-    [[nodiscard]] bool may_abort(const VolatileTransaction& transaction) const override;
     void resume(const TransactionRecord& record) override;
     void fill(VolatileBranch& branch, ParticipantCall& call) override;
     void answered(VolatileBranch& branch, CallResult& result) override;

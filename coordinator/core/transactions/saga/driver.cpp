@@ -257,8 +257,10 @@ bool SagaDriver::may_give_up(const VolatileTransaction& transaction, SagaProgres
         now.stuck = plan.all(); // also steps that are parked, queued or not begun
     }
     // A group that is lost may have committed it. A person may know.
-    const bool may_be_committed = plan.open(now) != 0 && may_have_past(transaction) &&
-                                  !plan.decides_first() && !is_own(transaction, state_.epoch());
+    const bool may_be_committed =
+        plan.open(now) != 0 &&
+        transaction.earlier_uses.need_proof(may_have_lost_use(transaction)) &&
+        !plan.decides_first() && !is_own(transaction, state_.epoch());
     return transaction.saga->turned_back && plan.may_give_up(now) && !may_be_committed;
 }
 
@@ -324,7 +326,7 @@ void SagaDriver::deliver(VolatileTransaction& transaction, const SagaProgress& n
     } else {
         const StepSet to_seal =
             plan.to_seal(now, silent_steps(transaction)) & ~too_early(transaction, now);
-        if (transaction.evidence != Evidence::earlier_use) {
+        if (!transaction.earlier_uses.may_have_committed()) {
             undo(transaction, plan.to_undo(now));
         } else if (leave_to_earlier_use(transaction, now)) {
             advance(transaction);
@@ -376,10 +378,9 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
     // A client may have used its xid before, when nobody remembers it any more. So a participant
     // that can be reached is asked. After a restore every participant is asked: even a lost use
     // that cannot have committed may have done the step, and not have undone it yet.
-    const bool may_have_lost_use =
-        state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_);
     return is_own(transaction, state_.epoch()) ||
-           (branch.was_unsent && !may_have_lost_use && !may_have_past(transaction));
+           (branch.was_unsent && !may_have_lost_use(transaction) &&
+            !transaction.earlier_uses.may_have_committed());
 }
 
 /// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.

@@ -140,7 +140,7 @@ private:
     void watch_open_parts(VolatileTransaction& transaction);
 
     /// A lost group, or an earlier use of the xid, may have committed it.
-    [[nodiscard]] bool may_have_past(const VolatileTransaction& transaction) const;
+    [[nodiscard]] bool may_have_lost_use(const VolatileTransaction& transaction) const;
     /// The step has no effect, in no run.
     static void note_never_done(const VolatileBranch& branch);
     void note_refusals(VolatileTransaction& transaction, DecisionReason reason);

@@ -3,16 +3,12 @@
 
 #include "coordinator/core/transactions/saga/driver.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
-#include "coordinator/core/transactions/uses.hpp"
 
 #include <utility>
 
 namespace concordat::core {
 
-bool SagaDriver::may_have_past(const VolatileTransaction& transaction) const {
-    if (transaction.evidence != Evidence::none) {
-        return transaction.evidence == Evidence::earlier_use;
-    }
+bool SagaDriver::may_have_lost_use(const VolatileTransaction& transaction) const {
     return state_.may_lack_history(turn_.wall()) || is_of_lost_group(transaction, state_);
 }
 
@@ -20,7 +16,7 @@ bool SagaDriver::may_have_past(const VolatileTransaction& transaction) const {
 void SagaDriver::note_never_done(const VolatileBranch& branch) {
     if (branch.shows_tombstone &&
         (branch.transaction->begin.mode == Mode::submit || branch.refusal == RefusalKind::undone)) {
-        note_never_committed(*branch.transaction);
+        branch.transaction->earlier_uses.note_proof();
     }
 }
 
@@ -32,12 +28,12 @@ void SagaDriver::note_refusals(VolatileTransaction& transaction, DecisionReason 
     }
     for (const VolatileBranch& branch : transaction.branches) {
         if (branch.step == StepState::refused && (branch.shows_tombstone || branch.plain)) {
-            if (transaction.evidence == Evidence::earlier_use) {
+            if (transaction.earlier_uses.may_have_committed()) {
                 ask_to_compare_books(
                     branch,
                     "this refusal undoes an earlier use of the xid, which may have committed");
             }
-            note_never_committed(transaction);
+            transaction.earlier_uses.note_proof();
         }
     }
 }
@@ -45,8 +41,9 @@ void SagaDriver::note_refusals(VolatileTransaction& transaction, DecisionReason 
 /// An undo in another database leaves no mark at its step.
 void SagaDriver::warn_of_undos_elsewhere(VolatileTransaction& transaction) {
     for (const VolatileBranch& branch : transaction.branches) {
-        if (transaction.was_committed && !undoes(branch) && !branch.may_roll_back &&
-            branch.spec.step->undo && branch.spec.undo_database != branch.spec.database) {
+        if (transaction.earlier_uses.has_committed_branch() && !undoes(branch) &&
+            !branch.may_roll_back && branch.spec.step->undo &&
+            branch.spec.undo_database != branch.spec.database) {
             ask_to_compare_books(
                 branch, "an earlier use of this xid may have undone the step in another database");
         }

@@ -19,7 +19,7 @@ void SagaDriver::note(VolatileBranch& branch, StepEnd how, SharedBytes result) {
     ++figures_.steps[static_cast<std::size_t>(how)];
     StepEnded ended{transaction.xid, step_of(branch),   how,         undoes(branch),
                     branch.run,      std::move(result), turn_.wall()};
-    ended.evidence = transaction.evidence;
+    ended.evidence = transaction.earlier_uses.evidence();
     if (branch.plain) {
         log_answer(transaction, std::move(ended));
         return;

@@ -3,7 +3,6 @@
 #include "coordinator/core/transactions/saga/driver.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/saga/view.hpp"
-#include "coordinator/core/transactions/uses.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 #include <utility>
@@ -110,7 +109,7 @@ void SagaDriver::settled(VolatileBranch& branch) {
     const std::string& name = action_of(transaction, step_of(branch)).spec.step->name;
     std::string why;
     if (const auto by = saga.settling.find(branch.branch); by != saga.settling.end()) {
-        note_never_committed(transaction); // the operator has taken this step back
+        transaction.earlier_uses.note_proof(); // the operator has taken this step back
         why = by->second.why;
         registry_.audit(std::move(by->second.who), "settle", transaction.xid.value(),
                         name + ": " + why);
@@ -131,7 +130,7 @@ void SagaDriver::settled(VolatileBranch& branch) {
 void SagaDriver::log_settled(const VolatileBranch& branch) {
     turn_.propose(StepEnded{branch.transaction->xid, step_of(branch), StepEnd::settled,
                             undoes(branch), branch.run, nullptr, turn_.wall(), false,
-                            branch.transaction->evidence});
+                            branch.transaction->earlier_uses.evidence()});
 }
 
 } // namespace concordat::core

@@ -189,34 +189,53 @@ void TwoPhaseDriver::resume(const TransactionRecord& record) {
 
 // -------------------------------------------------------------------------------------- deciding
 
+AbortFacts TwoPhaseDriver::abort_facts(const VolatileTransaction& transaction) const {
+    return {.stage = transaction.stage,
+            .has_decision = transaction.decision.has_value(),
+            .participants_may_commit = transaction.one_phase_sent || transaction.precommit_proposed,
+            .earlier_use_has_committed = transaction.earlier_uses.have_committed(),
+            .needs_proof = needs_proof(transaction)};
+}
+
 bool TwoPhaseDriver::may_abort(const VolatileTransaction& transaction) const {
-    return !transaction.decision && !transaction.one_phase_sent &&
-           (transaction.stage == Stage::queued || transaction.stage == Stage::open ||
-            transaction.stage == Stage::preparing || transaction.stage == Stage::one_phase);
+    return leader_decides_alone(abort_facts(transaction));
 }
 
 void TwoPhaseDriver::abort(VolatileTransaction& transaction, DecisionReason reason,
                            std::string detail) {
-    const bool is_operator = reason == DecisionReason::operator_aborted;
-    const bool is_sealing = transaction.stage == Stage::sealing && !transaction.decision;
-    if ((may_abort(transaction) || is_sealing) && follows_earlier_commit(transaction)) {
+    AbortFacts facts = abort_facts(transaction);
+    facts.by_operator = reason == DecisionReason::operator_aborted;
+    switch (judge(facts)) {
+    case AbortVerdict::abort:
+        decide(transaction, Outcome::aborted, reason, std::move(detail));
+        return;
+    case AbortVerdict::wait:
+        return;
+    case AbortVerdict::seal_single_branch:
+        seal_single_branch(transaction, reason, std::move(detail));
+        return;
+    case AbortVerdict::seek_proof:
+        seek_proof(transaction, reason, std::move(detail));
+        return;
+    case AbortVerdict::follow_earlier_commit:
+        follow_earlier_commit(transaction);
         return;
     }
-    if (may_abort(transaction) && !is_operator && needs_proof(transaction)) {
-        seek_proof(transaction, reason, std::move(detail));
-    } else if (may_abort(transaction) || (is_sealing && is_operator)) {
-        decide(transaction, Outcome::aborted, reason, std::move(detail));
-    } else if (transaction.stage == Stage::one_phase && !transaction.decision &&
-               !transaction.wanted_abort) {
-        transaction.wanted_abort =
-            std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
-        VolatileBranch& branch = transaction.branches.front();
-        branch.tries = 0;
-        if (!branch.in_flight) { // otherwise its answer may make the seal needless
-            branch.operation = Operation::seal;
-            if (branch.retry != 0) {
-                calls_.again_now(branch);
-            }
+}
+
+void TwoPhaseDriver::seal_single_branch(VolatileTransaction& transaction, DecisionReason reason,
+                                        std::string detail) {
+    if (transaction.wanted_abort) {
+        return; // An earlier abort is sealing it already.
+    }
+    transaction.wanted_abort =
+        std::make_unique<TurnedBack>(TurnedBack{reason, std::move(detail), {}});
+    VolatileBranch& branch = transaction.branches.front();
+    branch.tries = 0;
+    if (!branch.in_flight) { // otherwise its answer may make the seal needless
+        branch.operation = Operation::seal;
+        if (branch.retry != 0) {
+            calls_.again_now(branch);
         }
     }
 }
@@ -258,13 +277,9 @@ void TwoPhaseDriver::decide_by_refusal(VolatileTransaction& transaction) {
 void TwoPhaseDriver::decide(VolatileTransaction& transaction, Outcome outcome,
                             DecisionReason reason, std::string detail) {
     Decide decision{transaction.xid, outcome, reason, std::move(detail), {}, turn_.wall()};
-    // The lost group may have prepared branches that this use has not asked.
-    const bool frees_lost_branches = transaction.evidence == Evidence::never_committed &&
-                                     transaction.begin.mode == Mode::submit &&
-                                     transaction.branches.size() > 1 &&
-                                     state_.may_lack_history(turn_.wall());
+    const bool reaches_all = frees_lost_branches(transaction);
     for (VolatileBranch& branch : transaction.branches) {
-        branch.may_be_prepared |= frees_lost_branches;
+        branch.may_be_prepared |= reaches_all;
         // No PREPARE may leave from now on: who was never asked needs no abort.
         calls_.stop(branch);
         if (!needs_delivery(branch, outcome)) {

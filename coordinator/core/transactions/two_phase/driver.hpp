@@ -15,6 +15,7 @@
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lifecycle.hpp"
+#include "coordinator/core/transactions/two_phase/abort_rule.hpp"
 #include "coordinator/core/transactions/two_phase/plan.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
@@ -82,9 +83,14 @@ private:
     [[nodiscard]] static std::vector<ParticipantName>
     because_of(const VolatileTransaction& transaction, const Decide& decision);
 
+    [[nodiscard]] AbortFacts abort_facts(const VolatileTransaction& transaction) const;
+    void seal_single_branch(VolatileTransaction& transaction, DecisionReason reason,
+                            std::string detail);
+
+    // These matter only if the group has lost or forgotten an earlier use of the xid.
     [[nodiscard]] bool needs_proof(const VolatileTransaction& transaction) const;
-    /// Commits if an earlier use of the xid has.
-    bool follows_earlier_commit(VolatileTransaction& transaction);
+    [[nodiscard]] bool frees_lost_branches(const VolatileTransaction& transaction) const;
+    void follow_earlier_commit(VolatileTransaction& transaction);
     void seek_proof(VolatileTransaction& transaction, DecisionReason reason, std::string detail);
     void proof_answered(VolatileBranch& branch, CallResult& result);
 

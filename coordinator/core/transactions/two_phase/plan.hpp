@@ -1,7 +1,8 @@
 #pragma once
 
 // What a transaction of two-phase commit needs next. Pure functions of what is known about it:
-// whoever wants to know when it may commit reads this file, and nothing else.
+// whoever wants to know when it may commit reads this file, and nothing else. abort_rule.hpp says
+// when it may abort without a no vote.
 //
 //   two-phase commit         BEGIN is durable ──▶ every vote ──▶ decision ──▶ delivery ──▶ END
 //   one-phase (one branch)   BEGIN is durable ──▶ the participant decides ──▶ decision ──▶ …

@@ -17,23 +17,25 @@ namespace concordat::core {
 /// participant would block the rows of all others for a month after each restore.
 bool TwoPhaseDriver::needs_proof(const VolatileTransaction& transaction) const {
     const auto& branches = transaction.branches;
-    if (transaction.begin.nonce == 0 || branches.empty() ||
-        transaction.evidence == Evidence::never_committed) {
-        return false;
-    }
-    return transaction.evidence == Evidence::earlier_use || transaction.has_past ||
-           (state_.may_lack_history(turn_.wall()) &&
-            (std::ranges::count(branches, VoteState::yes, &VolatileBranch::vote) == 0 ||
-             std::ranges::any_of(branches, &CallLane::is_awaited, &VolatileBranch::lane)));
+    const bool may_be_lost =
+        state_.may_lack_history(turn_.wall()) &&
+        (std::ranges::count(branches, VoteState::yes, &VolatileBranch::vote) == 0 ||
+         std::ranges::any_of(branches, &CallLane::is_awaited, &VolatileBranch::lane));
+    return transaction.earlier_uses.are_possible() && !branches.empty() &&
+           transaction.earlier_uses.need_proof(may_be_lost);
 }
 
-bool TwoPhaseDriver::follows_earlier_commit(VolatileTransaction& transaction) {
-    if (!transaction.was_committed || transaction.evidence != Evidence::earlier_use) {
-        return false;
-    }
+/// A lost group may have prepared branches that this use has not asked. With a proof, the abort
+/// goes to them too.
+bool TwoPhaseDriver::frees_lost_branches(const VolatileTransaction& transaction) const {
+    return transaction.earlier_uses.cannot_have_committed() &&
+           transaction.begin.mode == Mode::submit && transaction.branches.size() > 1 &&
+           state_.may_lack_history(turn_.wall());
+}
+
+void TwoPhaseDriver::follow_earlier_commit(VolatileTransaction& transaction) {
     decide(transaction, Outcome::committed, DecisionReason::participants_terminated,
            "an earlier use of this xid has committed");
-    return true;
 }
 
 void TwoPhaseDriver::seek_proof(VolatileTransaction& transaction, DecisionReason reason,
@@ -67,12 +69,15 @@ void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) 
         calls_.start(branch, Operation::learn);
         return;
     }
-    if (follows_earlier_commit(transaction)) {
+    if (transaction.earlier_uses.have_committed()) {
+        follow_earlier_commit(transaction);
         return;
     }
-    const bool has_proof = transaction.evidence == Evidence::never_committed ||
+    const bool has_proof = transaction.earlier_uses.cannot_have_committed() ||
                            (decided != nullptr && decided->outcome == Outcome::aborted);
-    transaction.has_past |= decided != nullptr && !has_proof;
+    if (decided != nullptr && !has_proof) {
+        transaction.earlier_uses.note_sealed_work();
+    }
     branch.vote = VoteState::enlisted;
     branch.last_error.clear();
     auto& branches = transaction.branches;
@@ -83,12 +88,12 @@ void TwoPhaseDriver::proof_answered(VolatileBranch& branch, CallResult& result) 
     const bool all_are_prepared =
         transaction.begin.mode == Mode::submit &&
         std::ranges::count(branches, Operation::learn, &VolatileBranch::operation) == 0;
-    if (has_proof || !(transaction.has_past || all_are_prepared)) {
+    if (has_proof || !(transaction.earlier_uses.has_sealed_work() || all_are_prepared)) {
         decide(transaction, Outcome::aborted, transaction.wanted_abort->reason,
                transaction.wanted_abort->detail);
         return;
     }
-    transaction.has_past = true;
+    transaction.earlier_uses.note_sealed_work();
     transaction.wanted_abort.reset();
     transaction.deadline = turn_.now() + options_.default_timeout;
     life_.set_deadline(transaction, options_.default_timeout);
