@@ -27,35 +27,41 @@ concordat_add_library(
         replicated_state.cpp
         turn.cpp
         transactions/begin.cpp
-        transactions/branch_calls.cpp
-        transactions/call_scheduler.cpp
-        transactions/cuts.cpp
+        transactions/calls/branch_calls.cpp
+        transactions/calls/call_scheduler.cpp
+        transactions/cuts/cuts.cpp
         transactions/driver.cpp
-        transactions/finished_names.cpp
-        transactions/forgotten_aborts.cpp
+        transactions/histories/repeated_sagas.cpp
+        transactions/histories/resolutions.cpp
+        transactions/histories/sealing.cpp
+        transactions/histories/uses.cpp
+        transactions/histories/wait_list.cpp
         transactions/inquiries.cpp
-        transactions/last_commits.cpp
         transactions/lifecycle.cpp
-        transactions/list_filter.cpp
+        transactions/lists/list_filter.cpp
+        transactions/lists/newest_first.cpp
+        transactions/lists/summary_request.cpp
+        transactions/lists/transaction_lists.cpp
+        transactions/lists/wait_census.cpp
         transactions/live_transactions.cpp
-        transactions/newest_first.cpp
-        transactions/probes.cpp
         transactions/quorum/acceptor.cpp
         transactions/quorum/driver.cpp
         transactions/quorum/leader_ballot.cpp
         transactions/quorum/plan.cpp
         transactions/reads.cpp
-        transactions/rechecks.cpp
+        transactions/rechecks/last_commits.cpp
+        transactions/rechecks/probes.cpp
+        transactions/rechecks/rechecks.cpp
+        transactions/rechecks/repairs.cpp
+        transactions/records/finished_names.cpp
+        transactions/records/forgotten_aborts.cpp
+        transactions/records/transaction_table.cpp
         transactions/refusals.cpp
-        transactions/repairs.cpp
         transactions/requests.cpp
-        transactions/resolutions.cpp
         transactions/saga/answer_requests.cpp
         transactions/saga/carried_votes.cpp
         transactions/saga/delays.cpp
         transactions/saga/driver.cpp
-        transactions/saga/earlier_uses.cpp
-        transactions/saga/step_results.cpp
         transactions/saga/memory.cpp
         transactions/saga/notes.cpp
         transactions/saga/open_parts.cpp
@@ -66,21 +72,15 @@ concordat_add_library(
         transactions/saga/records.cpp
         transactions/saga/requests.cpp
         transactions/saga/settling.cpp
+        transactions/saga/step_results.cpp
         transactions/saga/steps.cpp
         transactions/saga/view.cpp
-        transactions/summary_request.cpp
-        transactions/transaction_lists.cpp
-        transactions/transaction_table.cpp
         transactions/transactions.cpp
         transactions/two_phase/calls.cpp
         transactions/two_phase/driver.cpp
         transactions/two_phase/plan.cpp
-        transactions/two_phase/sealing.cpp
         transactions/two_phase/view.cpp
-        transactions/uses.cpp
         transactions/views.cpp
-        transactions/wait_census.cpp
-        transactions/wait_list.cpp
         transactions/waiting_clients.cpp
     PUBLIC concordat_levels)
 # Tests of upgrades link another one before it.

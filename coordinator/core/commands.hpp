@@ -241,7 +241,7 @@ struct CommittedBranch {
     WallTime begun_at{};
 };
 
-/// See transactions/rechecks.hpp.
+/// See transactions/rechecks/rechecks.hpp.
 struct RecheckResult {
     WallTime complete_since{}; ///< it covers the transactions that began later
     bool is_finished = false;

@@ -1,6 +1,6 @@
 #pragma once
 
-// Requests for consistent cuts (transactions/cuts.hpp), and their replies.
+// Requests for consistent cuts (transactions/cuts/cuts.hpp), and their replies.
 
 #include "coordinator/core/replicated_state.hpp"
 

@@ -1,7 +1,7 @@
 #include "coordinator/core/history.hpp"
 
-#include "coordinator/core/transactions/list_filter.hpp"
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/lists/list_filter.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 
 #include <algorithm>
 #include <string>

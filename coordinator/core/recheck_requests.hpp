@@ -1,6 +1,6 @@
 #pragma once
 
-// The request for a participant's lost commits (transactions/rechecks.hpp), and its reply.
+// The request for a participant's lost commits (transactions/rechecks/rechecks.hpp), and its reply.
 
 #include "coordinator/core/commands.hpp"
 

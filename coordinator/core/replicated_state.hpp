@@ -6,7 +6,7 @@
 
 #include "coordinator/core/locks/lock_table.hpp"
 #include "coordinator/core/registry_table.hpp"
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 
 #include <memory>
 #include <utility>

@@ -41,6 +41,20 @@ ALLOWED = {
     "participant-sdk/": ("participant-sdk/",),
 }
 
+TRANSACTIONS = "coordinator/core/transactions/"
+# These folders of TRANSACTIONS are kept away from the commit protocols. The object that owns them all may include them
+# (transactions.hpp and .cpp). Any other file of TRANSACTIONS may include only the headers that name it here.
+ROOMS = {
+    "calls/": {
+        "branch_calls.hpp": ("lifecycle.hpp", "two_phase/driver.hpp", "saga/", "rechecks/"),
+        "call_scheduler.hpp": ("volatile_transaction.hpp",),
+    },
+    "cuts/": {},
+    "histories/": {"earlier_uses.hpp": ("volatile_transaction.hpp",), "uses.hpp": ("begin.cpp", "calls/")},
+    "lists/": {},
+    "rechecks/": {"last_commits.hpp": ("records/",)},
+}
+
 # Libraries that belong behind one adapter: include prefix -> folders that may name it.
 ADAPTERS = {
     "<raft.h>": ("coordinator/log/",),
@@ -84,6 +98,18 @@ def includes_stay_inside_their_fence(tree: SourceTree) -> list[Violation]:
                     found.append(Violation(path, line, f"{folder} may not include {name}"))
                 if name.startswith("<concordat/") and folder.startswith("coordinator/") and folder != "coordinator/cli/":
                     found.append(Violation(path, line, "of the SDK's public API the coordinator uses only the vocabulary"))
+    return found
+
+
+def protocols_stay_out_of_the_other_rooms(tree: SourceTree) -> list[Violation]:
+    found = []
+    for path, text in tree.below(TRANSACTIONS).items():
+        for line, name in includes(text):
+            room, _, header = name.strip('"').removeprefix(TRANSACTIONS).partition("/")
+            if (headers := ROOMS.get(f"{room}/")) is not None:
+                allowed = (f"{room}/", "transactions.", *headers.get(header, ()))
+                if not path.removeprefix(TRANSACTIONS).startswith(allowed):
+                    found.append(Violation(path, line, f"ROOMS does not let this file include {name}"))
     return found
 
 
@@ -140,6 +166,10 @@ CHECKS = {
         {"coordinator/core/a.cpp": '#include "participant-sdk/include/concordat/identifiers.hpp"\n'},
         {"participant-sdk/src/a.cpp": '#include "coordinator/core/b.hpp"\n'},
         {"participant-sdk/base/wire/a.cpp": '#include "participant-sdk/src/client/b.hpp"\n'},
+    ],
+    protocols_stay_out_of_the_other_rooms: [
+        {TRANSACTIONS + "two_phase/plan.cpp": f'#include "{TRANSACTIONS}{header}"\n'}
+        for header in ("calls/branch_calls.hpp", "cuts/cuts.hpp", "histories/uses.hpp", "lists/list_filter.hpp")
     ],
     core_is_pure: [
         {"coordinator/core/a.hpp": "#include <fmt/format.h>\n"},

@@ -3,9 +3,9 @@
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/command_declarations.hpp"
 #include "coordinator/core/memory_weights.hpp"
+#include "coordinator/core/transactions/histories/uses.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/transactions.hpp"
-#include "coordinator/core/transactions/uses.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 namespace concordat::core {

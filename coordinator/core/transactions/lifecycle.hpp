@@ -4,7 +4,7 @@
 // driver of its protocol says when; what is logged, counted and told to clients is the same.
 
 #include "coordinator/core/changes.hpp"
-#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 

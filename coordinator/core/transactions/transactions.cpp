@@ -1,7 +1,7 @@
 #include "coordinator/core/transactions/transactions.hpp"
 
+#include "coordinator/core/transactions/histories/uses.hpp"
 #include "coordinator/core/transactions/saga/memory.hpp"
-#include "coordinator/core/transactions/uses.hpp"
 
 #include <algorithm>
 #include <tuple>

@@ -6,22 +6,23 @@
 //   transactions.cpp: events of the log, of time, of leadership; begin.cpp: a new transaction, or
 //   one that has come before; requests.cpp: enlist, decide, retry; reads.cpp: get; inquiries.cpp;
 //   saga/requests.cpp: steps; saga/answer_requests.cpp: what became of calls of plain services;
-//   quorum/acceptor.cpp: the coordinator group as an acceptor; summary_request.cpp: the summary
+//   quorum/acceptor.cpp: the coordinator group as an acceptor;
+//   lists/summary_request.cpp: the summary
 
 #include "coordinator/core/applied.hpp"
 #include "coordinator/core/random.hpp"
 #include "coordinator/core/registry.hpp"
-#include "coordinator/core/transactions/branch_calls.hpp"
-#include "coordinator/core/transactions/cuts.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
+#include "coordinator/core/transactions/cuts/cuts.hpp"
+#include "coordinator/core/transactions/histories/resolutions.hpp"
 #include "coordinator/core/transactions/inquiry_rule.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
+#include "coordinator/core/transactions/lists/transaction_lists.hpp"
+#include "coordinator/core/transactions/lists/wait_census.hpp"
 #include "coordinator/core/transactions/quorum/driver.hpp"
-#include "coordinator/core/transactions/rechecks.hpp"
-#include "coordinator/core/transactions/resolutions.hpp"
+#include "coordinator/core/transactions/rechecks/rechecks.hpp"
 #include "coordinator/core/transactions/saga/driver.hpp"
-#include "coordinator/core/transactions/transaction_lists.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
-#include "coordinator/core/transactions/wait_census.hpp"
 #include "coordinator/core/transactions/waiting_clients.hpp"
 
 #include <deque>

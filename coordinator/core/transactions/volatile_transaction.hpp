@@ -8,8 +8,8 @@
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/participant_calls.hpp"
 #include "coordinator/core/timer_queue.hpp"
-#include "coordinator/core/transactions/call_scheduler.hpp"
-#include "coordinator/core/transactions/earlier_uses.hpp"
+#include "coordinator/core/transactions/calls/call_scheduler.hpp"
+#include "coordinator/core/transactions/histories/earlier_uses.hpp"
 #include "coordinator/core/transactions/quorum/leader_ballot.hpp"
 #include "coordinator/core/transactions/saga/saga.hpp"
 #include "coordinator/core/transactions/stage.hpp"
@@ -125,6 +125,13 @@ struct VolatileBranch : QueuedCall {
         return meets_stranger && (retry != 0 || in_flight || queued);
     }
 };
+
+/// The leader calls the branch's participant, will call it again, or waits for an operator.
+[[nodiscard]] inline bool is_awaited(const VolatileBranch& branch) noexcept {
+    return branch.in_flight || branch.queued || branch.retry != 0 ||
+           branch.step == StepState::running || branch.step == StepState::undoing ||
+           branch.step == StepState::closing;
+}
 
 /// The leader's working state of one transaction. It is lost with the leadership, so safety must
 /// never depend on it alone: the next leader assumes that every call which the log allows was sent.

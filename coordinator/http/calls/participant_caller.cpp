@@ -1,6 +1,6 @@
 #include "coordinator/http/calls/participant_caller.hpp"
 
-#include "coordinator/core/transactions/resolutions.hpp"
+#include "coordinator/core/transactions/histories/resolutions.hpp"
 #include "coordinator/http/calls/allowed_networks.hpp"
 #include "coordinator/http/calls/call_answers.hpp"
 #include "coordinator/http/calls/call_requests.hpp"

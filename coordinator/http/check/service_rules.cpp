@@ -1,6 +1,6 @@
 // The rules about a service and its database.
 
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 #include "coordinator/http/check/rules.hpp"
 #include "coordinator/http/query_reading.hpp"
 #include "participant-sdk/base/transport/addresses.hpp"

@@ -8,7 +8,7 @@ _CORE = "coordinator/core/"
 _TRANSACTIONS = _CORE + "transactions/"
 ANSWERS = _TRANSACTIONS + "two_phase/calls.cpp"
 BEGIN = _TRANSACTIONS + "begin.cpp"
-CALLS = _TRANSACTIONS + "branch_calls.cpp"
+CALLS = _TRANSACTIONS + "calls/branch_calls.cpp"
 CLIENTS = _TRANSACTIONS + "waiting_clients.cpp"
 COORDINATOR = _CORE + "coordinator.cpp"
 DRIVER = _TRANSACTIONS + "two_phase/driver.cpp"
@@ -18,7 +18,7 @@ PLAN = _TRANSACTIONS + "two_phase/plan.cpp"
 QUORUM = _TRANSACTIONS + "quorum/driver.cpp"
 QUORUM_PLAN = _TRANSACTIONS + "quorum/plan.cpp"
 INQUIRIES = _TRANSACTIONS + "inquiries.cpp"
-TABLE = _TRANSACTIONS + "transaction_table.cpp"
+TABLE = _TRANSACTIONS + "records/transaction_table.cpp"
 
 SENDING = [
     Mutant(

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from mutant import Mutant, expression, statement
 
-CALLS = "coordinator/core/transactions/branch_calls.cpp"
-HOLD = "coordinator/core/transactions/cuts.cpp"
+CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
+HOLD = "coordinator/core/transactions/cuts/cuts.cpp"
 LIFE = "coordinator/core/transactions/lifecycle.cpp"
-PROBES = "coordinator/core/transactions/probes.cpp"
+PROBES = "coordinator/core/transactions/rechecks/probes.cpp"
 
 HALF_TRANSACTION = "a cut has half a transaction"
 HALF_SAGA = "a cut has half a saga"

@@ -4,7 +4,7 @@ from mutant import Mutant, expression, statement
 
 _TRANSACTIONS = "coordinator/core/transactions/"
 INQUIRIES = _TRANSACTIONS + "inquiries.cpp"
-USES = _TRANSACTIONS + "uses.cpp"
+USES = _TRANSACTIONS + "histories/uses.cpp"
 WRONG_BOOKS = ("I1", "I3", "I4", "I6")
 
 HISTORIES = [
@@ -47,7 +47,7 @@ HISTORIES = [
         "a resolution ignores the outcomes of the participants",
         "histories",
         WRONG_BOOKS,
-        (expression(_TRANSACTIONS + "resolutions.cpp", "found == witnesses.end()", "true"),),
+        (expression(_TRANSACTIONS + "histories/resolutions.cpp", "found == witnesses.end()", "true"),),
     ),
     Mutant(
         "outbid_leader_only_watches",
@@ -98,8 +98,26 @@ HISTORIES = [
         (*WRONG_BOOKS, "C8", "S1", "S2", "S3", "S4"),
         (statement(USES, "call.database = branch.spec.database;", ""),),
     ),
-    Mutant("lost_step_not_sealed", "S3", "a repeated saga closes a step that a lost group may have done, if its service is down",
-        "restore", ("S3",), (expression(_TRANSACTIONS + "saga/driver.cpp", "branch.was_unsent && !may_have_lost_use(transaction)", "branch.was_unsent"),),),
-    Mutant("prepare_sent_before_begin", "C1", "branches prepare before the log has their transaction",
-        "histories", ("C1",), (expression(_TRANSACTIONS + "two_phase/plan.cpp", "!transaction.begun", "false"),),),
+    Mutant(
+        "lost_step_not_sealed",
+        "S3",
+        "a repeated saga closes a step that a lost group may have done, if its service is down",
+        "restore",
+        ("S3",),
+        (
+            expression(
+                _TRANSACTIONS + "saga/driver.cpp",
+                "branch.was_unsent && !may_have_lost_use(transaction)",
+                "branch.was_unsent",
+            ),
+        ),
+    ),
+    Mutant(
+        "prepare_sent_before_begin",
+        "C1",
+        "branches prepare before the log has their transaction",
+        "histories",
+        ("C1",),
+        (expression(_TRANSACTIONS + "two_phase/plan.cpp", "!transaction.begun", "false"),),
+    ),
 ]

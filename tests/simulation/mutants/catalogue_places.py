@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mutant import Mutant, expression, statement
 
-CALLS = "coordinator/core/transactions/branch_calls.cpp"
+CALLS = "coordinator/core/transactions/calls/branch_calls.cpp"
 PLACES = "participant-sdk/src/participant/places.cpp"
 
 STANDSTILL = ("a holder makes no progress",)

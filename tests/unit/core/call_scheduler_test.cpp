@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/call_scheduler.hpp"
+#include "coordinator/core/transactions/calls/call_scheduler.hpp"
 
 #include <gtest/gtest.h>
 

@@ -14,14 +14,15 @@
 // driver.cpp: what is called and decided; step_results.cpp: what follows from answers;
 // plain_calls.cpp: what plain services add to that; notes.cpp: what is logged of steps; delays.cpp:
 // when steps start; settling.cpp: what people say; requests.cpp: what clients ask;
-// earlier_uses.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined steps whose
-// participants vote without a call; open_parts.cpp: joined steps that take further requests.
+// histories/repeated_sagas.cpp: repetitions of a lost or forgotten saga; carried_votes.cpp: joined
+// steps whose participants vote without a call; open_parts.cpp: joined steps that take further
+// requests.
 //
 // Sources: Garcia-Molina & Salem 1987 (sagas); the order of sealing and deciding is that of
 // tests/models/saga.pml.
 
 #include "coordinator/core/registry.hpp"
-#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/lifecycle.hpp"

@@ -2,7 +2,7 @@
 
 // What a saga holds in the leader's memory besides its steps.
 
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 #include "coordinator/core/transactions/volatile_transaction.hpp"
 
 #include <cstddef>

@@ -9,7 +9,7 @@
 //     └─ not served ──▶ learn ──▶ abort              the same, of participants without `seal`
 //                         └─────────┴─ committed ──▶ commit-one-phase, for the result
 
-#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/saga/step_result.hpp"
 

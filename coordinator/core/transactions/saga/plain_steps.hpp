@@ -20,7 +20,7 @@
 
 #include "coordinator/core/random.hpp"
 #include "coordinator/core/registry.hpp"
-#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/leader_context.hpp"
 #include "coordinator/core/transactions/saga/step_result.hpp"

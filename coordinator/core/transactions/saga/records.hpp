@@ -3,7 +3,7 @@
 // What the log's commands say of the steps of a saga, on every node. Other transactions have none,
 // and nothing becomes of them here.
 
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 
 #include <cstddef>
 #include <optional>

@@ -1,7 +1,5 @@
 #include "coordinator/core/transactions/saga/steps.hpp"
 
-#include "coordinator/core/transactions/list_filter.hpp"
-
 namespace concordat::core {
 namespace {
 

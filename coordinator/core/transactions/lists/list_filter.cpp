@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/list_filter.hpp"
+#include "coordinator/core/transactions/lists/list_filter.hpp"
 
 #include "coordinator/core/transactions/driver.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
@@ -104,12 +104,6 @@ bool wants_only_unfinished(const ListRequest& request) noexcept {
 }
 
 } // namespace
-
-bool is_awaited(const VolatileBranch& branch) noexcept {
-    return branch.in_flight || branch.queued || branch.retry != 0 ||
-           branch.step == StepState::running || branch.step == StepState::undoing ||
-           branch.step == StepState::closing;
-}
 
 bool waits_for_operator(const VolatileTransaction& transaction) noexcept {
     return transaction.saga && (transaction.saga->needs_help | transaction.saga->in_doubt) != 0;

@@ -6,9 +6,9 @@
 #include "coordinator/core/applied.hpp"
 #include "coordinator/core/commands.hpp"
 #include "coordinator/core/shared_pages.hpp"
-#include "coordinator/core/transactions/finished_names.hpp"
-#include "coordinator/core/transactions/forgotten_aborts.hpp"
-#include "coordinator/core/transactions/last_commits.hpp"
+#include "coordinator/core/transactions/rechecks/last_commits.hpp"
+#include "coordinator/core/transactions/records/finished_names.hpp"
+#include "coordinator/core/transactions/records/forgotten_aborts.hpp"
 
 #include <memory>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/finished_names.hpp"
+#include "coordinator/core/transactions/records/finished_names.hpp"
 
 #include <algorithm>
 #include <array>

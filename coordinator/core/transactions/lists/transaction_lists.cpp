@@ -1,6 +1,6 @@
-#include "coordinator/core/transactions/transaction_lists.hpp"
+#include "coordinator/core/transactions/lists/transaction_lists.hpp"
 
-#include "coordinator/core/transactions/list_filter.hpp"
+#include "coordinator/core/transactions/lists/list_filter.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 #include <algorithm>

@@ -10,7 +10,7 @@
 
 #include "coordinator/core/registry.hpp"
 #include "coordinator/core/transactions/two_phase/driver.hpp"
-#include "coordinator/core/transactions/wait_list.hpp"
+#include "coordinator/core/transactions/histories/wait_list.hpp"
 
 #include <cstdint>
 #include <map>

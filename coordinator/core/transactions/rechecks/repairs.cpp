@@ -6,7 +6,7 @@
 //   the undo of a step   is sent without `step_age`, so the participant does not look for the step
 
 #include "coordinator/core/transactions/driver.hpp"
-#include "coordinator/core/transactions/rechecks.hpp"
+#include "coordinator/core/transactions/rechecks/rechecks.hpp"
 #include "coordinator/core/transactions/refusals.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/cuts.hpp"
+#include "coordinator/core/transactions/cuts/cuts.hpp"
 
 #include "coordinator/core/transactions/two_phase/plan.hpp"
 

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/probes.hpp"
+#include "coordinator/core/transactions/rechecks/probes.hpp"
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 #include "coordinator/core/transactions/two_phase/plan.hpp"

@@ -1,6 +1,6 @@
-#include "coordinator/core/transactions/last_commits.hpp"
+#include "coordinator/core/transactions/rechecks/last_commits.hpp"
 
-#include "coordinator/core/transactions/probes.hpp"
+#include "coordinator/core/transactions/rechecks/probes.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>

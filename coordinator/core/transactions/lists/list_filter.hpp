@@ -8,9 +8,6 @@
 
 namespace concordat::core {
 
-/// The leader calls the branch's participant, will call it again, or waits for an operator.
-[[nodiscard]] bool is_awaited(const VolatileBranch& branch) noexcept;
-
 /// A step or its undo is refused or in doubt.
 [[nodiscard]] bool waits_for_operator(const VolatileTransaction& transaction) noexcept;
 

@@ -1,9 +1,9 @@
-#include "coordinator/core/transactions/branch_calls.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
 
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/transactions/driver.hpp"
+#include "coordinator/core/transactions/histories/uses.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
-#include "coordinator/core/transactions/uses.hpp"
 
 #include <algorithm>
 #include <utility>

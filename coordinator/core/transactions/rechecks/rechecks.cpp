@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/rechecks.hpp"
+#include "coordinator/core/transactions/rechecks/rechecks.hpp"
 
 #include "coordinator/core/transactions/saga/plan.hpp"
 

@@ -15,8 +15,8 @@
 // that has not ended. Below that level they live in the leader's memory.
 
 #include "coordinator/core/registry.hpp"
-#include "coordinator/core/transactions/branch_calls.hpp"
-#include "coordinator/core/transactions/probes.hpp"
+#include "coordinator/core/transactions/calls/branch_calls.hpp"
+#include "coordinator/core/transactions/rechecks/probes.hpp"
 
 #include <cstdint>
 #include <deque>

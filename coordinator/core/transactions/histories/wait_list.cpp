@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/wait_list.hpp"
+#include "coordinator/core/transactions/histories/wait_list.hpp"
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/resolutions.hpp"
+#include "coordinator/core/transactions/histories/resolutions.hpp"
 
 #include "coordinator/core/transactions/refusals.hpp"
 #include "coordinator/core/transactions/saga/plan.hpp"

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 
 #include "coordinator/core/assert.hpp"
 #include "coordinator/core/memory_weights.hpp"

@@ -13,7 +13,7 @@
 //   in two, or at a plain service    either is lost
 
 #include "coordinator/core/participant_calls.hpp"
-#include "coordinator/core/transactions/transaction_table.hpp"
+#include "coordinator/core/transactions/records/transaction_table.hpp"
 
 #include <cstddef>
 #include <cstdint>

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/uses.hpp"
+#include "coordinator/core/transactions/histories/uses.hpp"
 
 #include "coordinator/core/transactions/saga/steps.hpp"
 

@@ -1,6 +1,6 @@
-#include "coordinator/core/transactions/wait_census.hpp"
+#include "coordinator/core/transactions/lists/wait_census.hpp"
 
-#include "coordinator/core/transactions/list_filter.hpp"
+#include "coordinator/core/transactions/lists/list_filter.hpp"
 #include "coordinator/core/transactions/saga/steps.hpp"
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 // successor.
 
 #include "coordinator/core/transactions/leader_context.hpp"
-#include "coordinator/core/transactions/newest_first.hpp"
+#include "coordinator/core/transactions/lists/newest_first.hpp"
 
 #include <cstddef>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "coordinator/core/transactions/forgotten_aborts.hpp"
+#include "coordinator/core/transactions/records/forgotten_aborts.hpp"
 
 #include "coordinator/core/replicated_state.hpp"
 

@@ -1,6 +1,6 @@
-#include "coordinator/core/transactions/newest_first.hpp"
+#include "coordinator/core/transactions/lists/newest_first.hpp"
 
-#include "coordinator/core/transactions/list_filter.hpp"
+#include "coordinator/core/transactions/lists/list_filter.hpp"
 #include "coordinator/core/transactions/views.hpp"
 
 #include <algorithm>
