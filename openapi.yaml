@@ -1374,7 +1374,7 @@ paths:
     post:
       operationId: resolveTransaction
       summary: Decide a waiting transaction by hand
-      description: If there is a backup, restore it first. The leader asks the participants, refuses to contradict an
+      description: If the cause is other_group and you have its backup, restore it first. The leader asks the participants, refuses to contradict an
         outcome, logs the decision, and delivers it once. The request may be repeated. It needs level 6.
       tags:
       - transactions

@@ -202,7 +202,8 @@ ExitCode resolve_selection(Session& session, const ResolveArguments& arguments) 
             return ExitCode::usage;
         }
         const std::string deed = fmt::format(
-            "{} {}, and cannot be undone. If there is a backup, restore it first",
+            "{} {}, and cannot be undone. If the cause is other_group and you have its backup, "
+            "restore it first",
             arguments.commit ? "commits" : "aborts",
             arguments.all ? "all waiting transactions, which --dry-run lists" : arguments.xid);
         if (const auto missing = missing_consent(arguments.consent, deed)) {
@@ -226,8 +227,9 @@ void add_wait_commands(CommandLine& line, CLI::App& group) {
     line.on(*group.add_subcommand("waits", "List what the group cannot decide, with the commands"),
             [](Session& session) { return show(session, {.target = "/v1/waits"}, print_waits); });
     const auto arguments = std::make_shared<ResolveArguments>();
-    CLI::App& command = *group.add_subcommand(
-        "resolve", "Decide a waiting transaction by hand. If there is a backup, restore it first");
+    CLI::App& command =
+        *group.add_subcommand("resolve", "Decide a waiting transaction by hand. If the cause is "
+                                         "other_group and you have its backup, restore it first");
     command.add_option("XID", arguments->xid)->check(not_empty);
     command.add_flag("--all", arguments->all, "All for which `txn waits` names this command");
     command.add_flag("--commit", arguments->commit, "Commit");

@@ -263,6 +263,12 @@ private:
             const std::optional<core::TransactionView>& known =
                 seen_.old_transactions.at(branch.xid);
             const std::string& xid = branch.xid.value();
+            if (std::ranges::any_of(seen_.waits.items, [&branch](const core::ListedWait& wait) {
+                    return wait.needs_attention && wait.xid == branch.xid;
+                })) {
+                continue; // The service does reach the group, and the condition `waits` has the
+                          // remedy.
+            }
             if (!known) {
                 const bool may_be_of_other_group = service_.facts->groups > 1 || seen_.groups > 1;
                 report_.add(

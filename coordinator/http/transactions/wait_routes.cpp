@@ -51,18 +51,20 @@ WaitTexts texts_of(const core::ListedWait& wait) {
     const std::string finish = "concordat txn resolve " + wait.xid.value() +
                                (wait.commits ? " --commit" : " --abort") + " --reason TEXT --yes";
     const std::string resolve = finish + " # or --commit";
+    const std::string resolve_unknown = finish + " --all-registered # or --commit";
     switch (wait.cause) {
     case Cause::other_group:
         return {"other_group",
                 "Another group prepared the branch. Start the transaction's other participants. If "
                 "the wait stays, bring that group back or restore its backup. Resolve only if both "
-                "are lost.",
+                "are lost, and add --all-registered when every service has registered here.",
                 resolve};
     case Cause::unknown_history:
         return {"unknown_history",
                 "The group may have lost or forgotten the outcome. The wait ends when the other "
-                "participants answer the branch.",
-                resolve};
+                "participants answer the branch; its service logs those that it cannot reach. "
+                "Resolve only if the list of participants is complete.",
+                resolve_unknown};
     case Cause::unproven_abort:
         return {"unproven_abort",
                 "The transaction may have committed in a lost or forgotten history. The wait ends "
@@ -83,7 +85,7 @@ WaitTexts texts_of(const core::ListedWait& wait) {
     case Cause::other_database:
         return {"other_database",
                 "Another database answers at the participant's address. Bring the branch's own "
-                "back. Resolve only if the other has taken over its data.",
+                "back. Only if the other has taken over its data, resolve with --force.",
                 finish};
     case Cause::second_database:
         return {"second_database",

@@ -352,6 +352,18 @@ bool Recovery::is_orphan(const Case& one, Protocol protocol) {
            one.branch.context->protocol == protocol;
 }
 
+// Notes why a peer has not answered, so that the alarm about the branch names that peer.
+bool Recovery::is_answer(Case& one, const OutboundCall& call, const OutboundResult& reply) {
+    if (reply && reply->status == 200) {
+        return true;
+    }
+    if (!call.base_url.empty()) { // A step on hold has a placeholder for a peer.
+        one.heard.try_emplace(call.base_url,
+                              reply ? fmt::format("status {}", reply->status) : reply.error());
+    }
+    return false;
+}
+
 // Two-phase: a peer that committed, aborted or refused knows the outcome; if all are uncertain only
 // a coordinator can decide.
 void Recovery::ask_peers(std::vector<Case>& cases) {
@@ -375,7 +387,7 @@ void Recovery::ask_peers(std::vector<Case>& cases) {
     const auto replies = outbound_.exchange(calls, options_.call_timeout);
     for (std::size_t index = 0; index < replies.size(); ++index) {
         Case& one = *asking[index];
-        if (one.ended || !replies[index] || replies[index]->status != 200) {
+        if (one.ended || !is_answer(one, calls[index], replies[index])) {
             continue;
         }
         const auto status = wire::decode_status(replies[index]->body);
@@ -544,14 +556,14 @@ void Recovery::hear_acceptors(const Questions& questions) {
     }
     const auto replies = outbound_.exchange(questions.calls, options_.call_timeout);
     for (std::size_t index = 0; index < replies.size(); ++index) {
-        if (!replies[index] || replies[index]->status != 200) {
+        const auto [attempt, acceptor] = questions.asked[index];
+        if (!is_answer(*attempt->one, questions.calls[index], replies[index])) {
             continue;
         }
         const auto answer = wire::decode_ballot_answer(replies[index]->body);
         if (!answer) {
             continue;
         }
-        const auto [attempt, acceptor] = questions.asked[index];
         if (acceptor == Terminator::coordinator_group) {
             attempt->group_answered = true;
         }

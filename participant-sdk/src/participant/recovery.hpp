@@ -50,7 +50,7 @@ private:
         std::vector<std::string> reached; ///< coordinators that said anything at all
         bool left_to_peers = false;       ///< by coordinators that may have lost the outcome
         std::size_t undecided_peers = 0;  ///< that say so themselves
-        std::map<std::string, std::string> heard; ///< from each coordinator, if only why nothing
+        std::map<std::string, std::string> heard; ///< from each coordinator and each silent peer
         bool ended = false;
         std::string trouble; ///< why its outcome, which is known, could not be carried out
 
@@ -80,6 +80,7 @@ private:
     [[nodiscard]] OutboundCall inquiry_of(const Case& one, const std::string& url,
                                           Inquiry inquiry) const;
     void read_inquiry(Case& one, const std::string& url, const OutboundReply& reply);
+    static bool is_answer(Case& one, const OutboundCall& call, const OutboundResult& reply);
     void ask_peers(std::vector<Case>& cases);
     void run_ballots(std::vector<Case>& cases);
     [[nodiscard]] bool is_its_turn(const Case& one) const;

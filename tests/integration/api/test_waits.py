@@ -1,13 +1,14 @@
 """Stamped routes, waits, resolutions and the level: over HTTP and on the command line."""
 
 import json
+import shlex
 import subprocess
 
 import pytest
 from api_client import Api, transaction
-from checks import Check
+from checks import DATABASE, Check, ReportingService
 from fake_participant import answer
-from stack import Cluster, metric, program, wait_until
+from stack import Cluster, metric, program, register_participant, wait_until
 from stub import Stub
 
 OK, REFUSED, USAGE, UNREACHABLE, NOT_FOUND, CONFLICT, OUTCOME_UNKNOWN, UNHEALTHY = range(8)
@@ -181,6 +182,40 @@ def test_an_abort_needs_an_answer_of_every_service(group, own, make_participant)
     mute.script("learn", answer(500))
     assert f"'{mute.name}' does not answer" in concordat(own, *abort, "--all-registered", code=CONFLICT).stderr
     assert "abort" not in [one.operation for one in stock.calls]
+
+
+@pytest.mark.parametrize("cause", ["other_group", "unknown_history"])
+def test_the_printed_command_ends_the_wait_of_an_unknown_branch(group, own, make_participant, cause):
+    group.start()
+    stock = make_participant(group)
+    stamp = FOREIGN if cause == "other_group" else f"{own('GET', '/v1/cluster').json['stamp'][:16]}-{'c' * 16}"
+    own("GET", f"/v1/g/{stamp}/v1/inquiry/order-1", headers={"Concordat-Branch": f"1 {stock.name}"})
+    columns, _, command = concordat(own, "txn", "waits").stdout.splitlines()[1].partition(" concordat ")
+    assert columns.split()[:2] == ["order-1", cause]
+    words = shlex.split(command, comments=True)
+    if cause == "other_group":  # A new group may not know all services yet, so the operator must vouch for that.
+        assert "add --all-registered" in waits(own)[0]["detail"] and "--all-registered" not in words
+        words.append("--all-registered")
+    concordat(own, *words)
+    assert [one.xid for one in stock.calls if one.operation == "abort"] == ["order-1"]
+    assert waits(own) == []
+
+
+def test_the_check_does_not_call_a_waiting_branch_forgotten(group, own):
+    """The remedy for a forgotten branch is to let its service reach the group, which a listed branch has done."""
+
+    def findings_with(xid):
+        service.facts["database"]["prepared"] = {"count": 1, "old": [{"xid": xid, "branch": 1, "age_seconds": 900}]}
+        return Check(group.urls).findings.keys() & {"forgotten-branch", "waits"}
+
+    group.start()
+    with ReportingService() as service:
+        service.name = "stock"
+        register_participant(group, service.name, service.url, database=DATABASE)
+        assert findings_with("order-1") == {"forgotten-branch"}
+        wait_until(lambda: ask_as_stranger(own, "order-1", service) or waits(own)[0]["needs_attention"], "a long wait")
+        assert findings_with("order-1") == {"waits"}
+        assert findings_with("order-2") == {"waits", "forgotten-branch"}
 
 
 def test_a_pin_keeps_the_other_settings(group, own):

@@ -167,6 +167,22 @@ TEST_F(Stamps, resolve_nothing_against_a_participant_or_an_earlier_resolution) {
               RejectCode::already_decided);
 }
 
+TEST_F(Stamps, ask_a_busy_participant_for_three_seconds_before_it_counts_as_silent) {
+    const CallResult::Later still_running{Duration::zero(), {}};
+    const auto resolve = [&](std::chrono::seconds busy_for) {
+        ask(ResolveRequest{.xid = Xid{"x"}, .all_registered = true});
+        pass(busy_for);
+        answer(CallResult::Done{}, still_running);
+        while (!calls.empty()) {
+            answer(CallResult::Done{}, CallResult::Done{});
+        }
+        return std::holds_alternative<ResolveReply>(replies.at(0).second);
+    };
+    inquire("x", foreign);
+    EXPECT_FALSE(resolve(3s));
+    EXPECT_TRUE(resolve(2s));
+}
+
 TEST_F(Stamps, take_an_undo_for_the_abort_of_a_lost_saga) {
     inquire("x", foreign);
     const std::map<int, Outcome> undone{{1, Outcome::committed}, {32'769, Outcome::committed}};

@@ -306,6 +306,16 @@ TEST_F(RecoveryTest, never_decides_in_a_minority) {
     EXPECT_EQ(stores[0]->state_of(key_of("x", 0)), BranchState::prepared);
     ASSERT_EQ(alarms.size(), 5U);
     EXPECT_EQ(alarms[0].kind, Alarm::Kind::in_doubt_too_long);
+    EXPECT_TRUE(alarms[0].detail.contains("http://p1: no answer")) << alarms[0].detail;
+}
+
+TEST_F(RecoveryTest, names_the_peers_that_do_not_answer) {
+    prepare(Protocol::two_phase);
+    stores[0]->age = std::chrono::hours(1);
+    network.participants.erase("http://p2");
+    EXPECT_EQ(look(), 0U);
+    EXPECT_TRUE(alarms.at(0).detail.ends_with("http://c2: no answer; http://p2: no answer"))
+        << alarms[0].detail;
 }
 
 // Purpose: whoever reads the alarm must learn from it which coordinator to look at, and why.

@@ -161,6 +161,7 @@ void Resolutions::finish_rerouting(Job& job) {
 }
 
 void Resolutions::ask(Job& job) {
+    job.asked_at = turn_.now();
     const std::size_t end = std::min(job.known_below + numbers_without_outcome,
                                      std::max(options_.max_branches, max_steps));
     for (; job.asked_below < end; ++job.asked_below) {
@@ -344,7 +345,15 @@ void Resolutions::answered(const CallResult& result) {
     } else if (const auto* decided = std::get_if<CallResult::Decided>(&result.answer)) {
         note_outcome(job, place, decided->outcome);
     } else if (!is_done) {
-        job.reply.silent.insert(place.participant);
+        // A busy service answers a batch in part. A pause of zero says that this question still
+        // runs.
+        const auto* later = std::get_if<CallResult::Later>(&result.answer);
+        const bool is_worth_repeating = later != nullptr &&
+                                        later->retry_after == Duration::zero() &&
+                                        turn_.now() < job.asked_at + longest_question;
+        if (!is_worth_repeating || !call(job, place, Operation::learn)) {
+            job.reply.silent.insert(place.participant);
+        }
     }
     if (job.calls.empty()) {
         job.is_proposed ? finish(job, job.reply) : ask(job);

@@ -9,8 +9,8 @@
 // a step of a saga, so it asks about the undo too.
 
 #include "coordinator/core/registry.hpp"
-#include "coordinator/core/transactions/two_phase/driver.hpp"
 #include "coordinator/core/transactions/histories/wait_list.hpp"
+#include "coordinator/core/transactions/two_phase/driver.hpp"
 
 #include <cstdint>
 #include <map>
@@ -43,6 +43,7 @@ private:
         std::map<Outcome, BranchPlace> witnesses{};
         std::size_t asked_below = 0; ///< a branch number, as the next
         std::size_t known_below = 0;
+        Instant asked_at{}; ///< When the latest round of questions began.
         bool is_proposed = false;
         bool is_held = false; ///< a cut holds the commit back
         bool is_rerouting = false;
