@@ -192,7 +192,13 @@ std::vector<Recovery::Case> Recovery::cases_of(std::vector<InDoubtBranch>&& list
 // when it is asked for the state. Any refused reservation may still need its release, and no group
 // has to remember a branch that has voted no.
 void Recovery::end_if_decided_here(Case& one) {
-    auto state = resource_.change_acceptor(one.branch.key, settled);
+    // If the group has lost a call in one phase, the store gives up work that has only begun. The
+    // group would instead log an abort of the whole xid, which may be a saga with other steps done.
+    const bool gives_up =
+        one.left_to_peers && one.branch.context && one.branch.context->capability.empty();
+    auto state = resource_.change_acceptor(one.branch.key, [gives_up](const AcceptorState& before) {
+        return gives_up ? sealed(before, {}) : settled(before);
+    });
     if (!state) {
         one.trouble = std::move(state.error().reason);
         one.answered = true;

@@ -263,6 +263,20 @@ TEST_F(RecoveryTest, releases_a_refused_reservation_that_the_group_does_not_know
     EXPECT_FALSE(branch.needs_release);
 }
 
+TEST_F(RecoveryTest, gives_up_a_begun_step_of_a_lost_saga_without_aborting_that_saga) {
+    BranchContext step = context(Protocol::two_phase);
+    step.capability.clear();
+    step.peers.clear();
+    (void)stores[0]->prepare({key_of("x", 0), 1, "{}", step});
+    auto& branch = stores[0]->branches[key_of("x", 0)];
+    branch.acceptor.state = BranchState::unknown;
+    branch.needs_release = true;
+    network.coordinators[coordinator] = {404, R"({"code":"transaction-not-found"})"};
+    EXPECT_EQ(look(), 1U);
+    EXPECT_FALSE(branch.needs_release);
+    EXPECT_EQ(network.log.size(), 2U) << "each node is asked once, and none for a presumed abort";
+}
+
 // Purpose: two-phase: a peer that does not know the branch promises nothing: its PREPARE may still
 // arrive, so nothing follows from it.
 TEST_F(RecoveryTest, takes_an_unknown_branch_of_a_peer_for_no_answer) {
