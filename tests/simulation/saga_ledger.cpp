@@ -204,6 +204,7 @@ void SagaLedger::restored(const core::ReplicatedState& state) {
             const auto* service = state.find_participant(step.spec.participant);
             if (service != nullptr && service->awaited) {
                 step.fails_since = timeline_.now();
+                step.is_awaited = true;
             }
         }
         if (record == nullptr || !core::is_decided(record->state)) {
@@ -371,6 +372,7 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
         !std::holds_alternative<core::CallResult::Later>(result.answer)) {
         silence_.erase(about);
         found->second.steps.at(run.step).fails_since.reset();
+        found->second.steps.at(run.step).is_awaited = false;
         hear_of_hold(found->second, found->second.steps.at(run.step), result);
         note_undoing(xid, found->second);
         return;
@@ -378,7 +380,9 @@ void SagaLedger::heard(std::uint64_t node, const core::CallResult& result, Milli
     // The first call may have waited for its turn.
     const Milliseconds since = silence_.try_emplace(about, now).first->second;
     found->second.steps.at(run.step).is_stuck |= now - since >= silence_holds_up / 2;
-    found->second.steps.at(run.step).fails_since = since;
+    if (Step& step = found->second.steps.at(run.step); !step.is_awaited) {
+        step.fails_since = since;
+    }
 }
 
 /// A forgotten saga is submitted again, and a participant is silent until the deadline. A step that

@@ -131,6 +131,7 @@ private:
         bool is_stuck = false;
         /// The first call of those that have all failed.
         std::optional<Milliseconds> fails_since;
+        bool is_awaited = false; ///< Its silence began at the restore, before the first call.
         std::optional<std::string> payload; ///< with results, as its participant first got it
         std::optional<std::string> undo_payload;
         bool was_refused = false; ///< on hold: its participant has voted no
