@@ -145,8 +145,9 @@ struct VolatileTransaction {
     /// The two differ if an earlier entry has decided first. Before that stage it must reach no
     /// client and no participant, because the proposal can still be lost.
     std::optional<Outcome> decision;
-    bool begun = false;              ///< BEGIN is applied
-    bool one_phase_sent = false;     ///< the participant may have committed by itself
+    bool begun = false;          ///< BEGIN is applied
+    bool awaits_enlist = false;  ///< two-phase commit: the ENLIST of a branch is not applied yet
+    bool one_phase_sent = false; ///< the participant may have committed by itself
     bool precommit_proposed = false; ///< from now on no unilateral abort
     bool superseded = false;         ///< quorum 3PC: a participant promised more than ballot 0
     EarlierUses earlier_uses;

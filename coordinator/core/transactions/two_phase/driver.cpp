@@ -111,6 +111,7 @@ void TwoPhaseDriver::begin(VolatileTransaction& transaction, std::vector<BranchS
 void TwoPhaseDriver::enlist(VolatileTransaction& transaction, BranchSpec branch) {
     const VolatileBranch& added = life_.add_branch(transaction, std::move(branch));
     live_.note(transaction, EventKind::enlisted, &added);
+    transaction.awaits_enlist = true;
     turn_.propose(Enlist{transaction.xid, added.spec, turn_.wall()});
 }
 
@@ -146,15 +147,15 @@ void TwoPhaseDriver::start_voting(VolatileTransaction& transaction) {
 }
 
 void TwoPhaseDriver::begun(VolatileTransaction& transaction, const TransactionRecord& record) {
-    share_payloads(transaction, record);
-    if ((transaction.stage == Stage::one_phase || transaction.stage == Stage::preparing) &&
-        !transaction.decision) {
-        advance(transaction);
-    }
+    enlisted(transaction, record); // BEGIN brings the first branches.
 }
 
 void TwoPhaseDriver::enlisted(VolatileTransaction& transaction, const TransactionRecord& record) {
     share_payloads(transaction, record);
+    transaction.awaits_enlist = record.begin.branches.size() < transaction.branches.size();
+    if (!transaction.decision) {
+        advance(transaction);
+    }
 }
 
 VolatileTransaction& TwoPhaseDriver::take_over(const TransactionRecord& record) {

@@ -22,9 +22,9 @@ void keep_first_by_name(const VolatileTransaction& transaction,
 }
 
 /// A commit needs every vote; one refusal is enough for an abort. No branch is asked before BEGIN
-/// is durable, so the log knows every prepared branch, also after a crash of all nodes.
+/// and each ENLIST are durable, so the log knows every prepared branch, also after any crash.
 void plan_votes(const VolatileTransaction& transaction, NextStep& next) {
-    if (!transaction.begun) {
+    if (!transaction.begun || transaction.awaits_enlist) {
         return;
     }
     std::size_t missing = 0;
