@@ -96,6 +96,19 @@ protected:
     Use earlier;
 };
 
+TEST(EarlierUses, remember_work_after_a_proof) {
+    Begin retry;
+    retry.nonce = 1;
+    EarlierUses uses(retry);
+    EXPECT_FALSE(uses.are_known_to_exist() || uses.need_proof(false));
+    uses.note_work(false);
+    EXPECT_TRUE(uses.need_proof(false));
+    uses.note_proof();
+    uses.note_work(true);
+    EXPECT_TRUE(uses.are_known_to_exist());
+    EXPECT_FALSE(uses.need_proof(true) || uses.have_committed());
+}
+
 TEST_F(Uses, have_a_spelling_that_never_changes) {
     const Use use{{GroupId{1}, RunId{0xab}}, 3, UINT64_MAX};
     const std::string text = "0000000000000001-00000000000000ab.0000000000000003.ffffffffffffffff";

@@ -20,9 +20,9 @@ namespace concordat::core {
 /// Holds what the participants' answers have shown about the earlier uses of one xid.
 ///
 /// The evidence only grows: from none, to the work of an earlier use, to proof that no earlier use
-/// has committed. A proof is final, because a commit needs the work of every branch, and the proof
-/// shows a branch at which the earlier use can never have done any. It does not say that the
-/// earlier use has left nothing to undo.
+/// has committed. A commit needs the work of every branch, and a proof shows one at which the
+/// earlier use can never have done any. It does not say that this use has left nothing to undo.
+/// A saga also accepts an operator's word as proof, and two kinds of refusal (repeated_sagas.cpp).
 ///
 /// Aborts and the notes of steps log the evidence. A new leader learns the rest again by asking.
 class EarlierUses {
@@ -42,6 +42,7 @@ public:
     void note_work(bool is_committed) noexcept {
         CONCORDAT_ASSERT(are_possible_);
         evidence_ = std::max(evidence_, Evidence::earlier_use);
+        has_seen_work_ = true;
         has_committed_branch_ |= is_committed;
     }
     /// Seals have found work and no proof. A participant without a database id names no use.
@@ -61,6 +62,10 @@ public:
     [[nodiscard]] bool cannot_have_committed() const noexcept {
         return evidence_ == Evidence::never_committed;
     }
+    /// This stays true after a proof, because an earlier use that has aborted can leave work too.
+    [[nodiscard]] bool are_known_to_exist() const noexcept {
+        return has_seen_work_ || may_have_committed();
+    }
     /// This does not apply to sagas, whose steps commit one by one.
     [[nodiscard]] bool have_committed() const noexcept {
         return has_committed_branch_ && may_have_committed();
@@ -75,6 +80,7 @@ public:
 private:
     Evidence evidence_ = Evidence::none;
     bool are_possible_ = false;
+    bool has_seen_work_ = false;
     bool has_committed_branch_ = false;
     bool has_sealed_work_ = false;
 };

@@ -376,11 +376,11 @@ bool SagaDriver::was_never_called(const VolatileBranch& branch) const {
         return false;
     }
     // A client may have used its xid before, when nobody remembers it any more. So a participant
-    // that can be reached is asked. After a restore every participant is asked: even a lost use
+    // that can be reached is asked. After a restore the others are asked too: even a lost use
     // that cannot have committed may have done the step, and not have undone it yet.
     return is_own(transaction, state_.epoch()) ||
            (branch.was_unsent && !may_have_lost_use(transaction) &&
-            !transaction.earlier_uses.may_have_committed());
+            !transaction.earlier_uses.are_known_to_exist());
 }
 
 /// Of a saga that turns back: closes the steps that nobody need ask about. What is left is sealed.
