@@ -40,8 +40,7 @@ namespace concordat::core {
 
 /// What the owner must do, in this order: append, replies, calls. When the log refuses the append,
 /// give it back by append_failed() and carry out calls and replies all the same: the core depends
-/// on exactly one result per call, and a PREPARE whose BEGIN is not logged (yet) is harmless: a
-/// participant that asks about an unknown transaction learns that it is aborted.
+/// on exactly one result per call, and no call rests on an entry that is not committed yet.
 struct Actions {
     std::vector<Command> append; ///< one log entry; empty = none
     Urgency urgency = Urgency::awaited;

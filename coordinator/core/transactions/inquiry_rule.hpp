@@ -1,7 +1,7 @@
 #pragma once
 
 // This file says how the leader answers a branch in doubt that asks for its outcome. inquiries.cpp
-// gathers the facts and carries the verdict out, and has no rule of its own.
+// gathers the facts and carries the verdict out.
 //
 // The dangerous answer is "aborted", because the branch rolls back at once. Under presumed abort, a
 // transaction that the log does not know has not committed. But that is true only if this log is
@@ -14,6 +14,10 @@
 // asks. The stamp names the group and its *run*. A new run begins at each restore and at each start
 // of all nodes. BEGIN stores the run, and is durable before any PREPARE. After an ordinary restart,
 // the log therefore still has the record of each prepared branch, under that branch's stamp.
+// Only the record of an abort can be dropped earlier, if its branch stays away for very long.
+//
+// The invariant has two exceptions. An operator's abort counts for every run. So does any record
+// for a branch without a stamp, which only an old group or a node without a URL prepares.
 
 #include <cstdint>
 
@@ -25,9 +29,10 @@ struct InquiryFacts {
         none,      ///< The xid is unknown, or so old that even its outcome is forgotten.
         running,   ///< The transaction has no decision yet.
         open_step, ///< A saga is decided, and the leader is still calling this step or undo.
-        committed, ///< The branch is part of a commit, or is the undo that an abort has needed.
-        /// The transaction has aborted, or was decided without this branch. An attempt of a saga's
-        /// step that was refused, replaced, sealed or settled counts as aborted too.
+        /// The branch is part of a commit. In an aborted saga, this is true of the undos.
+        committed,
+        /// The transaction has aborted, or was decided without this branch. In a saga, this is also
+        /// true of each attempt of a step that the leader has given up.
         aborted,
     };
     Record record = Record::none;
@@ -49,11 +54,13 @@ struct InquiryFacts {
     /// The record was made in the run of the branch's stamp, or an operator has ordered its abort.
     /// A branch without a stamp accepts any record that the log still has.
     bool record_covers_branch = false;
-    /// The branch's stamp is that of the present run. Work that has not voted counts as current,
-    /// because no commit can include it.
+    /// The branch's stamp is that of the present run. An inquiry that names neither stamp nor
+    /// branch counts as current: it is about work that has not voted, so no commit includes it.
     bool has_current_stamp = false;
-    /// The group was restored within the last 30 days, or at any time if it has no stamps. A client
-    /// may have repeated a lost commit, so even a current stamp proves nothing.
+    /// The group was restored from a backup within the 30 days for which clients may retry. A retry
+    /// gives some libraries' branches the current stamp, although a lost history has prepared them.
+    /// The retry's own abort can be trusted, because it needs a proof (two_phase/abort_rule.hpp).
+    /// For a group without stamps, this stays true for ever.
     bool was_restored_lately = false;
     /// The branch has no stamp, and may belong to another one of several groups.
     bool may_be_of_other_group = false;
@@ -84,7 +91,8 @@ enum class InquiryVerdict : std::uint8_t {
     wrong_name,
 };
 
-/// A lost commit that has reached no participant, and no longer can, is harmless to contradict.
+/// Says whether a commit may exist that this log lacks, and that has taken effect at some branch or
+/// still can. A lost commit that will never reach any participant does not count.
 [[nodiscard]] constexpr bool may_be_committed_elsewhere(const InquiryFacts& facts) noexcept {
     const bool log_is_complete = facts.has_current_stamp && !facts.was_restored_lately;
     const bool no_commit_survives = facts.peers_are_undecided && !facts.lost_calls_may_arrive;
@@ -110,7 +118,7 @@ enum class InquiryVerdict : std::uint8_t {
         return undecided;
     case Record::running:
         if (facts.peers_are_deciding) {
-            return finish_ballot; // Participants go on with a ballot only if no node answers.
+            return finish_ballot; // After "undecided" they would stop their ballot, and wait.
         }
         return facts.is_overdue ? abort_overdue : undecided;
     case Record::aborted:
@@ -124,7 +132,7 @@ enum class InquiryVerdict : std::uint8_t {
         if (facts.is_older_than_memory && !facts.peers_are_undecided) {
             return ask_peers_of_old_branch;
         }
-        // A commit is forgotten only after every branch has acknowledged it, so this is no commit.
+        // A commit is forgotten only after all its branches have ended, and this one has not.
         // The abort must be logged if a BEGIN with this xid could still arrive.
         return facts.is_xid_closed ? aborted : presume_abort;
     }

@@ -1,8 +1,7 @@
 #pragma once
 
 // This file says what the leader does when a deadline, a client or an operator asks for the abort
-// of a two-phase or three-phase transaction. An abort after a no vote needs no such rule, because
-// no commit can exist without that vote; plan.cpp decides it.
+// of a two-phase or three-phase transaction. A no vote aborts without this rule: see plan.cpp.
 //
 // The invariant is that the leader logs an abort only while nothing else can commit the
 // transaction. Three things can: a single participant that was told to commit, a quorum of
@@ -71,7 +70,7 @@ enum class AbortVerdict : std::uint8_t {
 static_assert(judge(AbortFacts{.stage = Stage::preparing}) == AbortVerdict::abort);
 static_assert(judge(AbortFacts{.stage = Stage::preparing, .needs_proof = true}) !=
               AbortVerdict::abort);
-// Not even an operator aborts what participants may commit, or have committed.
+// Nor does `txn abort` overrule participants. Only the commands with --force can do that.
 static_assert(judge(AbortFacts{.stage = Stage::preparing,
                                .participants_may_commit = true,
                                .by_operator = true}) == AbortVerdict::wait);
