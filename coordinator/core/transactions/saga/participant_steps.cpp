@@ -26,6 +26,17 @@ StepResult effect_of(const VolatileBranch& branch, CallResult::Decided& decided)
             .result = decided.result ? std::move(*decided.result) : nullptr};
 }
 
+/// A participant forgets the result of a step that is undone. After a restore the log may lack that
+/// result too, and the calls that have used it can then not be repeated with the same payload.
+bool has_lost_input(const VolatileBranch& branch, const SagaProgress& now) {
+    const Saga& saga = *branch.transaction->saga;
+    bool lacks_result = false;
+    for (std::size_t step = 0; step < saga.results.size(); ++step) {
+        lacks_result |= (branch.spec.step->uses & step_bit(step)) != 0 && !saga.results[step];
+    }
+    return lacks_result && (saga.plan.before(step_of(branch)) & now.done & now.closed) != 0;
+}
+
 } // namespace
 
 void ParticipantSteps::fill(VolatileBranch& branch, ParticipantCall& call) const {
@@ -221,6 +232,10 @@ StepResult ParticipantSteps::ask_for_result(VolatileBranch& branch) {
     const SagaProgress now = progress_of(*branch.transaction);
     if (!undoes(branch) && (branch.spec.step->uses & ~(now.done | now.closed | now.settled)) != 0) {
         calls_.again_later(branch, "it is done, and waits for the result of a step that it uses");
+    } else if (!undoes(branch) && !branch.spec.step->undo && state_.is_restored() &&
+               has_lost_input(branch, now)) {
+        return {.kind =
+                    StepResult::Kind::done}; // The saga has aborted, and no undo needs the result.
     } else {
         calls_.start(branch, Operation::commit_one_phase);
     }
