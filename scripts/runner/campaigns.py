@@ -91,7 +91,11 @@ _PARTS = (
         shell("build/release/bin/simulation_test --gtest_filter='Simulation.keeps_its*'", SEEDS=2000),
     ),
     _part("processes", _tests("integration", "fault"), build=BUILD_SANITIZED),
-    _part("kills", _tests("fault/test_kill_cycles.py", "fault/test_three_phase.py", CYCLES=2000, IN_FLIGHT=1000)),
+    _part(
+        "kills",
+        _tests("fault/test_kill_cycles.py", "fault/test_three_phase.py", CYCLES=2000, IN_FLIGHT=1000),
+        _tests("fault/test_isolated_services.py", KILLS=100),
+    ),
     _part(
         "plain",
         shell("CONCORDAT_SEEDS=1000 build/release/bin/simulation_test --gtest_filter='*plain*'"),
