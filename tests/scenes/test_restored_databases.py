@@ -185,3 +185,28 @@ def test_a_branch_without_an_outcome_raises_the_alarm(play):
 
         wait_until(has_alarm, "the service logs the alarm")
         store.end("abort", xid, participant=members["participant"])
+
+
+@pytest.mark.sample("databases")
+def test_the_alarm_names_the_peers_that_do_not_answer(play, nobody):
+    """The group has lost the transaction. One peer is in doubt too, one is down, and a gateway refuses for one."""
+
+    @play
+    def _(store):
+        members = reservation(store, xid := new_id())
+
+        def alarms():
+            return [one for one in store.service.log_text().splitlines() if "in_doubt_too_long" in one and xid in one]
+
+        with (
+            Stub(lambda *_: (404, {"code": "transaction-not-found"})) as group,
+            Stub(lambda *_: (200, {"status": 200, "state": "prepared"})) as in_doubt,
+            Stub(lambda *_: (403, {})) as gateway,
+        ):
+            urls = (store.url, in_doubt.url, nobody, gateway.url)
+            peers = [{"branch": one, "participant": "p", "base_url": url} for one, url in enumerate(urls)]
+            store.until_answered("prepare", xid, **members, coordinators=[group.url], participants=peers)
+            backdate_reservation(store, xid)
+            alarm = wait_until(alarms, "the service logs the alarm")[0]
+        store.end("abort", xid, participant=members["participant"])
+        assert [url for url in urls[1:] if url in alarm] == [nobody, gateway.url], alarm

@@ -71,6 +71,7 @@ type Recovery struct {
 	options     Options
 	client      shared.HTTPClient
 	silentHosts map[string]bool   // did not answer in this round
+	silentPeers []string          // the base URLs that did not answer about the current branch
 	logged      map[string]string // the last error of each subject
 	forgottenAt time.Time
 }
@@ -169,10 +170,16 @@ func (r *Recovery) forget(ctx context.Context) error {
 func (r *Recovery) logOnce(ctx context.Context, subject string, err error) {
 	if err == nil {
 		delete(r.logged, subject)
-	} else if ctx.Err() == nil && r.logged[subject] != err.Error() {
-		r.logged[subject] = err.Error()
+		return
+	}
+	trouble, isAlarm := err.Error(), errors.Is(err, errTooLong)
+	if isAlarm {
+		trouble = errTooLong.Error() // A branch raises one alarm, even if its silent peers change.
+	}
+	if ctx.Err() == nil && r.logged[subject] != trouble {
+		r.logged[subject] = trouble
 		level := slog.LevelWarn
-		if errors.Is(err, errTooLong) {
+		if isAlarm {
 			level = slog.LevelError
 			r.metrics.Count(participant.AlarmsMetric)
 		}
@@ -196,10 +203,14 @@ func (r *Recovery) endAll(ctx context.Context, branches []participant.Doubt) {
 }
 
 func (r *Recovery) end(ctx context.Context, branch participant.Doubt) error {
+	r.silentPeers = nil
 	outcome, source, err := r.outcomeOf(ctx, branch)
 	if shared.OperationFor[outcome] == "" {
 		if err == nil && branch.Age() > reportAfter {
 			err = errTooLong
+			if len(r.silentPeers) > 0 {
+				err = fmt.Errorf("%w; these peers do not answer: %s", err, strings.Join(r.silentPeers, ", "))
+			}
 		}
 		return err
 	}
@@ -252,6 +263,9 @@ func (r *Recovery) queryPeers(ctx context.Context, branch participant.Doubt) (ou
 		r.request(ctx, http.MethodGet, address, named, nil).Decode(&body)
 		if shared.OperationFor[body.State] != "" {
 			return body.State, false
+		}
+		if body.State == "" && peer.BaseURL != "" {
+			r.silentPeers = append(r.silentPeers, peer.BaseURL)
 		}
 		allAnswered = allAnswered && body.State != ""
 	}

@@ -28,6 +28,7 @@ class Inquiry:
         self._scheduler = scheduler
         self._metrics = counters
         self._silent: set[str] = set()
+        self._silent_peers: list[str] = []  # the base URLs that did not answer about the latest branch
 
     async def request(self, method: str, url: str, headers: Mapping[str, str], body: str | None = None) -> Response:
         """Sends a request, unless the host has been silent in this poll."""
@@ -42,6 +43,7 @@ class Inquiry:
 
     async def outcome_of(self, branch: Mapping[str, Any]) -> tuple[str, str] | None:
         """Returns the outcome and its source, or None. `branch` is an entry of concordat_in_doubt()."""
+        self._silent_peers = []
         overdue_ms = branch["age_ms"] - int(self._settings.grace * 1000)
         answer = await self._query_coordinators(branch, {})
         if not branch["context"]:  # joined work that has not voted cannot be part of a commit
@@ -95,6 +97,8 @@ class Inquiry:
             states.append(response.body.get("state"))
             if states[-1] in OUTCOMES:
                 break
+            if states[-1] is None and peer["base_url"]:
+                self._silent_peers.append(peer["base_url"])
         return states
 
     async def _run_ballot(self, branch: Mapping[str, Any], overdue_ms: int) -> str | None:

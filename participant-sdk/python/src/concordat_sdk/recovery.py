@@ -141,11 +141,13 @@ class Recovery:
             await task
             troubles.pop(subject, None)
         except Exception as error:  # noqa: BLE001 - the next poll may succeed
-            if troubles.get(subject) != message(error):
-                if is_alarm := message(error) == _TOO_LONG:
+            is_alarm = message(error).startswith(_TOO_LONG)
+            trouble = _TOO_LONG if is_alarm else message(error)  # The alarm stays the same if its peers change.
+            if troubles.get(subject) != trouble:
+                if is_alarm:
                     self._runtime.metrics.record(metrics.ALARMS)
                 log.log(logging.ERROR if is_alarm else logging.WARNING, "%s: %s", subject, message(error))
-            troubles[subject] = message(error)
+            troubles[subject] = trouble
 
     async def _end_prepared(self, inquiry: Inquiry) -> None:
         database, branches = self._runtime.database, self._runtime.branches
@@ -209,4 +211,5 @@ class Recovery:
             if reply.status == 200 and source and is_in_doubt:
                 self._runtime.metrics.record(metrics.RECOVERED, source)
         elif branch["age_ms"] > REPORT_AFTER_MS:
-            raise TimeoutError(_TOO_LONG)
+            peers = ", ".join(inquiry._silent_peers)
+            raise TimeoutError(f"{_TOO_LONG}; these peers do not answer: {peers}" if peers else _TOO_LONG)

@@ -26,6 +26,8 @@ const isOutcome = (outcome) => outcome === "committed" || outcome === "aborted";
 
 /** Lives for one poll, in which a silent host costs one time-out. */
 class Inquiry {
+  /** The base URLs that did not answer about the latest branch. @type {string[]} */
+  silentPeers = [];
   /** @type {Set<string>} */
   #silent = new Set();
   #protocol;
@@ -55,6 +57,7 @@ class Inquiry {
 
   /** @param {Doubt} doubt @returns {Promise<Decision | undefined>} */
   async find(doubt) {
+    this.silentPeers = [];
     this.#protocol.metrics.count("inquiries");
     const known = await this.#queryCoordinators(doubt, {});
     // A joined branch gets its context with the vote. Without a vote it is no part of a commit.
@@ -115,7 +118,9 @@ class Inquiry {
     const stateOf = async (/** @type {{ base_url: string, branch: number, database?: string }} */ peer) => {
       if (!peer.base_url) return undefined; // a step on hold has a peer without an address
       const url = `${peer.base_url.replace(/\/+$/, "")}/v1/branches/${xid}/${peer.branch}`;
-      return (await this.request("GET", url, { ...headers, ...databaseHeader(peer.database) })).body.state;
+      const { state } = (await this.request("GET", url, { ...headers, ...databaseHeader(peer.database) })).body;
+      if (state === undefined) this.silentPeers.push(peer.base_url);
+      return state;
     };
     return Promise.all((context?.participants ?? []).map(stateOf));
   }

@@ -121,10 +121,12 @@ class Recovery {
       this.#logged.delete(subject);
     } catch (error) {
       const text = describe(error);
-      if (this.#logged.get(subject) === text) return;
-      if (text === TOO_LONG) this.#protocol.metrics.count("alarms");
-      this.#protocol.log[text === TOO_LONG ? "error" : "warn"](`concordat: ${subject}: ${text}`);
-      this.#logged.set(subject, text);
+      const isAlarm = text.startsWith(TOO_LONG);
+      const trouble = isAlarm ? TOO_LONG : text; // A branch raises one alarm, even if its silent peers change.
+      if (this.#logged.get(subject) === trouble) return;
+      if (isAlarm) this.#protocol.metrics.count("alarms");
+      this.#protocol.log[isAlarm ? "error" : "warn"](`concordat: ${subject}: ${text}`);
+      this.#logged.set(subject, trouble);
     }
   }
 
@@ -172,7 +174,10 @@ class Recovery {
     /** @param {Doubt} doubt */
     const end = async (doubt) => {
       const found = doubt.outcome ? { outcome: doubt.outcome, by: undefined } : await inquiry.find(doubt);
-      if (!found && doubt.age_ms > REPORTED_AFTER) throw new Error(TOO_LONG);
+      if (!found && doubt.age_ms > REPORTED_AFTER) {
+        const peers = inquiry.silentPeers.join(", ");
+        throw new Error(peers ? `${TOO_LONG}; these peers do not answer: ${peers}` : TOO_LONG);
+      }
       const answer = found && (await finish(found.outcome === "committed" ? "commit" : "abort", doubt));
       if (found?.by && answer && JSON.parse(answer).status === 200) this.#protocol.metrics.count("recovered", found.by);
     };

@@ -47,6 +47,7 @@ final class Inquiries {
     private final Functions functions;
     private final Metrics metrics;
     private final Set<String> silentHosts = new HashSet<>();
+    private final List<String> silentPeers = new ArrayList<>();
 
     Inquiries(Recovery.Settings settings, Dialects dialects, Functions functions, Metrics metrics) {
         this.settings = settings;
@@ -77,8 +78,14 @@ final class Inquiries {
                 .map(operation -> new Decision(operation, source));
     }
 
+    /** Returns the base URLs that did not answer about the latest branch. */
+    List<String> silentPeers() {
+        return List.copyOf(silentPeers);
+    }
+
     /** `branch` is an element of the list of branches in doubt. */
     Optional<Decision> decisionFor(JsonNode branch) throws Exception {
+        silentPeers.clear();
         Call call = Call.inDoubt(branch);
         long ageMs = branch.path("age_ms").asLong();
         String known =
@@ -96,6 +103,9 @@ final class Inquiries {
             String state = stateAt(peer, call);
             if (OPERATIONS.containsKey(state)) {
                 return decision(state, "peers");
+            }
+            if (state.isEmpty() && !peer.path("base_url").asText().isEmpty()) {
+                silentPeers.add(peer.path("base_url").asText());
             }
             allAnswer &= !state.isEmpty();
         }

@@ -207,8 +207,10 @@ public final class Recovery {
             troubles.remove(what);
         } catch (Exception e) {
             String trouble = Failure.of(e).reason();
-            if (!trouble.equals(troubles.put(what, trouble)) && stopped.getCount() > 0) {
-                boolean isAlarm = TOO_LONG.equals(e.getMessage());
+            boolean isAlarm = trouble.startsWith(TOO_LONG);
+            // A branch raises one alarm, even if its silent peers change.
+            String kind = isAlarm ? TOO_LONG : trouble;
+            if (!kind.equals(troubles.put(what, kind)) && stopped.getCount() > 0) {
                 if (isAlarm) {
                     metrics.countAlarm();
                 }
@@ -272,7 +274,9 @@ public final class Recovery {
         Optional<Inquiries.Decision> decision = inquiries.decisionFor(branch);
         if (decision.isEmpty()) {
             if (branch.path("age_ms").asLong() > LONG_IN_DOUBT_MS) {
-                throw new Failure.Explained(TOO_LONG);
+                String peers = String.join(", ", inquiries.silentPeers());
+                String detail = peers.isEmpty() ? "" : "; these peers do not answer: " + peers;
+                throw new Failure.Explained(TOO_LONG + detail);
             }
             return;
         }
