@@ -14,7 +14,7 @@
 #       The program lands in <build>/bin.
 #
 #   concordat_add_test(<target> SOURCES file... PRIVATE library...
-#       LABEL unit|golden|simulation|fuzz|bench [PROCESSOR_SECONDS limit] [ARGS argument...] [NO_MAIN])
+#       LABEL unit|golden|simulation|mutants|fuzz|bench [PROCESSOR_SECONDS limit] [ARGS argument...] [NO_MAIN])
 #       One GoogleTest program, one ctest entry of the same name. With NO_MAIN the sources bring their own main().
 #
 #   concordat_add_protobuf(<target> FILES file.proto...)

@@ -249,7 +249,12 @@ JOBS = (
         seeded=True,
     ),
     Job("simulation", ctest(RELEASE, "simulation"), targets=_SIMULATOR, seeded=True, background=True),
-    Job("mutants", ctest(RELEASE, "mutants"), targets=programs(_SEARCHES, "mutants_test"), background=True),
+    Job(
+        "mutants",
+        ctest(RELEASE, "mutants"),
+        targets=programs(_SEARCHES, "mutants_test", "simulation_test"),
+        background=True,
+    ),
     Job(
         "models",
         Pytest(("models",), options=(*_NO_CLOCK, "--dist=loadfile", "--numprocesses=2")),

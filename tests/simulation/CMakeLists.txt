@@ -57,7 +57,9 @@ concordat_add_test(
     SOURCES modelled_postgres_test.cpp simulation_test.cpp
     PRIVATE concordat_simulation
     LABEL simulation
+    ARGS --gtest_filter=-Rules/*
     PROCESSOR_SECONDS 900)
+concordat_register_test(simulation_bugs_test mutants 900 $<TARGET_FILE:simulation_test> --gtest_filter=Rules/*)
 
 # The seeds are run by two processes side by side.
 set_tests_properties(simulation_test PROPERTIES ENVIRONMENT "CONCORDAT_HALF=1")
