@@ -46,8 +46,8 @@ def _parser() -> argparse.ArgumentParser:
     scope = parser.add_mutually_exclusive_group()
     scope.add_argument("--changed", action="store_true", help="the quick jobs, and those that a change concerns")
     scope.add_argument("--ci", action="store_true", help="as continuous integration: a seeded part of each matrix")
-    scope.add_argument("--all", action="store_true", help="all jobs, with every combination of each matrix")
-    scope.add_argument("--failed", action="store_true", help="the tests that have failed, and have not passed since")
+    scope.add_argument("--all", action="store_true", help="all jobs, without that draw")
+    parser.add_argument("--failed", action="store_true", help="the tests that have failed, and have not passed since")
     parser.add_argument("--part", metavar="K/N", help="only the Kth of N parts of --ci or --all")
     parser.add_argument("--since", metavar="COMMIT", help="as --changed, but compare with this commit")
     parser.add_argument("--stress", action="store_true", help="repeat the chosen or changed tests beside busy loops")
@@ -81,6 +81,8 @@ def _chosen(options: argparse.Namespace) -> list[Job]:
         raise ValueError("--times needs --stress, and a number from 1")
     if options.part is not None and (options.names or not (options.ci or options.all)):
         raise ValueError("--part needs --ci or --all, without names of jobs")
+    if options.failed and (options.all or options.changed):
+        raise ValueError("--failed cannot go with --all or --changed")
     if options.failed and options.stress:
         raise ValueError("--stress cannot go with --failed; name the test: --stress tests/FILE.py::TEST")
     if options.failed:
@@ -90,7 +92,7 @@ def _chosen(options: argparse.Namespace) -> list[Job]:
         failed = [job for job in named if job.name in FAILURES.jobs()]
         if not failed:
             raise ValueError("no failure is on record, so --failed has nothing to repeat")
-        return [replace(job, only_failed=True) for job in failed]
+        return [replace(job, only_failed=True, samples=options.ci) for job in failed]
     words = {*options.names, *(NAMES if options.all else IN_CI if options.ci and not options.names else ())}
     if options.part is not None:
         words = set(budgets.part_of(words, options.part))

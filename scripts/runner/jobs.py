@@ -175,6 +175,7 @@ JOBS = (
         ("pytest", "browser", "node", "proxies", "http"),
         programs(BUILD_PROGRAMS, *_NODE),
         wants=(needs.mounts,),
+        seeded=True,
     ),
     Job(
         "package",
@@ -183,6 +184,7 @@ JOBS = (
         programs(BUILD_PROGRAMS, *_EXAMPLES, "concordat_launcher", also=_LIBRARIES),
         after=("fetch-broker",),
         wants=(needs.systemd, needs.mysql),
+        seeded=True,
     ),
     Job(
         "linearizability",
@@ -206,6 +208,7 @@ JOBS = (
         ("pytest", "charts"),
         programs(BUILD_PROGRAMS, *_NODE, "concordat-relay"),
         wants=(needs.history,),
+        seeded=True,
     ),
     Job("api-slow", Pytest(_SLOW_API), ("pytest",), programs(BUILD_PROGRAMS, *_API)),
     Job(

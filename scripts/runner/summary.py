@@ -40,7 +40,8 @@ def print_summary(planned: Sequence[Job], done: Sequence[Done], seconds: float) 
     if not is_campaign:
         _print_jobs("jobs that did not run: {}. `scripts/test --all` runs them too", left_out)
         if total.failed:
-            print("`scripts/test --failed` repeats what has failed")
+            scope = " --ci" if any(job.samples for job in planned) else ""
+            print(f"`scripts/test{scope} --failed` repeats what has failed")
     busy = sum(one.processor_seconds for one in done)
     print(f"{seconds:.0f} s, {busy:.0f} s of processor time; the logs are in build/results/logs")
     print(f"{total.passed} passed, {total.failed} failed", flush=True)
@@ -65,7 +66,9 @@ def _print_budgets(done: Sequence[Done], seconds: float) -> None:
 
 
 def _print_left_out(done: Sequence[Done]) -> None:
-    print("\n== left out by this seed; build/results/JOB/suites/*.left-out lists the cases, and --all runs them")
+    print("\n== left out; build/results/JOB/suites/*.left-out lists the cases, and --all runs them")
+    if any(one.job.name == "unit-sanitized" for one in done):
+        print("unit-sanitized: four fifths of the random cases, which the job unit tries")
     for one in done:
         for line in one.result.left_out:
             print(textwrap.fill(f"{one.job.name}: {line}", 120, subsequent_indent="    ", break_on_hyphens=False))

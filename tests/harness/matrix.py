@@ -32,7 +32,7 @@ def draw(what: str, choices: Iterable[str], count: int = 1) -> list[str]:
     names = list(choices)
     kept = _drawn(what, names, count)
     if left_out := [name for name in names if name not in kept]:
-        _record(f"{what}: {', '.join(left_out)}")
+        record(f"{what}: {', '.join(left_out)}")
     return [name for name in names if name in kept]
 
 
@@ -43,8 +43,8 @@ def _drawn(what: str, names: list[str], count: int) -> set[str]:
     return set(chance.sample(sorted(names), min(count, len(names))))
 
 
-def _record(line: str, details: Iterable[str] = ()) -> None:
-    """The file is named after the line, because each worker of pytest records the same lines."""
+def record(line: str, details: Iterable[str] = ()) -> None:
+    """Adds a line to the summary. Its file is named after it, because each worker of pytest records the same lines."""
     if folder := os.environ.get("CONCORDAT_REPORTS"):
         file = Path(folder, f"{hashlib.sha256(line.encode()).hexdigest()[:12]}.left-out")
         file.write_text("\n".join((line, *details, "")), encoding="utf-8")
@@ -68,6 +68,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             rows[f"{item.nodeid.partition('[')[0]} {others}", marks[0].kwargs.get("keep", 1)].append(item.nodeid)
     left_out = {one for (_, keep), cases in rows.items() for one in set(cases) - _drawn(min(cases), cases, keep)}
     if left_out:
-        _record(f"{len(left_out)} cases of tests that ran with other parameters", sorted(left_out))
+        record(f"{len(left_out)} cases of parametrized tests", sorted(left_out))
         config.hook.pytest_deselected(items=[item for item in items if item.nodeid in left_out])
         items[:] = [item for item in items if item.nodeid not in left_out]

@@ -13,7 +13,7 @@ TESTS = SOURCE / "tests"
 def test_no_two_modules_have_the_same_name():
     """pytest puts each folder of tests on one search path, where a module would hide another of its name."""
     folders = {file.parent for pattern in ("*/test_*.py", "*/*/test_*.py") for file in TESTS.glob(pattern)}
-    folders -= {TESTS / "kubernetes", *TESTS.glob("languages/*")}
+    folders -= {TESTS / "kubernetes"}
     folders |= {SOURCE / "scripts", TESTS / "harness", TESTS / "simulation/mutants"}
     names = Counter(file.name for folder in folders for file in folder.glob("*.py"))
     assert [name for name, count in names.items() if count > 1] == ["conftest.py"]

@@ -1,7 +1,7 @@
 #pragma once
 
 // How many random cases a test tries. Sanitizers make each of them ten times slower, so that a
-// fifth has to do there; `scripts/campaign simulation` tries all, without them.
+// fifth has to do there; `scripts/test unit` tries all, without them.
 
 #include <algorithm>
 #include <cstdint>

@@ -3,7 +3,8 @@
 Each case is one point in one role at one passage (crash_matrix.py). Afterwards nodes, databases and clients agree on
 one outcome, it is one that the protocol allows at that point, no branch is left prepared, and new transactions work.
 
-A run draws about 220 cases, with every point among them (crash_choice.py). CONCORDAT_SEED repeats a draw,
+A run draws about 220 cases, or fewer under --ci, with every point among them (crash_choice.py).
+CONCORDAT_SEED repeats a draw,
 CONCORDAT_CRASH_CASES=all takes the whole matrix, and CONCORDAT_CRASH_REPEAT repeats every case. The cases with what
 was seen are written to <build>/results/crash-points.txt.
 """

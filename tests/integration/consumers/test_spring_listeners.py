@@ -50,7 +50,9 @@ class Shop:
         return len(self.sql(f"SELECT 1 FROM effect WHERE value = '{value}'"))
 
 
-@pytest.fixture(scope="module", params=matrix.draw("Spring versions of the Kafka listeners", ["current", "oldest"]))
+@pytest.fixture(
+    scope="module", params=["current", *matrix.draw("Spring versions of the Kafka listeners", ["oldest"], 0)]
+)
 def shop(request, tmp_path_factory):
     java = Language("java", request.param)
     java.install()

@@ -1,5 +1,6 @@
 """Fixtures of the upgrade tests: an installation whose programs are those of a released version."""
 
+import matrix
 import pytest
 import released
 from events import Events
@@ -18,7 +19,9 @@ def pytest_collection_modifyitems(config, items):
         commits = (parameters.get(mark.args[0], mark.args[0]) for mark in item.iter_markers("programs_of"))
         return any(commit in released.VERSIONS and commit not in released.runnable() for commit in commits)
 
-    config.hook.pytest_deselected(items=list(filter(is_left_out, items)))
+    if left_out := list(filter(is_left_out, items)):
+        matrix.record(f"{len(left_out)} tests with the programs of older releases", [item.nodeid for item in left_out])
+        config.hook.pytest_deselected(items=left_out)
     items[:] = [item for item in items if not is_left_out(item)]
 
 
