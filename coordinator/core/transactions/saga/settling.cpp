@@ -126,8 +126,10 @@ void SagaDriver::settled(VolatileBranch& branch) {
 }
 
 /// Before the decision it would say to nodes of earlier versions that the step never happened. So
-/// it follows the decision.
+/// it follows the decision. It also follows the notes that are held back, because the log keeps
+/// only the last word on a step.
 void SagaDriver::log_settled(const VolatileBranch& branch) {
+    log_all_notes(*branch.transaction);
     turn_.propose(StepEnded{branch.transaction->xid, step_of(branch), StepEnd::settled,
                             undoes(branch), branch.run, nullptr, turn_.wall(), false,
                             branch.transaction->earlier_uses.evidence()});
