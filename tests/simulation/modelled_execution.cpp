@@ -472,6 +472,11 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
     const bool of_branches = statement.shape == Shape::forget_branches;
     std::vector<RowName> old;
     bool has_witness = of_branches;
+    const bool has_day_passed = std::ranges::any_of(rows_, [this](const auto& one) {
+        const auto* row = one.second.row ? std::get_if<BranchRow>(&*one.second.row) : nullptr;
+        return row != nullptr && row->created_at >= clock() - day / 2 &&
+               row->created_at <= clock() - day / 4;
+    });
     for (const auto& [name, version] : rows_) {
         if (!version.row || locks_.contains(name) || name.front() != (of_branches ? 'b' : 'o')) {
             continue;
@@ -490,7 +495,7 @@ ModelledPostgres::OneResult ModelledPostgres::forget(Backend& backend, const Sta
         std::string gid = statement.text(0) + name.substr(1);
         std::ranges::replace(gid, '/', ':');
         if (row.created_at < clock() - day && !row.reserved && !prepared_.contains(gid) &&
-            (is_decided || (row.promised_round == "0" && !row.accepted))) {
+            (is_decided || (row.promised_round == "0" && !row.accepted && has_day_passed))) {
             old.push_back(name);
         }
     }

@@ -109,7 +109,9 @@ constexpr std::pair<Shape, std::string_view> forms[] = {
      "SELECT b.ctid FROM concordat_branch b "
      "LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch) "
      "WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved "
-     "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL)) "
+     "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL "
+     "AND EXISTS (SELECT FROM concordat_branch WHERE created_at "
+     "BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))) "
      "AND NOT EXISTS (SELECT FROM pg_prepared_xacts p "
      "WHERE p.gid = ? || b.xid || ':' || b.branch) LIMIT ?))"},
     {Shape::forget_outcomes,

@@ -81,7 +81,9 @@ BEGIN
     DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY(
         SELECT b.ctid FROM concordat_branch b LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch)
          WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved
-           AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL) -- a promise holds until there is an outcome
+           AND (o.outcome IS NOT NULL OR b.promised_round = 0 AND b.accepted_round IS NULL -- a promise holds until there is an outcome
+                -- After a leap of the clock, the work may still be running. Rows of a middle age show that time has really passed.
+                AND EXISTS (SELECT FROM concordat_branch WHERE created_at BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))
            AND NOT EXISTS (SELECT FROM pg_prepared_xacts p WHERE p.gid = concordat_gid(b.xid, b.branch)) LIMIT 1000));
     GET DIAGNOSTICS branches = ROW_COUNT;
     PERFORM set_config('enable_seqscan', 'off', true); -- the planner expects an early match, but the rows lie in order

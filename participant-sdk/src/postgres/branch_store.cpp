@@ -464,18 +464,19 @@ std::expected<std::size_t, NotDone> BranchStore::forget_finished() {
         return std::unexpected(nothing_done(lease.error()));
     }
     // A promise may be forgotten only when an outcome makes it meaningless.
+    // migrations/functions/postgresql/recovery.sql explains the guards against leaps of the clock.
     std::string statements = fmt::format(
         "DELETE FROM concordat_branch WHERE ctid = ANY (ARRAY("
         "SELECT b.ctid FROM concordat_branch b "
         "LEFT JOIN concordat_outcome o ON (o.xid, o.branch) = (b.xid, b.branch) "
         "WHERE b.created_at < now() - interval '1 day' AND NOT b.reserved "
-        "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL)) "
+        "AND (o.outcome IS NOT NULL OR (b.promised_round = 0 AND b.accepted_round IS NULL "
+        "AND EXISTS (SELECT FROM concordat_branch WHERE created_at "
+        "BETWEEN now() - interval '12 hours' AND now() - interval '6 hours'))) "
         "AND NOT EXISTS (SELECT FROM pg_prepared_xacts p "
         "WHERE p.gid = '{}:' || b.xid || ':' || b.branch) LIMIT {})); ",
         prefix_, forget_batch);
     if (outcome_retention_.count() > 0) {
-        // migrations/functions/postgresql/recovery.sql explains the guard against leaps of the
-        // clock.
         statements += fmt::format(
             "SET LOCAL enable_seqscan = off; "
             "DELETE FROM concordat_outcome WHERE ctid = ANY (ARRAY("

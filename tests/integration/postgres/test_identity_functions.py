@@ -98,3 +98,12 @@ def test_a_role_with_the_rights_of_0_5_0_keeps_working(database, migrates_later)
     with calls.connection:
         assert (calls.home["identity"], calls.home["problem"]) == (migrates_later, None)
         assert calls.call("forget", 0) > 0
+
+
+def test_a_leap_of_the_clock_keeps_the_stamp_and_peers_of_running_work(database, calls):
+    """Without its row, a branch that prepares a moment later would not know whom to ask for its outcome."""
+    for xid, age, left in (("running", "25 hours", ["running"]), ("later", "9 hours", ["later"])):
+        assert calls.call("enter", xid, 0, call_with(FIRST), "1") is None
+        database.execute(f"UPDATE concordat_branch SET created_at = now() - interval '{age}' WHERE xid = '{xid}'")
+        calls.call("forget")
+        assert [xid for (xid,) in database.execute("SELECT xid FROM concordat_branch")] == left
