@@ -81,27 +81,32 @@ void World::lose_history_unnoticed(bool disks_are_empty) {
     come_to_rest();
 }
 
-/// The operator aborts all that is listed, and relies on the group to refuse where that is wrong.
-/// Then the operator commits.
+/// The operator resolves all that is listed, but not in one instant. That would overload the
+/// services, and the group rightly refuses to abort while a service does not answer.
 void World::resolve_waits() {
     timeline_.after(3'000, [this] { resolve_waits(); });
     inquire(some_voter(), core::ListWaitsRequest{}, [this](const core::Reply& reply) {
         if (const auto* waits = std::get_if<core::WaitsReply>(&reply)) {
             for (const core::ListedWait& wait : waits->items) {
-                core::ResolveRequest request{.xid = wait.xid,
-                                             .all_registered = are_all_registered()};
-                inquire(leader() != 0 ? leader() : some_voter(), request,
-                        [this, request](const core::Reply& answer) mutable {
-                            const auto* no = std::get_if<core::Rejected>(&answer);
-                            if (no != nullptr && no->code == core::RejectCode::already_decided) {
-                                request.outcome = core::Outcome::committed;
-                                request.force = true;
-                                tell_leader(request);
-                            }
-                        });
+                timeline_.after(timeline_.pick(1'000), [this, xid = wait.xid] { resolve(xid); });
             }
         }
     });
+}
+
+/// The operator aborts, and relies on the group to refuse where that is wrong. Then the operator
+/// commits.
+void World::resolve(const core::Xid& xid) {
+    core::ResolveRequest request{.xid = xid, .all_registered = are_all_registered()};
+    inquire(leader() != 0 ? leader() : some_voter(), request,
+            [this, request](const core::Reply& answer) mutable {
+                const auto* no = std::get_if<core::Rejected>(&answer);
+                if (no != nullptr && no->code == core::RejectCode::already_decided) {
+                    request.outcome = core::Outcome::committed;
+                    request.force = true;
+                    tell_leader(request);
+                }
+            });
 }
 
 void World::repeat_lost_commits() {

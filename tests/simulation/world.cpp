@@ -182,6 +182,14 @@ void World::lose_a_majority() {
     timeline_.run_until(moment + 30'000);
 }
 
+bool World::has_leader_within(Milliseconds limit) {
+    const Milliseconds deadline = timeline_.now() + limit;
+    while (leader() == 0 && timeline_.now() < deadline) {
+        timeline_.run_until(timeline_.now() + 10);
+    }
+    return leader() != 0;
+}
+
 void World::lose_all_and_restore() {
     group_may_be_restored_ = true;
     if (plain_) {
@@ -195,12 +203,11 @@ void World::lose_all_and_restore() {
     ask_for_locks();
     make_trouble();
     timeline_.run_until(timeline_.now() + timeline_.between(2'000, 15'000));
-    const Milliseconds deadline = timeline_.now() + longest_recovery;
-    while (leader() == 0) {
-        if (timeline_.now() >= deadline) {
+    if (!has_leader_within(20'000)) {
+        heal(); // A group that has lost a voter need not find a leader while the faults go on.
+        if (!has_leader_within(longest_recovery)) {
             throw Violation("the group does not take work" + describe());
         }
-        timeline_.run_until(timeline_.now() + 10);
     }
     const Node& source = node(leader());
     const log::SnapshotMetadata saved = source.saved_as();

@@ -161,12 +161,14 @@ private:
     void bring_up();
     void register_participants();
     [[nodiscard]] bool is_prepared(const std::string& xid) const;
+    [[nodiscard]] bool has_leader_within(Milliseconds limit);
     void come_to_rest();
     // Lost histories.
     void raise_level();
     void renew_participants();
     void leave_branches_in_doubt();
     void lose_history_unnoticed(bool disks_are_empty);
+    void resolve(const core::Xid& xid);
     void resolve_waits();
     void repeat_lost_commits();
     void move_participants();
