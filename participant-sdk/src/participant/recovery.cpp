@@ -19,12 +19,8 @@ namespace {
 
 constexpr std::size_t most_told_bytes = 300; // of what a coordinator says
 
-std::string branch_target(const BranchKey& key) {
-    return fmt::format("/v1/branches/{}/{}", key.xid.value(), key.branch);
-}
-
-BranchKey key_at(const BranchKey& own, const Peer& peer) {
-    return {own.xid, peer.branch};
+std::string target_at(const Peer& peer, const Xid& xid) {
+    return fmt::format("/v1/branches/{}/{}", xid.value(), peer.branch);
 }
 
 decltype(OutboundCall::headers) headers_for(const Peer& peer) {
@@ -382,7 +378,7 @@ void Recovery::ask_peers(std::vector<Case>& cases) {
         for (const Peer& peer : others(one)) {
             calls.push_back({.base_url = peer.base_url,
                              .method = "GET",
-                             .target = branch_target(key_at(one.branch.key, peer)),
+                             .target = target_at(peer, one.branch.key.xid),
                              .headers = headers_for(peer),
                              .body = {}});
             calls.back().headers.emplace_back(wire::capability_header,
@@ -532,7 +528,7 @@ void Recovery::ask_peers_of(Attempt& attempt, Questions& questions) const {
         questions.calls.push_back(
             {.base_url = peer.base_url,
              .method = "POST",
-             .target = branch_target(key_at(branch.key, peer)).append(ballot_step(questions.phase)),
+             .target = target_at(peer, branch.key.xid).append(ballot_step(questions.phase)),
              .headers = headers_for(peer),
              .body = ballot_body(attempt.terminator, branch.context->capability)});
         questions.asked.emplace_back(&attempt, peer.branch);
