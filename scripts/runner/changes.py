@@ -13,6 +13,7 @@ from pathlib import Path, PurePosixPath
 from .commands import Pytest
 from .jobs import JOBS, NAMES
 
+_SIMULATED = ("simulation", "mutants")
 _LIBRARIES = ("lint-libraries", "languages", "scenes", "consumers")
 _SANITIZED = ("unit-sanitized", "golden-sanitized")
 
@@ -30,8 +31,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "docs/operating/": ("charts", "package", "postgres", "mysql", "relay"),
     **dict.fromkeys(("docs/", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"), ()),
     "openapi.yaml": ("clients",),
-    "coordinator/core/": (*_SANITIZED, "simulation", "mutants", "models", "faults", "linearizability", "costs"),
-    "coordinator/log/": (*_SANITIZED, "fuzz", "simulation", "mutants", "faults", "crash-points", "upgrades", "costs"),
+    "coordinator/core/": (*_SANITIZED, *_SIMULATED, "models", "faults", "linearizability", "costs"),
+    "coordinator/log/": (*_SANITIZED, "fuzz", *_SIMULATED, "faults", "crash-points", "upgrades", "costs"),
     "coordinator/console/": ("console",),
     "coordinator/cli/cuts/": ("orders", "demo"),
     "coordinator/cli/": ("unit-sanitized", "api-slow", "postgres", "relay", "inbox"),
@@ -43,8 +44,8 @@ CONCERNS: dict[str, tuple[str, ...]] = {
         for name in ("relay", "src/outbox", "src/inbox", "src/kafka")
     },
     "participant-sdk/src/mysql/": ("unit-sanitized", "mysql", "inbox", "scenes"),
-    "participant-sdk/src/store/": ("unit-sanitized", "postgres", "scenes", "mysql", "simulation", "crash-points"),
-    "participant-sdk/src/": ("unit-sanitized", "unit-races", "postgres", "scenes", "simulation", "crash-points"),
+    "participant-sdk/src/store/": ("unit-sanitized", "postgres", "scenes", "mysql", *_SIMULATED, "crash-points"),
+    "participant-sdk/src/": ("unit-sanitized", "unit-races", "postgres", "scenes", *_SIMULATED, "crash-points"),
     "participant-sdk/include/": ("unit-sanitized", "postgres", "package"),
     "participant-sdk/examples/purchase/": ("languages",),
     "participant-sdk/examples/short/": ("package",),
@@ -65,7 +66,7 @@ CONCERNS: dict[str, tuple[str, ...]] = {
     "tests/unit/": ("unit-sanitized",),
     "tests/golden/": ("golden-sanitized",),
     "tests/fuzz/": ("fuzz",),
-    "tests/simulation/": ("simulation", "mutants", "models"),
+    "tests/simulation/": (*_SIMULATED, "models"),
     "tests/bench/hot_paths/": ("costs",),
     "helm/": ("charts",),
     **dict.fromkeys(("tests/bench/", "tests/kubernetes/"), ()),

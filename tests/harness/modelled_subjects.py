@@ -39,8 +39,10 @@ class Subject:
         self.sql(f"UPDATE concordat_use SET stored_at = now() - interval '{days} days' WHERE xid = '{xid}'")
         if not is_leap:
             self.sql("INSERT INTO concordat_outcome VALUES ('other', 0, 'aborted', '', now() - interval '10 days')")
+            self.sql("INSERT INTO concordat_branch (xid, branch, created_at) VALUES ('other', 0, now() - interval '9 h')")
         self.calls.call("forget")
-        self.sql("DELETE FROM concordat_outcome WHERE xid = 'other'")
+        for table in ("concordat_outcome", "concordat_branch"):
+            self.sql(f"DELETE FROM {table} WHERE xid = 'other'")
 
     def in_doubt(self):
         arguments = ("reservations_in_doubt", f'["{self.participant}"]', 0) if self.reserves else ("in_doubt", 0)

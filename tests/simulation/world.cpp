@@ -203,7 +203,7 @@ void World::lose_all_and_restore() {
     ask_for_locks();
     make_trouble();
     timeline_.run_until(timeline_.now() + timeline_.between(2'000, 15'000));
-    if (!has_leader_within(20'000)) {
+    if (!has_leader_within(longest_recovery)) {
         heal(); // A group that has lost a voter need not find a leader while the faults go on.
         if (!has_leader_within(longest_recovery)) {
             throw Violation("the group does not take work" + describe());
