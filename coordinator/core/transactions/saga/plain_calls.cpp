@@ -69,6 +69,7 @@ void SagaDriver::leave_to_undo(VolatileTransaction& transaction, std::size_t ste
 /// Asked again, the service may answer otherwise. So no participant and no client hears of it
 /// before.
 void SagaDriver::log_answer(VolatileTransaction& transaction, StepEnded&& ended) {
+    log_all_notes(transaction); // A later "done" would replace this "undone".
     turn_.propose(std::move(ended));
     wait_for_log(transaction);
 }
