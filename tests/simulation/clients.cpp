@@ -324,6 +324,16 @@ void World::ask(log::Peer id, PendingRequest pending, core::ClientRequest reques
     pending_.emplace(token, std::move(pending));
     if (!is_lost()) {
         timeline_.after(delay(), [this, id, token, request = std::move(request)] {
+            // The simulated group remembers so little that a delayed request can outlast its
+            // memory.
+            const auto* begin = std::get_if<core::BeginRequest>(&request);
+            const auto xid = begin == nullptr ? std::nullopt
+                             : begin->xid     ? begin->xid
+                                              : begin->key_xid;
+            if (exempt::forgotten_plain_saga.covers(plain_ && !plain_->was_restored()) && xid &&
+                ledger_.sagas().knows(xid->value()) && ledger_.may_be_forgotten(xid->value())) {
+                return;
+            }
             node(id).request(core::RequestToken{token}, request);
         });
     }
