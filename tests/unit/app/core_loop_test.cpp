@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <functional>
 #include <future>
 
 namespace concordat::app {
@@ -26,8 +27,8 @@ public:
             return std::unexpected(log::AppendError::overloaded);
         }
         ++entries_;
-        if (urgency == core::Urgency::may_wait) {
-            ++may_wait_;
+        if (urgency == core::Urgency::may_wait && ++may_wait_ == 1) {
+            first_that_may_wait_.set_value(commands.front());
         }
         std::vector<core::Command> copy(commands.begin(), commands.end());
         loop_.post([this, index = core::LogIndex{entries_}, copy = std::move(copy)]() mutable {
@@ -56,18 +57,24 @@ public:
     [[nodiscard]] std::uint64_t refusals() const { return refusals_; }
     [[nodiscard]] std::uint64_t entries() const { return entries_; }
     [[nodiscard]] std::uint64_t may_wait() const { return may_wait_; }
+    std::future<core::Command> first_that_may_wait() { return first_that_may_wait_.get_future(); }
 
 private:
     CoreLoop& loop_;
     std::uint64_t entries_ = 0;
     std::uint64_t may_wait_ = 0;
+    std::promise<core::Command> first_that_may_wait_;
     std::uint64_t to_refuse_ = 0;
     std::uint64_t refusals_ = 0;
 };
 
 class QuietObserver final : public CoreObserver {
 public:
-    void send(std::vector<core::ParticipantCall>) override {}
+    void send(std::vector<core::ParticipantCall> calls) override {
+        for (const core::ParticipantCall& call : calls) {
+            on_call(call.key);
+        }
+    }
     void publish(const log::Status&, const core::CoordinatorFigures&, const core::ReplicatedState&,
                  bool serving) override {
         if (serving && !announced_) {
@@ -84,6 +91,8 @@ public:
     void wait_until_serving() {
         ASSERT_EQ(serving_.get_future().wait_for(30s), std::future_status::ready);
     }
+
+    std::function<void(const core::CallKey&)> on_call = [](const core::CallKey&) {};
 
 private:
     std::promise<void> serving_;
@@ -123,15 +132,24 @@ protected:
 
 TEST_F(CoreLoopTest, tells_the_log_which_entries_may_wait) {
     serve(100);
+    auto unhurried = log_->first_that_may_wait();
+    observer_.on_call = [this](const core::CallKey& call) {
+        core::CallResult result{call, core::CallResult::Done{}};
+        if (call.operation == core::Operation::prepare) {
+            result.answer = core::CallResult::Voted{core::Vote::yes, {}};
+        }
+        loop_->results({result});
+    };
     loop_->start(*log_);
     observer_.wait_until_serving();
     ASSERT_EQ(ask(put("inventory")).wait_for(30s), std::future_status::ready);
     core::BeginRequest request;
     request.branches.assign(2, {core::ParticipantName{"inventory"},
                                 std::make_shared<const std::string>("1"), std::nullopt});
-    request.wait_limit = 50ms; // nobody votes
     ASSERT_EQ(ask(std::move(request)).wait_for(30s), std::future_status::ready);
+    ASSERT_EQ(unhurried.wait_for(30s), std::future_status::ready);
     loop_->stop();
+    EXPECT_TRUE(std::holds_alternative<core::End>(unhurried.get()));
     EXPECT_EQ(log_->may_wait(), 1U);
 }
 
