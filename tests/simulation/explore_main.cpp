@@ -59,6 +59,7 @@ std::optional<Options> options_of(std::span<char*> words) {
         } else if (!numbers.contains(name) ||
                    std::from_chars(value.begin(), value.end(), *numbers.at(name)) !=
                        std::from_chars_result{value.end(), std::errc{}}) {
+            fmt::print(stderr, "simulation_explore does not understand '{} {}'\n", name, value);
             return std::nullopt;
         }
     }
@@ -146,6 +147,10 @@ int main(int count, char** arguments) {
     auto options = simulation::options_of({arguments + 1, arguments + count});
     if (!options) {
         std::fputs(simulation::usage, stderr);
+        std::fputs("The courses are:\n", stderr);
+        for (const auto& [name, course] : simulation::all_courses()) {
+            fmt::print(stderr, "  {}\n", name);
+        }
         return 2;
     }
     if (!simulation::explore(*options)) {
