@@ -32,13 +32,16 @@ class Outage:
         self.cluster = cluster
         self.awaits_prepare = threading.Event()
         self.has_begun = threading.Event()
+        self.has_refused_a_peer = threading.Event()
+        self.lock = threading.RLock()  # Without it, a late thread of a firewall could kill the restarted nodes.
 
     def begin(self) -> None:
-        self.awaits_prepare.clear()
-        for process in [node.process for node in self.cluster.nodes]:
-            assert process is not None
-            process.kill()
-        self.has_begun.set()
+        with self.lock:
+            self.awaits_prepare.clear()
+            for process in [node.process for node in self.cluster.nodes]:
+                assert process is not None
+                process.kill()
+            self.has_begun.set()
 
     def end(self) -> None:
         for node in self.cluster.nodes:
@@ -53,10 +56,12 @@ def firewall(service_url: str, outage: Outage) -> MovableAddress:
 
     def inspect(connection: int, received: bytes) -> None:
         if connection not in admitted and b"\r\nauthorization:" not in received.lower():
+            outage.has_refused_a_peer.set()
             raise ConnectionRefusedError
         admitted.add(connection)
-        if outage.awaits_prepare.is_set() and b"prepare" in received:
-            outage.begin()
+        with outage.lock:
+            if outage.awaits_prepare.is_set() and b"prepare" in received:
+                outage.begin()
 
     return MovableAddress(int(service_url.rpartition(":")[2]), hear=inspect)
 
@@ -131,6 +136,10 @@ def test_a_crash_of_all_nodes_heals_alone(shop: Shop, outage: Outage, rng: rando
     for crash in range(1, KILLS + 1):
         told = order_until_the_crash(shop, outage, crash, rng)
         in_doubt += len(shop.postgres.prepared_transactions())
+        wait_until(
+            lambda: outage.has_refused_a_peer.is_set() or not shop.postgres.prepared_transactions(),
+            "a service has tried to ask its peer",
+        )
         outage.end()
         for xid, outcome in told.items():
             state = final_state(shop.cluster, xid)
@@ -147,5 +156,5 @@ def test_a_crash_of_all_nodes_heals_alone(shop: Shop, outage: Outage, rng: rando
         assert shop.imbalances(committed) == []
     print(f"{KILLS} crashes left {in_doubt} branches in doubt; {len(committed)} orders committed")
     print(f"orders without an answer: {dict(sorted(interrupted.items()))}")
-    assert in_doubt > 0
+    assert in_doubt > 0 and outage.has_refused_a_peer.is_set()
     assert {xid[:3] for xid in committed} == set(CLIENTS.values())
