@@ -331,8 +331,7 @@ void World::ask(log::Peer id, PendingRequest pending, core::ClientRequest reques
                              : begin->xid     ? begin->xid
                                               : begin->key_xid;
             if (exempt::forgotten_plain_saga.covers(plain_ && !plain_->was_restored()) && xid &&
-                ledger_.sagas().knows(xid->value()) && ledger_.is_forgotten(*xid) &&
-                ledger_.may_be_forgotten(xid->value())) {
+                ledger_.sagas().knows(xid->value()) && ledger_.has_expired(*xid)) {
                 return;
             }
             node(id).request(core::RequestToken{token}, request);

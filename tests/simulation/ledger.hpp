@@ -105,6 +105,11 @@ public:
     [[nodiscard]] bool is_forgotten(const core::Xid& xid) const {
         return decisions_.contains(xid.value()) && state_.find(xid) == nullptr;
     }
+    /// The group has rightly dropped even its name, so a repetition runs as a new transaction.
+    [[nodiscard]] bool has_expired(const core::Xid& xid) const {
+        return is_forgotten(xid) && may_be_forgotten(xid.value()) &&
+               !state_.transactions().find_name(core::FinishedNames::Kind::xid, xid.value());
+    }
     /// Clients repeat requests at a group that does not know that it has lost them.
     void expect_repetitions() {
         for (const auto& [xid, voters] : yes_votes_) {
