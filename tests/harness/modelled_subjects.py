@@ -39,7 +39,9 @@ class Subject:
         self.sql(f"UPDATE concordat_use SET stored_at = now() - interval '{days} days' WHERE xid = '{xid}'")
         if not is_leap:
             self.sql("INSERT INTO concordat_outcome VALUES ('other', 0, 'aborted', '', now() - interval '10 days')")
-            self.sql("INSERT INTO concordat_branch (xid, branch, created_at) VALUES ('other', 0, now() - interval '9 h')")
+            self.sql(
+                "INSERT INTO concordat_branch (xid, branch, created_at) VALUES ('other', 0, now() - interval '9 h')"
+            )
         self.calls.call("forget")
         for table in ("concordat_outcome", "concordat_branch"):
             self.sql(f"DELETE FROM {table} WHERE xid = 'other'")
