@@ -22,6 +22,7 @@ concordat_add_library(
             completion_command.cpp
             dated_backups.cpp
             documents.cpp
+            grants.cpp
             group_findings.cpp
             group_survey.cpp
             json_members.cpp

@@ -16,22 +16,71 @@ std::string path_of(const std::string& name) {
     return "/v1/participants/" + transport::percent_encode(name);
 }
 
-/// A pin leaves the settings that the command does not name as they are.
-std::expected<std::string, ExitCode> with_stored_settings(Session& session, const std::string& name,
-                                                          const std::string& body) {
+/// The participant's registration, or an empty object if it has none.
+std::expected<Json, ExitCode> stored_registration(Session& session, const std::string& name) {
     const auto answer = session.send({.target = "/v1/participants"});
     if (!answer) {
         return std::unexpected(answer.error());
     }
-    Json merged = Json::parse(body);
     for (const Json& stored : items(parse(answer->body).value_or(Json::object()), "participants")) {
-        for (const char* key : {"tls_name", "call_timeout", "max_concurrent_calls"}) {
-            if (cell(stored, "name") == name && stored.contains(key)) {
-                merged.emplace(key, stored.at(key));
-            }
+        if (cell(stored, "name") == name) {
+            return stored;
         }
     }
-    return merged.dump();
+    return Json::object();
+}
+
+/// A pin leaves the settings that `body` does not name as they are.
+ExitCode put_pin(Session& session, const std::string& name, Json body, const Json& stored) {
+    for (const char* key :
+         {"base_url", "database", "tls_name", "call_timeout", "max_concurrent_calls"}) {
+        if (stored.contains(key)) {
+            body.emplace(key, stored.at(key));
+        }
+    }
+    const ExitCode code =
+        show(session, {.method = "PUT", .target = path_of(name), .body = body.dump()},
+             print_participants);
+    const std::string before = cell(stored, "database");
+    const std::string now = cell(body, "database");
+    if (code == ExitCode::ok && !before.empty() && now != before && now != "any") {
+        fmt::print(stderr,
+                   "concordat: warning: {0} had database {1}. New transactions with it fail unless "
+                   "its service has database {2}. If that id is a mistake, run this command again "
+                   "with --database {1}\n",
+                   name, before, now);
+    }
+    return code;
+}
+
+ExitCode pin_current_database(Session& session, const std::string& name) {
+    const auto answer = session.send({.target = path_of(name)});
+    if (!answer) {
+        return answer.error();
+    }
+    const Json stored = parse(answer->body).value_or(Json::object());
+    const char* obstacle = nullptr;
+    if (stored.contains("plain")) {
+        obstacle = "it is an external HTTP API, which has no database id and needs no pin";
+    } else if (stored.contains("awaited")) { // storing the registration would end that wait
+        obstacle = "the restored cluster is waiting for its service. Start the service first";
+    } else if (!stored.contains("database")) {
+        obstacle = "the cluster has no database id for it. Start its service, and let it register "
+                   "itself. Nodes with --dev keep no ids";
+    }
+    if (obstacle != nullptr) {
+        fmt::print(stderr, "concordat: {} cannot be pinned, because {}\n", name, obstacle);
+        return ExitCode::refused;
+    }
+    return put_pin(session, name, Json::object(), stored);
+}
+
+void add_pin(CommandLine& line, CLI::App& group) {
+    auto name = std::make_shared<std::string>();
+    CLI::App& command = *group.add_subcommand(
+        "pin", "Pin a name to its current database, so that no other database can take it");
+    command.add_option("NAME", *name)->required()->check(not_empty);
+    line.on(command, [name](Session& session) { return pin_current_database(session, *name); });
 }
 
 void add_set(CommandLine& line, CLI::App& group) {
@@ -79,15 +128,14 @@ void add_set(CommandLine& line, CLI::App& group) {
             }
             arguments->definition.plain = *functions;
         }
-        std::expected<std::string, ExitCode> body = participant_body(arguments->definition);
+        const std::string body = participant_body(arguments->definition);
         if (!arguments->definition.database.empty() && arguments->plain_file.empty() &&
             !session.settings().curl) {
-            body = with_stored_settings(session, arguments->name, *body);
+            const auto stored = stored_registration(session, arguments->name);
+            return stored ? put_pin(session, arguments->name, Json::parse(body), *stored)
+                          : stored.error();
         }
-        if (!body) {
-            return body.error();
-        }
-        return show(session, {.method = "PUT", .target = path_of(arguments->name), .body = *body},
+        return show(session, {.method = "PUT", .target = path_of(arguments->name), .body = body},
                     print_participants);
     });
 }
@@ -176,6 +224,7 @@ void add_participant_commands(CommandLine& line) {
                     print_participants);
     });
     add_set(line, group);
+    add_pin(line, group);
     add_remove(line, group);
     add_pause_switch(line, group, "pause",
                      "Refuse new transactions with it, and let its steps of sagas wait");

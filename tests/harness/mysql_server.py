@@ -164,6 +164,10 @@ class MysqlServer(Program):
             with contextlib.suppress(pymysql.OperationalError):  # it has ended already
                 self.execute(None, f"KILL {session}")
 
+    def root_url(self, database: str) -> str:
+        """Only this user may grant privileges."""
+        return f"mysql://root@localhost/{database}?socket={self.socket}"
+
     def create_user(self, name: str, rights: str) -> None:
         self.execute(None, f"CREATE USER {name} IDENTIFIED BY '{PASSWORD}'", f"GRANT {rights} ON *.* TO {name}")
 

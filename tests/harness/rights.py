@@ -1,20 +1,18 @@
-"""The rights that docs/operating/postgresql.md gives to the logins of a service and of a relay, to be tried out."""
+"""The privileges that `concordat schema` grants to the logins of a service and of a relay, to be tried out."""
 
 import re
-from pathlib import Path
+import subprocess
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "operating" / "postgresql.md"
+from stack import program
 
 
 def rights_of(role):
-    """{(right, table or sequence)} of the block."""
-    return {(right, name)
-            for statement in documented_rights().split(";") if re.search(rf"\bTO {role}\b", statement)
-            for rights, names in re.findall(r"GRANT ([A-Z, ]+) ON (?:SEQUENCE )?([a-z_, ]+?)\s+TO", " ".join(statement.split()))
-            for right in rights.split(", ") for name in names.split(", ")}
+    """{(privilege, table or sequence)} that the role gets."""
+    grants = re.findall(rf'^GRANT ([A-Z, ]+) ON (?:SEQUENCE )?([a-z_, ]+) TO "{role}"', printed_grants(), re.MULTILINE)
+    return {(right, name) for rights, names in grants for right in rights.split(", ") for name in names.split(", ")}
 
 
-def documented_rights():
-    """The block of GRANTs, as an operator copies it."""
-    block, = re.findall(r"```sql\n(GRANT .*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
-    return block
+def printed_grants():
+    """The SQL for the roles shop and relay, without any migration."""
+    options = ["--after", "999999", "--grant", "service=shop", "--grant", "relay=relay"]
+    return subprocess.check_output([program("concordat"), "schema", "print", *options], text=True)

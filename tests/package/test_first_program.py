@@ -9,7 +9,7 @@ import psycopg
 import pytest
 from fake_participant import FakeParticipant
 from postgres import UNSYNCED, PostgresCluster
-from rights import documented_rights
+from rights import printed_grants
 from stack import SOURCE, Cluster, Program, free_ports, program, register_participant, wait_until
 
 PAGE = "docs/sdk/cpp.md"
@@ -56,7 +56,7 @@ def server():
 
 def install_schema(server, database):
     run(program("concordat"), "schema", "apply", "--database", server.url(database))
-    server.execute(database, documented_rights())
+    server.execute(database, printed_grants())
 
 
 def as_shop(server, database):

@@ -218,6 +218,22 @@ def test_the_check_does_not_call_a_waiting_branch_forgotten(group, own):
         assert findings_with("order-2") == {"waits", "forgotten-branch"}
 
 
+def test_pin_takes_the_current_database_and_another_id_gets_a_warning(group, own):
+    group.start()
+    path, url = "/v1/participants/stock", "https://127.0.0.1:1"
+    settings = {"base_url": url, "tls_name": "stock", "max_concurrent_calls": 3, "metadata": {"tenant": "X-Tenant"}}
+    concordat(own, "participant", "pin", "stock", code=4)
+    own("PUT", path, settings)
+    assert "no database id" in concordat(own, "participant", "pin", "stock", code=1).stderr
+    own("PUT", path, settings, headers={"Concordat-Database": "a" * 16})
+    concordat(own, "participant", "pause", "stock")
+    before = own("GET", path).json
+    assert concordat(own, "participant", "pin", "stock").stderr == ""
+    assert own("GET", path).json == before | {"pinned": True}
+    mistyped = concordat(own, "participant", "set", "stock", "--url", url, "--database", "b" * 16)
+    assert f"again with --database {'a' * 16}" in mistyped.stderr
+
+
 def test_a_pin_keeps_the_other_settings(group, own):
     group.start()
     settings = {"base_url": "http://127.0.0.1:1", "call_timeout": "20s", "metadata": {"tenant": "X-Tenant"}}

@@ -14,7 +14,7 @@ from stack import SOURCE, free_ports, program, wait_until
 from wiretap import Wiretap
 
 PAGE = (SOURCE / "docs/operating/relay.md").read_text(encoding="utf-8")
-GRANTS, DISCARD = re.findall(r"```sql\n(.*?)```", PAGE.split("\n## MySQL and MariaDB\n")[1], re.DOTALL)
+(DISCARD,) = re.findall(r"```sql\n(.*?)```", PAGE.split("\n## MySQL and MariaDB\n")[1], re.DOTALL)
 # The floor rises soon, and no sweep makes up for a mistake of it.
 FLOOR_ALONE = {"pipeline__longest_insert": "1s", "pipeline__sweep_interval": "1h"}
 
@@ -37,6 +37,11 @@ def new_user(outbox):
     outbox.execute(f"CREATE USER {outbox.name} IDENTIFIED BY '{PASSWORD}'")
     outbox.execute(f"GRANT SELECT ON concordat_outbox TO {outbox.name}")
     return outbox.server.url(outbox.name, login=f"{outbox.name}:{PASSWORD}")
+
+
+def grant_to_new_user(outbox):
+    options = ["--database", outbox.server.root_url(outbox.name), "--grant", f"relay={outbox.name}"]
+    subprocess.run([program("concordat"), "schema", "apply", *options], check=True)
 
 
 def test_a_backlog_arrives_once_and_in_order_with_its_envelope(outbox):
@@ -115,7 +120,7 @@ def test_rows_of_a_missing_topic_wait_in_order_and_block_no_others(outbox):
 
 def test_an_operator_repairs_parked_keys_and_dead_rows_with_the_documented_rights(outbox):
     topic, url, key = outbox.topic(), new_user(outbox), "k" * 4096
-    outbox.run_script(GRANTS.replace("TO relay", f"TO {outbox.name}"))
+    grant_to_new_user(outbox)
     large = "0" + "." * 20_000
     outbox.publish((topic, key, large), (topic, "b", large), (topic, None, large), ("no name", "a", "x"))
     outbox.publish(*((topic, key, str(number)) for number in range(1, 20)), (topic, "b", "1"), (topic, "c", "0"))
@@ -212,7 +217,7 @@ def test_tls_and_a_server_without_a_binary_log(kafka, tmp_path):
 
 def test_dead_rows_replay_in_bulk_and_in_their_order(outbox):
     topic, url = outbox.topic(), new_user(outbox)
-    outbox.run_script(GRANTS.replace("TO relay", f"TO {outbox.name}"))
+    grant_to_new_user(outbox)
     outbox.publish(*((topic, f"key-{number % 3}", str(number)) for number in range(1100)))
     outbox.run_script(DISCARD.replace("typing-mistake", topic).replace("ORDER BY id", "ORDER BY id DESC"))
     with outbox.relay(url) as relay:
@@ -234,7 +239,7 @@ def test_all_connections_stay_with_one_of_two_writable_servers_on_mysql(servers,
     """The two servers are of different kinds, because the tests have those anyway."""
     outbox, former = Outbox(servers("mariadb"), kafka, tmp_path), servers("mysql")
     topic, url = outbox.topic(), new_user(outbox).replace("@", f"@127.0.0.1:{former.port},")
-    outbox.run_script(GRANTS.replace("TO relay", f"TO {outbox.name}"))
+    grant_to_new_user(outbox)
     former.create_database(outbox.name)
     former.apply_schema(outbox.name)
     sessions = f"SELECT id FROM information_schema.processlist WHERE user = '{outbox.name}' AND db IS NOT NULL"

@@ -115,3 +115,26 @@ def test_a_released_database_keeps_its_rows_and_works(database, commit):
 def test_apply_without_a_server_shows_no_password():
     done = schema("apply", "--database", "mysql://shop:secret@127.0.0.1:1/stock")
     assert done.returncode != 0 and "127.0.0.1" in done.stderr and "secret" not in done.stderr
+
+
+def test_apply_grants_to_existing_users_and_names_a_dropped_table(database):
+    apply = ("apply", "--database", database.server.root_url(database.name))
+    user, odd = new_name(), "a`b'c\\;?@d"
+    database.server.create_user(user, "USAGE")
+    database.execute("CREATE USER `a``b'c\\;?@d`@elsewhere")
+    done = schema(*apply, "--grant", f"service={user}", "--grant", f"relay={odd}@elsewhere")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert database.execute("SELECT COUNT(*) FROM mysql.tables_priv WHERE host = 'elsewhere'") == [(5,)]
+    database.execute("DROP USER `a``b'c\\;?@d`@elsewhere")
+    service = database.service(url=database.server.url(database.name, login=f"{user}:{PASSWORD}"))
+    assert (service.problem(), service.ask("prepare", "a", work("a")).vote) == ("", "yes")
+    assert service.ask("abort", "a").status == 200
+
+    mistyped = schema(*apply, "--grant", "service=mistyped")
+    assert mistyped.returncode == 1 and "Check that this user exists" in mistyped.stderr
+    assert database.execute("SELECT 1 FROM mysql.user WHERE user = 'mistyped'") == []
+    assert schema(*apply, "--grant", f"backup={user}").returncode == 2
+
+    database.execute("DROP TABLE concordat_inbox")
+    done = schema(*apply)
+    assert done.returncode == 0 and "created empty: concordat_inbox." in done.stderr

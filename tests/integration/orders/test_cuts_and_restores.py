@@ -328,6 +328,15 @@ def test_the_printed_grants_are_enough(bank, shell):
     assert json.loads(shell(f"{point} --strict").stdout)["unchecked"] == []
 
 
+def test_the_backup_role_of_schema_apply_is_enough(bank, shell):
+    server = bank.servers["orders"]
+    server.execute("postgres", "CREATE ROLE nightly LOGIN")
+    shell('concordat schema apply --database "$ORDERS" --grant backup=nightly')
+    urls = {"orders": server.url().replace(server.user, "nightly")}
+    shell(snapshot_command(urls, "true"))
+    assert json.loads(shell(f"{point_command(urls)} --strict").stdout)["unchecked"] == []
+
+
 def newest_point(bank):
     return call("GET", f"{bank.cluster.urls[0]}/v1/restore-point").json
 

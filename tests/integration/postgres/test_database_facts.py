@@ -7,7 +7,7 @@ import psycopg
 import pytest
 from branch_process import CONTRACT, Database, exchange
 from postgres import UNSYNCED, PostgresCluster, oldest_binaries
-from rights import documented_rights
+from rights import printed_grants
 from stack import SOURCE, wait_until
 from standby import Standby
 
@@ -19,7 +19,7 @@ class Shop(Database):
     def __init__(self, cluster):
         super().__init__(cluster)
         self.execute((SOURCE / "migrations/participant.sql").read_text(encoding="utf-8"))
-        self.execute(documented_rights() + "GRANT ALL ON item TO shop")
+        self.execute(printed_grants() + "GRANT ALL ON item TO shop")
         self.login = self.url.replace("concordat@", "shop@")
 
     def facts(self, server=None):

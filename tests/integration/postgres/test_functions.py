@@ -13,7 +13,7 @@ import pytest
 from branch_process import Database
 from pgbouncer import PgBouncer
 from postgres import PostgresCluster
-from rights import documented_rights
+from rights import printed_grants
 from sql_service import Calls, SqlService
 from stack import SOURCE, Program, free_ports, program
 from test_contract_check import PAYLOADS, check
@@ -148,7 +148,7 @@ def test_a_service_needs_no_more_rights_than_are_documented(database: Database) 
         calls = Calls(url)
         grant, = re.findall(r"GRANT .*", calls.home["problem"])
         assert "concordat_outcome" in grant and grant.endswith("TO shop")
-        database.execute(documented_rights())
+        database.execute(printed_grants())
         database.execute("GRANT SELECT, INSERT ON item TO shop")
         assert json.loads(calls.one("SELECT concordat_ready(1)"))["problem"] is None
         assert said(calls.prepare("x", 0, order()))[1] == "yes"

@@ -58,7 +58,7 @@ def test_a_pinned_database_keeps_its_name_while_it_is_down(bank):
     bank.serve("debit")
     pin = ("participant", "set", "debit", "--url", bank.url_of("debit"), "--database")
     assert "16 digits" in concordat(bank.node, *pin, "orders", check=False).stderr
-    concordat(bank.node, *pin, bank.id_of("debit"))
+    concordat(bank.node, "participant", "pin", "debit")
     bank.services["debit"].kill()
     bank.serve("staging", named="debit")
     bank.wait(lambda: "pinned" in bank.services["staging"].log_tail(), "staging logs the refusal")

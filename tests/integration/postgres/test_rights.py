@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 from branch_process import Database, exchange
-from rights import documented_rights
+from rights import printed_grants
 from stack import wait_until
 
 INSERT = "INSERT INTO item VALUES ('a', 1)"
@@ -19,7 +19,7 @@ def shop(database: Database) -> Iterator[Database]:
     database.service().stop()  # makes the tables
     for role in ("shop", "relay"):
         database.execute(f"CREATE ROLE {role} LOGIN")
-    database.execute(documented_rights())
+    database.execute(printed_grants())
     database.execute("GRANT SELECT, INSERT ON item TO shop")
     yield database
     for service in database.services:

@@ -2,7 +2,7 @@
 
 import pytest
 from relay_process import Worker
-from rights import documented_rights
+from rights import printed_grants
 from stack import wait_until
 
 PASSWORD = "a'b\\c d?e@f/g%41"
@@ -14,7 +14,7 @@ def login(outbox):
     for role in ("shop", "relay"):
         outbox.execute(f"CREATE ROLE {role} LOGIN")
     outbox.execute("ALTER ROLE relay PASSWORD '" + PASSWORD.replace("'", "''") + "'")
-    outbox.execute(documented_rights())
+    outbox.execute(printed_grants())
     with outbox.postgres.asking_for_password("relay"):
         yield outbox
     for role in ("shop", "relay"):

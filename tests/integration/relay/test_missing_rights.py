@@ -4,7 +4,7 @@ import re
 
 import pytest
 from relay_process import Relay, Worker
-from rights import documented_rights, rights_of
+from rights import printed_grants, rights_of
 from stack import wait_until
 
 
@@ -41,19 +41,19 @@ def test_relay_names_all_rights_that_it_lacks(bare):
             bare.execute(f"GRANT {right} ON {name} TO relay")
         bare.wait_empty(relay.log)
         for_later = named(relay.event("rights")["message"])
-        assert needed | for_later == rights_of("relay") | {("INSERT", "concordat_outbox")}
+        assert needed | for_later == rights_of("relay")
 
 
 def test_relay_notices_that_the_sequence_may_no_longer_be_read(bare):
     """Newer servers answer as if no event had ever been written."""
     topic = bare.topic()
-    bare.execute(documented_rights())
+    bare.execute(printed_grants())
     with Relay(bare.folder, url_of(bare, "relay"), bare.kafka.bootstrap) as relay:
         relay.wait_ready()
         bare.execute("REVOKE SELECT ON SEQUENCE concordat_outbox_id_seq FROM relay")
         bare.publish(topic, "key", "payload")
         wait_until(lambda: "lacks SELECT on concordat_outbox_id_seq" in relay.reasons().get("database", ""), relay.log)
-        bare.execute(documented_rights())
+        bare.execute(printed_grants())
         bare.wait_empty(relay.log)
 
 
@@ -64,7 +64,7 @@ def test_inbox_names_all_rights_that_it_lacks(bare):
     with Worker(bare.folder, bare.kafka.bootstrap, url_of(bare, "shop"), f"outbox.event.{topic}") as worker:
         wait_until(lambda: "trouble" in worker.log(), worker.log)
         assert "trouble the role shop lacks SELECT, INSERT on concordat_inbox\n" in worker.log()
-        bare.execute(documented_rights())
+        bare.execute(printed_grants())
         with bare.relay():
             bare.publish(topic, "key", "payload")
             wait_until(lambda: bare.execute("SELECT value FROM effect") == [("payload",)], worker.log)

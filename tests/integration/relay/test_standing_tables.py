@@ -5,7 +5,7 @@ import re
 import pytest
 from conftest import MIGRATIONS, first_deliveries
 from relay_process import Relay, pause
-from rights import documented_rights
+from rights import printed_grants
 from stack import wait_until
 
 TABLES = re.findall(r"CREATE TABLE (concordat_outbox\w*)", (MIGRATIONS / "000002_outbox.up.sql").read_text(encoding="utf-8"))
@@ -17,7 +17,7 @@ def login(outbox):
     """The documented login of a relay."""
     for role in ("shop", "relay"):
         outbox.execute(f"CREATE ROLE {role} LOGIN")
-    outbox.execute(documented_rights())
+    outbox.execute(printed_grants())
     yield outbox.url.replace("concordat@", "relay@")
     for role in ("shop", "relay"):
         outbox.execute(f"DROP OWNED BY {role}; DROP ROLE {role}")
