@@ -138,9 +138,9 @@ class MysqlServer(Program):
         self.kill()
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def connect(self, database: str | None, client_flag: int = 0) -> pymysql.Connection:
+    def connect(self, database: str | None, client_flag: int = 0, read_timeout: float | None = None) -> pymysql.Connection:
         return pymysql.connect(unix_socket=str(self.socket), user="root", database=database, autocommit=True, connect_timeout=60,
-                               ssl_disabled=True, client_flag=client_flag)
+                               ssl_disabled=True, client_flag=client_flag, read_timeout=read_timeout)
 
     def execute(self, database: str | None, *statements: str) -> list[tuple]:
         """Runs them on one new connection, and returns the rows of the last."""

@@ -45,7 +45,7 @@ def outbox(request, servers, kafka, tmp_path):
 
 
 class Shop:
-    """Writers and consumers. Each runs on a thread, and connects again after an error."""
+    """Writers and consumers. Each runs on a thread, and connects again after an error or a long silence."""
 
     def __init__(self, outbox):
         self.outbox, self.topic = outbox, outbox.topic()
@@ -65,7 +65,7 @@ class Shop:
         while not self.reading_ends.wait(0.2):
             with (
                 contextlib.suppress(pymysql.OperationalError, pymysql.InternalError, OSError),
-                Session(self.outbox, client_flag=CLIENT.MULTI_STATEMENTS) as session,
+                Session(self.outbox, client_flag=CLIENT.MULTI_STATEMENTS, read_timeout=DEADLINE_SECONDS) as session,
             ):
                 return work(session, name, chance)
         return None
