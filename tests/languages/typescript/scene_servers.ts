@@ -39,7 +39,13 @@ function onNode(joining: Joining, handle: Handle, independent: boolean): Request
 
 function onExpress(joining: Joining, handle: Handle, independent: boolean): RequestListener {
   const handler = async (request: Request, response: Response) => response.json(await handle(request, response));
-  const bare = async (request: Request, response: Response) => response.json(await handle(request, response, true));
+  // Express answers with an error's stack, and the stacks of Sequelize lack the message.
+  const withMessage = (cause: unknown) => {
+    if (cause instanceof Error) cause.stack = `${cause.message}\n${cause.stack}`;
+    throw cause;
+  };
+  const bare = async (request: Request, response: Response) =>
+    response.json(await handle(request, response, true).catch(withMessage));
   return express()
     .use(joining.forward)
     .use(express.json({ limit: "1mb" }))
