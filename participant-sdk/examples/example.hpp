@@ -10,9 +10,10 @@
 #include <concordat/typed.hpp>
 
 #include <nlohmann/json.hpp>
-#include <pqxx/pqxx>
 
-#include <memory>
+#include <cstdint>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,9 +26,19 @@ using Json = nlohmann::json;
     return {.status = status, .headers = {}, .body = body.dump()};
 }
 
-/// Throws for a number such as 1.9, which nlohmann's get() would turn into 1.
-[[nodiscard]] inline std::int64_t whole_number(const Json& number) {
-    return concordat::parse_as<std::int64_t>(number.dump());
+/// Reads a field of the request's body. Throws unless it is a whole number and not negative.
+[[nodiscard]] inline std::int64_t count_in(const concordat::HttpRequest& request,
+                                           const std::string& field) {
+    const Json body = Json::parse(request.body, nullptr, false);
+    if (!body.contains(field)) {
+        throw std::invalid_argument(field + " is missing");
+    }
+    // nlohmann's get() would turn 1.9 into 1.
+    const auto count = concordat::parse_as<std::int64_t>(body[field].dump());
+    if (count < 0) {
+        throw std::invalid_argument(field + " must not be negative");
+    }
+    return count;
 }
 
 /// Bodies that are no JSON, lack a member or have a wrong number are answered with 400.
@@ -49,22 +60,11 @@ using Json = nlohmann::json;
     return target.starts_with(prefix) ? std::string(target.substr(prefix.size())) : std::string{};
 }
 
-/// Runs `action` in a local transaction on a connection of this thread.
-template <class Action>
-auto in_database(const concordat::Service& service, const Action& action) {
-    thread_local std::unique_ptr<pqxx::connection> connection;
-    if (!connection || !connection->is_open()) {
-        connection = std::make_unique<pqxx::connection>(service.options().postgres.url);
-    }
-    try {
-        pqxx::work transaction(*connection);
-        auto result = action(transaction);
-        transaction.commit();
-        return result;
-    } catch (const pqxx::failure&) {
-        connection.reset(); // its server may be gone, or a standby by now
-        throw;
-    }
+/// Returns the one number that a query selects, or nothing if it finds no row.
+[[nodiscard]] inline std::optional<std::int64_t>
+number_in(const concordat::StatementResult& result) {
+    return result.rows.empty() ? std::nullopt
+                               : std::optional(std::stoll(result.rows[0][0].value_or("0")));
 }
 
 /// Service::run(), with all lines of the SDK on stdout, and spans for OpenTelemetry.

@@ -5,11 +5,13 @@
 //   GET /stock/{sku}      PUT /stock/{sku} {"quantity"}
 
 #include "participant-sdk/examples/example.hpp"
+#include "participant-sdk/examples/inventory/goods.hpp"
 #include "participant-sdk/examples/inventory/shelves.hpp"
 
 using concordat::HttpRequest;
 using concordat::HttpResponse;
-using example::Json;
+using concordat::sql;
+using example::Goods;
 
 namespace {
 
@@ -19,37 +21,35 @@ CREATE TABLE IF NOT EXISTS stock (
     quantity bigint NOT NULL CHECK (quantity >= 0)
 ))";
 
-concordat::VoteCast take_goods(concordat::PostgresBranch& branch) {
-    const Json goods = Json::parse(branch.payload());
-    branch.require({"UPDATE stock SET quantity = quantity - $2::bigint"
-                    " WHERE sku = $1 AND quantity >= $2::bigint",
-                    {goods.at("sku").get<std::string>(), goods.at("quantity").dump()}},
-                   "out of stock");
+// The inventory's branch. The SDK begins its transaction, and commits it only if all services
+// agree.
+// A negative quantity is a delivery, with which one transaction moves goods between two
+// inventories. So a client must check the quantities that its users send, as the order service
+// does.
+concordat::VoteCast take_goods(concordat::PostgresBranch& branch, const Goods& goods) {
+    branch.require(
+        sql("UPDATE stock SET quantity = quantity - $2 WHERE sku = $1 AND quantity >= $2",
+            goods.sku, goods.quantity),
+        "out of stock");
     return concordat::vote_yes();
 }
 
-concordat::VoteCast put_goods_back(concordat::PostgresBranch& branch) {
-    const Json goods = Json::parse(branch.payload());
-    branch.add({"UPDATE stock SET quantity = quantity + $2::bigint WHERE sku = $1",
-                {goods.at("sku").get<std::string>(), goods.at("quantity").dump()}});
+// Only sagas need this function. Two-phase and three-phase commit roll the transaction back.
+concordat::VoteCast put_goods_back(concordat::PostgresBranch& branch, const Goods& goods) {
+    branch.add(
+        sql("UPDATE stock SET quantity = quantity + $2 WHERE sku = $1", goods.sku, goods.quantity));
     return concordat::vote_yes();
 }
 
-example::Shelves shelves_on_postgres(const concordat::Service& service) {
+example::Shelves shelves_on_postgres(concordat::Service& service) {
     const auto count = [&service](const std::string& sku) {
-        return example::in_database(service, [&](pqxx::work& transaction) {
-            const auto rows =
-                transaction.exec_params("SELECT quantity FROM stock WHERE sku = $1", sku);
-            return rows.empty() ? std::nullopt : std::optional(rows[0][0].as<std::int64_t>());
-        });
+        return example::number_in(
+            service.query(sql("SELECT quantity FROM stock WHERE sku = $1", sku)));
     };
     const auto fill = [&service](const std::string& sku, std::int64_t quantity) {
-        example::in_database(service, [&](pqxx::work& transaction) {
-            return transaction.exec_params(
-                "INSERT INTO stock (sku, quantity) VALUES ($1, $2) "
-                "ON CONFLICT (sku) DO UPDATE SET quantity = excluded.quantity",
-                sku, quantity);
-        });
+        service.query(sql("INSERT INTO stock (sku, quantity) VALUES ($1, $2) "
+                          "ON CONFLICT (sku) DO UPDATE SET quantity = excluded.quantity",
+                          sku, quantity));
     };
     return {count, fill};
 }
@@ -62,11 +62,7 @@ HttpResponse get_stock(const example::Shelves& shelves, const std::string& sku) 
 
 HttpResponse put_stock(const example::Shelves& shelves, const std::string& sku,
                        const HttpRequest& request) {
-    const Json body = Json::parse(request.body, nullptr, false);
-    if (!body.contains("quantity")) {
-        return example::answer(400, {{"error", "quantity is missing"}});
-    }
-    const auto quantity = example::whole_number(body["quantity"]);
+    const auto quantity = example::count_in(request, "quantity");
     shelves.fill(sku, quantity);
     return example::answer(200, {{"sku", sku}, {"quantity", quantity}});
 }
@@ -86,7 +82,7 @@ int main(int argc, char** argv) {
                                 .tables = schema,
                                 .server = {.service = example::routes(route)},
                                 .strict = true});
-    service.work(take_goods, put_goods_back);
+    service.work(concordat::typed(take_goods), concordat::typed(put_goods_back));
     shelves = shelves_on_postgres(service);
     example::offer_mysql(service, shelves);
     return example::run(service, argc, argv);

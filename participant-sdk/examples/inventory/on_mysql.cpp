@@ -4,10 +4,12 @@
 //
 // If the environment variable INVENTORY_TOPIC names a topic, it publishes changes of the stock.
 
+#include "participant-sdk/examples/inventory/goods.hpp"
 #include "participant-sdk/examples/inventory/shelves.hpp"
 
 #include <concordat/mysql.hpp>
 #include <concordat/mysql_outbox.hpp>
+#include <concordat/typed.hpp>
 
 #include <nlohmann/json.hpp>
 
@@ -28,13 +30,12 @@ CREATE TABLE IF NOT EXISTS stock (
     quantity bigint NOT NULL CHECK (quantity >= 0)
 ) ENGINE = InnoDB)";
 
-std::pair<std::string, std::int64_t> goods_of(const concordat::MysqlBranch& branch) {
-    const auto goods = nlohmann::json::parse(branch.payload());
-    const auto& quantity = goods.at("quantity");
-    if (!quantity.is_number_integer() || quantity.get<std::int64_t>() < 0) {
-        throw std::invalid_argument("quantity must be a whole number, and not negative");
+Goods goods_of(const concordat::MysqlBranch& branch) {
+    auto goods = concordat::parse_as<Goods>(branch.payload());
+    if (goods.quantity < 0) {
+        throw std::invalid_argument("the quantity must not be negative");
     }
-    return {goods.at("sku").get<std::string>(), quantity.get<std::int64_t>()};
+    return goods;
 }
 
 concordat::VoteCast take_from_shelf(const concordat::MysqlBranch& branch) {
@@ -52,14 +53,13 @@ concordat::VoteCast put_on_shelf(const concordat::MysqlBranch& branch) {
 }
 
 // The caller has locked the row of the goods, so the events of one sku stay in order.
-void announce(auto& transaction, const std::string& topic, const char* type,
-              const std::pair<std::string, std::int64_t>& goods) {
+void announce(auto& transaction, const std::string& topic, const char* type, const Goods& goods) {
     if (topic.empty()) {
         return;
     }
-    const nlohmann::json body{{"sku", goods.first}, {"quantity", goods.second}, {"type", type}};
+    const nlohmann::json body{{"sku", goods.sku}, {"quantity", goods.quantity}, {"type", type}};
     const auto event = concordat::outbox::publish(
-        transaction, {.topic = topic, .key = goods.first, .payload = body.dump(), .type = type});
+        transaction, {.topic = topic, .key = goods.sku, .payload = body.dump(), .type = type});
     if (!event) {
         throw std::invalid_argument(event.error().detail);
     }
@@ -75,7 +75,7 @@ concordat::MysqlWork announced(concordat::MysqlWork work, std::string topic, con
 }
 
 concordat::VoteCast lock_shelf(const concordat::MysqlBranch& branch) {
-    branch.add({"SELECT 1 FROM stock WHERE sku = ? FOR UPDATE", {goods_of(branch).first}});
+    branch.add({"SELECT 1 FROM stock WHERE sku = ? FOR UPDATE", {goods_of(branch).sku}});
     return concordat::vote_yes();
 }
 

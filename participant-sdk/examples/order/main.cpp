@@ -4,15 +4,20 @@
 // only if the transaction commits. The shipping service beside this one consumes it.
 //
 //   POST /orders {"customer", "sku", "quantity", "amount", "protocol"?: "2pc"|"3pc"}
+//        With the header Idempotency-Key, a caller can retry without ordering twice.
 //   GET  /orders/{id}
 //   GET  /balances/{customer}      PUT /balances/{customer} {"balance"}
 
 #include "participant-sdk/examples/example.hpp"
+#include "participant-sdk/examples/inventory/goods.hpp"
 
 #include <concordat/outbox.hpp>
 
 using concordat::HttpRequest;
 using concordat::HttpResponse;
+using concordat::Service;
+using concordat::sql;
+using example::answer;
 using example::Json;
 
 namespace {
@@ -30,162 +35,172 @@ CREATE TABLE IF NOT EXISTS customer_order (
     amount   bigint NOT NULL CHECK (amount >= 0)
 ))";
 
-// Published with the transaction, which ends with PREPARE TRANSACTION: the row of the outbox is
-// invisible until COMMIT PREPARED and gone after ROLLBACK PREPARED. The key keeps a customer's
-// orders in order: whoever is here holds the lock of the customer's balance.
-concordat::VoteCast announce(concordat::PostgresBranch& branch, const Json& order) {
-    const Json event = {{"order", branch.key().xid.value()},
-                        {"customer", order.at("customer")},
-                        {"sku", order.at("sku")},
-                        {"quantity", order.at("quantity")},
-                        {"amount", order.at("amount")}};
-    concordat::outbox::Message message;
-    message.topic = "order";
-    message.type = "order.placed";
-    message.key = order.at("customer").get<std::string>();
-    message.payload = event.dump();
-    const auto event_row = concordat::outbox::statement(message);
-    if (!event_row) {
-        return concordat::vote_no(event_row.error().detail);
+struct Order {
+    std::string customer;
+    std::string sku;
+    std::int64_t quantity = 0;
+    std::int64_t amount = 0;
+
+    bool operator==(const Order&) const = default;
+};
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Order, customer, sku, quantity, amount)
+
+Json with_id(const Order& order, const std::string& id, const char* field = "order") {
+    Json json = order;
+    json[field] = id;
+    return json;
+}
+
+// ------------------------------------------------------------------------------ as a participant
+
+// The SDK begins this branch's transaction, and commits it only if all services agree. After a no
+// or an exception, nothing of it remains.
+concordat::VoteCast place_order(concordat::PostgresBranch& branch, const Order& order) {
+    // The id is in the payload, because each attempt after a conflict has an xid of its own.
+    // Clients that submit the transaction themselves may leave it out.
+    const auto id = Json::parse(branch.payload()).value("order_id", branch.key().xid.value());
+    branch.require(sql("UPDATE customer_balance SET balance = balance - $2"
+                       " WHERE customer = $1 AND balance >= $2",
+                       order.customer, order.amount),
+                   "out of money");
+    branch.add(sql("INSERT INTO customer_order (id, customer, sku, quantity, amount) "
+                   "VALUES ($1, $2, $3, $4, $5)",
+                   id, order.customer, order.sku, order.quantity, order.amount));
+
+    // The relay sees the event only after the commit. A customer's events stay in order, because
+    // this transaction holds the lock on the customer's balance.
+    const auto event = concordat::outbox::statement({.topic = "order",
+                                                     .key = order.customer,
+                                                     .payload = with_id(order, id).dump(),
+                                                     .type = "order.placed"});
+    if (!event) {
+        return concordat::vote_no(event.error().detail);
     }
-    branch.add(*event_row);
+    branch.add(*event);
     return concordat::vote_yes();
 }
 
-// The order service's branch. What it throws, or a no, leaves nothing behind.
-concordat::VoteCast place_order(concordat::PostgresBranch& branch) {
-    const Json order = Json::parse(branch.payload());
-    const auto customer = order.at("customer").get<std::string>();
-    const std::string amount = order.at("amount").dump();
-    // Nobody needs more of the results: everything travels together.
-    branch.require({"UPDATE customer_balance SET balance = balance - $2::bigint"
-                    " WHERE customer = $1 AND balance >= $2::bigint",
-                    {customer, amount}},
-                   "out of money");
-    branch.add({"INSERT INTO customer_order (id, customer, sku, quantity, amount) "
-                "VALUES ($1, $2, $3, $4, $5)",
-                {branch.key().xid.value(), customer, order.at("sku").get<std::string>(),
-                 order.at("quantity").dump(), amount}});
-    return announce(branch, order);
+// ------------------------------------------------------------------------------------ as a client
+
+std::optional<Order> find_order(Service& service, const std::string& id) {
+    const auto found =
+        service.query(sql("SELECT to_json(o) FROM customer_order o WHERE id = $1", id));
+    if (found.rows.empty()) {
+        return std::nullopt;
+    }
+    return concordat::parse_as<Order>(found.rows[0][0].value_or(""));
 }
 
-class OrderApi {
-public:
-    OrderApi(concordat::Service& service, const std::string& inventory)
-        : service_(service), inventory_(inventory) {}
+// The same key gives the same xid, which the coordinator runs only once. The prefix keeps callers
+// from choosing the xid of some other kind of transaction.
+concordat::Xid xid_for(std::string key) {
+    if (key.size() > 2 && key.starts_with('"') && key.ends_with('"')) {
+        key = key.substr(1, key.size() - 2); // the header's specification asks for quotes
+    }
+    const auto xid = concordat::Xid::parse("order-" + key);
+    if (!xid || key.empty() || key.size() > 50 || key.contains('.')) {
+        throw std::invalid_argument("an Idempotency-Key has 1 to 50 letters, digits, - and _");
+    }
+    return *xid;
+}
 
-    HttpResponse operator()(const HttpRequest& request) {
-        if (request.method == "POST" && request.target == "/orders") {
-            return post_order(request);
-        }
-        if (const auto id = example::after(request.target, "/orders/"); !id.empty()) {
-            return get_order(id);
-        }
-        if (const auto who = example::after(request.target, "/balances/"); !who.empty()) {
-            return request.method == "PUT" ? put_balance(who, request) : get_balance(who);
-        }
-        return example::answer(404, {{"error", "no such resource"}});
+HttpResponse post_order(Service& service, const std::string& inventory,
+                        const HttpRequest& request) {
+    const auto order = concordat::parse_as<Order>(request.body);
+    if (order.quantity < 1 || order.amount < 0) {
+        return answer(400, {{"error", "quantity or amount is too small"}});
+    }
+    const bool is_three_phase = Json::parse(request.body).value("protocol", "2pc") == "3pc";
+    const auto key = request.header("Idempotency-Key");
+    const auto xid = key ? xid_for(*key) : concordat::Xid::random();
+    const std::string& id = xid.value();
+    const auto committed = [&] { return answer(201, {{"order", id}, {"outcome", "committed"}}); };
+    const auto key_reused = [] {
+        return answer(422, {{"error", "this Idempotency-Key belongs to another order"}});
+    };
+    // The table remembers an order for ever, and the coordinator only for a while.
+    if (const auto earlier = key ? find_order(service, id) : std::nullopt) {
+        return *earlier == order ? committed() : key_reused();
     }
 
-private:
-    HttpResponse post_order(const HttpRequest& request) {
-        const Json order = Json::parse(request.body);
-        for (const char* member : {"customer", "sku", "quantity", "amount"}) {
-            if (!order.contains(member)) {
-                return example::answer(400, {{"error", std::string(member) + " is missing"}});
-            }
-        }
-        if (example::whole_number(order["quantity"]) < 1 ||
-            example::whole_number(order["amount"]) < 0) {
-            return example::answer(400, {{"error", "quantity or amount is too small"}});
-        }
-        const Json goods = {{"sku", order["sku"]}, {"quantity", order["quantity"]}};
-        concordat::Submission submission;
-        submission.xid = concordat::Xid::random(); // the order's id, unless it is placed again
-        submission.protocol = order.value("protocol", "2pc") == "3pc"
-                                  ? concordat::Protocol::three_phase
-                                  : concordat::Protocol::two_phase;
-        submission.branches = {{service_.options().name, order.dump()}, {inventory_, goods.dump()}};
-        submission.conflict_retries = 3; // two orders may want the same customer and the same goods
-
-        const auto done = service_.client().submit(submission);
-        const std::string& id = done ? done->xid : done.error().xid;
-        if (!done) {
-            // With effect none nothing was ordered. Otherwise the order may exist: look later.
-            const bool nothing = done.error().effect == concordat::Effect::none;
-            return example::answer(nothing ? 503 : 202, {{"order", id},
-                                                         {"outcome", nothing ? "none" : "unknown"},
-                                                         {"error", done.error().detail}});
-        }
-        if (done->outcome == concordat::Outcome::committed) {
-            return example::answer(201, {{"order", id}, {"outcome", "committed"}});
-        }
-        return example::answer(409,
-                               {{"order", id}, {"outcome", "aborted"}, {"reason", done->detail}});
+    const auto done = service.client().submit({
+        .xid = xid,
+        .protocol =
+            is_three_phase ? concordat::Protocol::three_phase : concordat::Protocol::two_phase,
+        .branches = {concordat::branch(service.options().name, with_id(order, id, "order_id")),
+                     concordat::branch(inventory, example::Goods{order.sku, order.quantity})},
+        .conflict_retries = 3, // two orders may want the same customer and the same goods
+    });
+    if (done && done->outcome == concordat::Outcome::committed) {
+        return committed();
     }
-
-    HttpResponse get_order(const std::string& id) {
-        return example::in_database(service_, [&](pqxx::work& transaction) {
-            const auto rows = transaction.exec_params(
-                "SELECT customer, sku, quantity, amount FROM customer_order"
-                " WHERE id IN ($1, $1 || '.2', $1 || '.3', $1 || '.4')", // any of its runs
-                id);
-            if (rows.empty()) {
-                return example::answer(404, {{"error", "no such order"}});
-            }
-            return example::answer(200, {{"order", id},
-                                         {"customer", rows[0][0].as<std::string>()},
-                                         {"sku", rows[0][1].as<std::string>()},
-                                         {"quantity", rows[0][2].as<std::int64_t>()},
-                                         {"amount", rows[0][3].as<std::int64_t>()}});
-        });
+    if (done) {
+        return answer(409, {{"order", id}, {"outcome", "aborted"}, {"reason", done->detail}});
     }
-
-    HttpResponse get_balance(const std::string& customer) {
-        return example::in_database(service_, [&](pqxx::work& transaction) {
-            const auto rows = transaction.exec_params(
-                "SELECT balance FROM customer_balance WHERE customer = $1", customer);
-            if (rows.empty()) {
-                return example::answer(404, {{"error", "no such customer"}});
-            }
-            return example::answer(
-                200, {{"customer", customer}, {"balance", rows[0][0].as<std::int64_t>()}});
-        });
+    if (done.error().code == "xid-reused") {
+        return key_reused();
     }
+    // The order may still commit, so the caller must retry with the same key, or look it up later.
+    // Even if this request had no effect, an earlier one with the same key may have had one.
+    const bool had_no_effect = done.error().effect == concordat::Effect::none;
+    return answer(had_no_effect ? 503 : 202,
+                  {{"order", id},
+                   {"outcome", had_no_effect && !key ? "none" : "unknown"},
+                   {"error", done.error().detail}});
+}
 
-    HttpResponse put_balance(const std::string& customer, const HttpRequest& request) {
-        const Json body = Json::parse(request.body, nullptr, false);
-        if (!body.contains("balance")) {
-            return example::answer(400, {{"error", "balance is missing"}});
-        }
-        const auto balance = example::whole_number(body["balance"]);
-        return example::in_database(service_, [&](pqxx::work& transaction) {
-            transaction.exec_params(
-                "INSERT INTO customer_balance (customer, balance) VALUES ($1, $2) "
-                "ON CONFLICT (customer) DO UPDATE SET balance = excluded.balance",
-                customer, balance);
-            return example::answer(200, {{"customer", customer}, {"balance", balance}});
-        });
+// ----------------------------------------------------------------------------------- other routes
+
+HttpResponse get_order(Service& service, const std::string& id) {
+    const auto order = find_order(service, id);
+    return order ? answer(200, with_id(*order, id)) : answer(404, {{"error", "no such order"}});
+}
+
+HttpResponse get_balance(Service& service, const std::string& customer) {
+    const auto balance = example::number_in(
+        service.query(sql("SELECT balance FROM customer_balance WHERE customer = $1", customer)));
+    return balance ? answer(200, {{"customer", customer}, {"balance", *balance}})
+                   : answer(404, {{"error", "no such customer"}});
+}
+
+HttpResponse put_balance(Service& service, const std::string& customer,
+                         const HttpRequest& request) {
+    const auto balance = example::count_in(request, "balance");
+    service.query(sql("INSERT INTO customer_balance (customer, balance) VALUES ($1, $2) "
+                      "ON CONFLICT (customer) DO UPDATE SET balance = excluded.balance",
+                      customer, balance));
+    return answer(200, {{"customer", customer}, {"balance", balance}});
+}
+
+HttpResponse route(Service& service, const std::string& inventory, const HttpRequest& request) {
+    if (request.method == "POST" && request.target == "/orders") {
+        return post_order(service, inventory, request);
     }
-
-    concordat::Service& service_;
-    const std::string& inventory_;
-};
+    if (const auto id = example::after(request.target, "/orders/"); !id.empty()) {
+        return get_order(service, id);
+    }
+    if (const auto customer = example::after(request.target, "/balances/"); !customer.empty()) {
+        return request.method == "PUT" ? put_balance(service, customer, request)
+                                       : get_balance(service, customer);
+    }
+    return answer(404, {{"error", "no such resource"}});
+}
 
 } // namespace
 
 int main(int argc, char** argv) {
     std::string inventory = "inventory";
-    std::optional<OrderApi> api;
-    concordat::Service service(
-        {.name = "order",
-         .tables = schema,
-         .postgres = {.after_commit = concordat::outbox::wake},
-         .server = {.service = example::routes(
-                        [&api](const HttpRequest& request) { return (*api)(request); })},
-         .client = {.reserve_retry_xids = true},
-         .strict = true});
-    api.emplace(service, inventory);
-    service.work(place_order).setting("inventory", inventory, "participant that has the goods");
+    Service service({
+        .name = "order",
+        .tables = schema,
+        .postgres = {.after_commit = concordat::outbox::wake},
+        .server = {.service = example::routes([&](const HttpRequest& request) {
+                       return route(service, inventory, request);
+                   }),
+                   .max_queue_time = std::chrono::seconds(20)},
+        .strict = true,
+    });
+    service.work(concordat::typed(place_order));
+    service.setting("inventory", inventory, "participant that has the goods");
     return example::run(service, argc, argv);
 }

@@ -121,27 +121,21 @@ struct Stock {
     std::string number;
 };
 
-HttpResponse look_or_put(const concordat::Service& service, const Stock& stock,
-                         const std::string& name, const HttpRequest& request) {
-    std::optional<std::int64_t> wanted;
+HttpResponse look_or_put(concordat::Service& service, const Stock& stock, const std::string& name,
+                         const HttpRequest& request) {
     if (request.method == "PUT") {
-        wanted = example::whole_number(Json::parse(request.body).at(stock.number));
+        const auto wanted = example::count_in(request, stock.number);
+        service.query(concordat::sql(
+            "INSERT INTO " + stock.table + " VALUES ($1, $2) ON CONFLICT (" + stock.key +
+                ") DO UPDATE SET " + stock.number + " = excluded." + stock.number,
+            name, wanted));
+        return example::answer(200, {{stock.number, wanted}});
     }
-    return example::in_database(service, [&](pqxx::work& transaction) {
-        if (wanted) {
-            transaction.exec_params(
-                "INSERT INTO " + stock.table + " VALUES ($1, $2) ON CONFLICT (" + stock.key +
-                    ") DO UPDATE SET " + stock.number + " = excluded." + stock.number,
-                name, *wanted);
-        }
-        const auto found = transaction.exec_params(
-            "SELECT " + stock.number + " FROM " + stock.table + " WHERE " + stock.key + " = $1",
-            name);
-        if (found.empty()) {
-            return example::answer(404, {{"error", "there is no " + name}});
-        }
-        return example::answer(200, {{stock.number, found[0][0].as<std::int64_t>()}});
-    });
+    const auto found = example::number_in(service.query(concordat::sql(
+        "SELECT " + stock.number + " FROM " + stock.table + " WHERE " + stock.key + " = $1",
+        name)));
+    return found ? example::answer(200, {{stock.number, *found}})
+                 : example::answer(404, {{"error", "there is no " + name}});
 }
 
 } // namespace

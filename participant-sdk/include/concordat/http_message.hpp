@@ -3,7 +3,9 @@
 // HTTP messages as values, so that a Participant can stand behind any HTTP server.
 
 #include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -14,6 +16,9 @@ struct HttpRequest {
     std::string target{}; ///< path and query as they came in, undecoded
     std::vector<std::pair<std::string, std::string>> headers{};
     std::string body{};
+
+    /// Returns a header's value, whatever the case of its name. Commas join repeated headers.
+    [[nodiscard]] std::optional<std::string> header(std::string_view name) const;
 };
 
 struct HttpResponse {

@@ -193,6 +193,9 @@ struct ParticipantServerOptions {
     /// A reason of the service's own for /readyz to answer 503; empty: none. From several threads;
     /// it must not throw.
     std::function<std::string()> not_ready{};
+    /// A request that has waited longer for a thread of `service` gets 503 without being run, so
+    /// that no backlog grows while the coordinators are down. Zero means no limit.
+    std::chrono::milliseconds max_queue_time{0};
 };
 
 /// Serves a Participant (and the service's own routes) over HTTP/1.1. Starts its recovery.

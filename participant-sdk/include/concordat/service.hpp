@@ -11,7 +11,7 @@
 // is waited for, and the log says so (<concordat/log.hpp>).
 //
 // Threading: run() and start() from main(), before other threads are started; the other functions
-// before them, but for client(), joining(), options() and stop().
+// before them, but for client(), joining(), query(), options() and stop().
 
 #include <concordat/client.hpp>
 #include <concordat/component.hpp>
@@ -101,6 +101,10 @@ public:
     [[nodiscard]] Client& client() noexcept;
     /// The same, to open joined transactions. They have a database only after enable_joining().
     [[nodiscard]] Joining& joining();
+    /// For routes and tasks: runs one statement on the service's PostgreSQL database, and commits
+    /// it at once. It is never part of a distributed transaction, so a handler must use its branch
+    /// instead. Throws pqxx::sql_error, or pqxx::broken_connection if the outcome is unknown.
+    StatementResult query(const Statement& statement);
     /// What is under way ends in order; transactions that wait for an outcome are left.
     void stop();
 

@@ -10,6 +10,7 @@ concordat_add_library(
         database_check.cpp
         delivery.cpp
         facts.cpp
+        header_value.cpp
         metrics.cpp
         operations.cpp
         outbound.cpp

@@ -56,6 +56,12 @@ HttpResponse problem(int status, std::string_view code, std::string_view title) 
             .body = wire::write_problem({.title = title, .status = status, .code = code})};
 }
 
+HttpResponse overloaded() {
+    HttpResponse busy = problem(503, "overloaded", "too many requests wait");
+    busy.headers.emplace_back("Retry-After", "1");
+    return busy;
+}
+
 using Tls = std::expected<std::shared_ptr<transport::TlsContext>, std::string>;
 
 Tls load(const TlsFiles& files) {
@@ -91,6 +97,7 @@ public:
           service_("service",
                    options_.service ? std::max<std::size_t>(2, options_.service_threads) : 1,
                    options_.max_queued_service_requests),
+          readiness_("readiness", 2, options_.max_connections),
           server_(
               threads_, server_options(options_, tls_),
               [this](transport::Request&& request, transport::Responder responder) {
@@ -144,6 +151,7 @@ public:
         }
         server_.stop(grace);
         service_.stop();
+        readiness_.stop();
         threads_.stop();
     }
 
@@ -193,14 +201,17 @@ private:
             (*answer)(to_transport(problem(404, "route-not-found", "no such resource")));
             return;
         }
+        const auto arrival = std::chrono::steady_clock::now();
+        participant::WorkerPool& workers = path == "/readyz" ? readiness_ : service_;
         const bool queued =
-            service_.submit([this, answer, plain = from_transport(std::move(request))]() mutable {
-                (*answer)(to_transport(run_service(plain)));
+            workers.submit([this, answer, arrival, plain = from_transport(std::move(request))] {
+                const auto limit = options_.max_queue_time;
+                const bool is_late =
+                    limit.count() > 0 && std::chrono::steady_clock::now() - arrival > limit;
+                (*answer)(to_transport(is_late ? overloaded() : run_service(plain)));
             });
         if (!queued) {
-            HttpResponse busy = problem(503, "overloaded", "too many requests wait");
-            busy.headers.emplace_back("Retry-After", "1");
-            (*answer)(to_transport(std::move(busy)));
+            (*answer)(to_transport(overloaded()));
         }
     }
 
@@ -262,6 +273,7 @@ private:
     std::atomic<bool> is_started_{false};
     transport::IoThreads threads_;
     participant::WorkerPool service_;
+    participant::WorkerPool readiness_; ///< so that /readyz never waits for the service's routes
     transport::Server server_;
 };
 

@@ -32,6 +32,29 @@ Command command_of(const Statement& statement) {
     return {.sql = statement.sql, .values = statement.values, .is_foreign = true};
 }
 
+StatementResult copy_of(const Rows& rows) {
+    StatementResult result{.affected_rows = rows.affected()};
+    result.rows.resize(rows.size());
+    for (std::size_t row = 0; row < rows.size(); ++row) {
+        for (int column = 0; column < rows.columns(); ++column) {
+            result.rows[row].push_back(rows.is_null(row, column)
+                                           ? std::nullopt
+                                           : std::optional<std::string>(rows.text(row, column)));
+        }
+    }
+    return result;
+}
+
+[[noreturn]] void throw_error(const SqlError& error, const std::string& statement) {
+    if (error.connection_lost) {
+        throw pqxx::broken_connection(error.message);
+    }
+    if (!error.refusal.empty()) {
+        throw store::Refusal(error.refusal);
+    }
+    throw pqxx::sql_error(error.message, statement, error.sqlstate.c_str());
+}
+
 /// Thrown through the service's work: the database knows the branch, or the session is gone. What
 /// the work would make of an error is not asked for.
 struct NotEntered {};
@@ -59,17 +82,7 @@ public:
         session_.mark_as_used(command);
         const auto done = session_.execute({command});
         check(done, statement.sql);
-        const Rows& rows = done->back();
-        StatementResult result{.affected_rows = rows.affected()};
-        result.rows.resize(rows.size());
-        for (std::size_t row = 0; row < rows.size(); ++row) {
-            for (int column = 0; column < rows.columns(); ++column) {
-                result.rows[row].push_back(
-                    rows.is_null(row, column) ? std::nullopt
-                                              : std::optional<std::string>(rows.text(row, column)));
-            }
-        }
-        return result;
+        return copy_of(done->back());
     }
 
     void add(Statement statement) override {
@@ -152,15 +165,8 @@ private:
         if (!done && !session_.has_led()) {
             throw NotEntered{};
         }
-        if (!done && done.error().connection_lost) {
-            throw pqxx::broken_connection(done.error().message);
-        }
-        if (!done && !done.error().refusal.empty()) {
-            throw store::Refusal(done.error().refusal);
-        }
         if (!done) {
-            const SqlError& error = done.error();
-            throw pqxx::sql_error(error.message, statement, error.sqlstate.c_str());
+            throw_error(done.error(), statement);
         }
     }
 
@@ -232,6 +238,20 @@ std::string reason_of(std::string_view state, std::string_view text) {
         return retryable(state, text);
     }
     return state.empty() ? std::string(text) : fmt::format("SQLSTATE {}: {}", state, text);
+}
+
+StatementResult run_alone(Connection& connection, const Statement& statement) {
+    Command command = command_of(statement);
+    command.is_usual = false; // a prepared statement would fail once after an ALTER TABLE
+    libpq(connection).mark_as_used(command);
+    const auto done = connection.execute({command});
+    if (!done) {
+        throw_error(done.error(), statement.sql);
+    }
+    if (connection.is_in_transaction()) { // the next statement would commit outside of it
+        throw std::logic_error("query() commits each statement, and cannot begin a transaction");
+    }
+    return copy_of(done->back());
 }
 
 Worked run_work(const PostgresWork& work, const ErrorSink& errors, Connection& connection,

@@ -56,6 +56,9 @@ using AfterCommit = std::function<void(Connection& connection)>;
                                       Connection& connection, const BranchKey& key,
                                       std::string_view payload);
 
+/// Service::query() on a session of libpq_sessions() that has no transaction.
+[[nodiscard]] StatementResult run_alone(Connection& connection, const Statement& statement);
+
 /// The reason of a no that an error of the server caused, without the rows that the server quotes.
 /// It begins with "retryable: " when the same work may succeed in a new transaction.
 [[nodiscard]] std::string reason_of(std::string_view sqlstate, std::string_view text);

@@ -22,16 +22,6 @@ NameList pieces_of(std::string_view text, char separator) {
     return pieces;
 }
 
-std::optional<std::string> header_value(const HeaderList& headers, std::string_view name) {
-    std::optional<std::string> all;
-    for (const auto& [known, value] : headers) {
-        if (transport::equals_ignoring_case(known, name)) {
-            all = all ? *all + ',' + value : value;
-        }
-    }
-    return all;
-}
-
 void remove_header(HeaderList& headers, std::string_view name) {
     std::erase_if(headers, [name](const auto& header) {
         return transport::equals_ignoring_case(header.first, name);

@@ -4,6 +4,8 @@
 //
 // Threading: pure functions.
 
+#include "participant-sdk/src/participant/header_value.hpp"
+
 #include <concordat/http_message.hpp>
 
 #include <optional>
@@ -23,9 +25,7 @@ inline constexpr std::string_view forwarded_header = "Concordat-Forwarded";
 /// Without the spaces around each.
 [[nodiscard]] NameList pieces_of(std::string_view text, char separator);
 
-/// The values of all fields of this name, separated by commas.
-[[nodiscard]] std::optional<std::string> header_value(const HeaderList& headers,
-                                                      std::string_view name);
+using participant::header_value;
 void remove_header(HeaderList& headers, std::string_view name);
 
 /// The first 16 names of participants in the header.

@@ -1,5 +1,7 @@
 #include "participant-sdk/base/wire/log_lines.hpp"
+#include "participant-sdk/src/postgres/branch_work.hpp"
 #include "participant-sdk/src/postgres/connection.hpp"
+#include "participant-sdk/src/postgres/libpq_connection.hpp"
 #include "participant-sdk/src/service/joining_messages.hpp"
 #include "participant-sdk/src/service/own_tables.hpp"
 #include "participant-sdk/src/service/service_impl.hpp"
@@ -12,6 +14,7 @@
 #include <csignal>
 #include <cstdio>
 #include <mutex>
+#include <stdexcept>
 #include <thread>
 #include <tuple>
 #include <utility>
@@ -103,6 +106,11 @@ std::expected<std::uint16_t, std::string> Service::Impl::start() {
             "only a participant serves routes: call work(), reserve() or enable_joining()");
     }
     client.emplace(options.client);
+    if (other_database() == nullptr && !options.postgres.url.empty()) {
+        query_pool.emplace(postgres::libpq_sessions(options.postgres),
+                           std::max<std::size_t>(2, options.server.service_threads),
+                           options.postgres.acquire_timeout);
+    }
     options.joining.groups = options.groups;
     options.joining.secret_file = options.participant.secret_file;
     options.joining.url = options.advertise;
@@ -389,6 +397,7 @@ std::optional<int> Service::configure(int argc, const char* const* argv) {
     // Threads that are started from now on leave signals to run().
     const sigset_t signals = signals_of_the_end();
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+    impl_->declare_strict();
     std::string wrong = impl_->settings.read(argc, argv);
     if (impl_->settings.wants_help()) {
         std::fputs(impl_->settings.help().c_str(), stdout);
@@ -457,6 +466,18 @@ std::expected<std::uint16_t, std::string> Service::start() {
 
 Client& Service::client() noexcept {
     return *impl_->client; // NOLINT(bugprone-unchecked-optional-access): see the header
+}
+
+StatementResult Service::query(const Statement& statement) {
+    auto& pool = impl_->query_pool;
+    if (!pool) {
+        throw std::logic_error("query() needs a service that has started on PostgreSQL");
+    }
+    const auto connection = pool->acquire();
+    if (!connection) {
+        throw pqxx::broken_connection(connection.error().message);
+    }
+    return postgres::run_alone(**connection, statement);
 }
 
 Joining& Service::joining() {

@@ -3,6 +3,7 @@
 // The state of a Service. service_settings.cpp declares and checks its settings, and service.cpp
 // starts and stops it. Threading: as Service.
 
+#include "participant-sdk/src/postgres/connection_pool.hpp"
 #include "participant-sdk/src/service/registration.hpp"
 #include "participant-sdk/src/service/settings.hpp"
 
@@ -41,6 +42,9 @@ public:
     std::function<std::expected<std::shared_ptr<Resource>, PostgresError>()> open;
     std::vector<std::function<void(std::stop_token)>> tasks;
     std::optional<Client> client;
+    /// For query(). Branches have another pool, so queries that wait for a prepared row cannot take
+    /// the connection of the decision that frees it.
+    std::optional<postgres::ConnectionPool> query_pool;
     bool joins = false;
     /// Waits, or returns true at once when the service is to stop.
     std::function<bool(std::chrono::milliseconds)> pause = [this](std::chrono::milliseconds time) {
@@ -57,6 +61,7 @@ public:
     [[nodiscard]] bool has_ended() const {
         return has_failed || (!is_participant() && returned_tasks == tasks.size());
     }
+    void declare_strict();
     std::string check() const;
     std::expected<std::uint16_t, std::string> start();
     Joining& joining();

@@ -8,6 +8,7 @@
 #include "participant-sdk/src/service/tickets.hpp"
 
 #include <algorithm>
+#include <cctype>
 
 namespace concordat {
 namespace {
@@ -88,6 +89,23 @@ void Service::Impl::declare() {
     settings.add_switch(
         "no-register", [this] { options.registers = false; }, "it is registered by other means");
     declare_for_connections();
+}
+
+// This comes after the program's own settings, because one of them may have the same name.
+void Service::Impl::declare_strict() {
+    const auto take = [this](std::string text) -> std::string {
+        std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
+        if (text == "true" || text == "yes" || text == "on" || text == "1") {
+            options.strict = true;
+            set_strict(true);
+        } else if (text != "false" && text != "no" && text != "off" && text != "0") {
+            return "must be true or false";
+        }
+        return {};
+    };
+    if (!settings.has("strict")) {
+        settings.add("strict", take, "true switches strict mode on, if the program does not");
+    }
 }
 
 void Service::Impl::declare_for_connections() {

@@ -26,6 +26,7 @@ public:
 
     /// First the environment, then the arguments. An error is a sentence that names the setting.
     [[nodiscard]] std::string read(int argc, const char* const* argv);
+    [[nodiscard]] bool has(std::string_view flag) const { return find(flag) != nullptr; }
     [[nodiscard]] bool wants_help() const noexcept { return wants_help_; }
     [[nodiscard]] std::string help() const;
 
