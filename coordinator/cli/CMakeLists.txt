@@ -65,6 +65,9 @@ concordat_add_library(
             inbox/inbox_database.cpp
             inbox/inbox_on_mysql.cpp
             inbox/inbox_status.cpp
+            init/folders.cpp
+            init/init_command.cpp
+            init/plan.cpp
             lock_run/done_once.cpp
             lock_run/lock_keeper.cpp
             lock_run/lock_run.cpp

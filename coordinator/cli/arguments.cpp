@@ -45,4 +45,14 @@ bool is_json(const std::string& text, const std::string& source) {
     return why_not.empty();
 }
 
+std::vector<std::string> split_at(const std::string& text, char separator) {
+    std::vector<std::string> pieces;
+    for (std::size_t begin = 0; begin <= text.size();) {
+        const std::size_t end = std::min(text.find(separator, begin), text.size());
+        pieces.push_back(text.substr(begin, end - begin));
+        begin = end + 1;
+    }
+    return pieces;
+}
+
 } // namespace concordat::cli

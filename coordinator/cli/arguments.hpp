@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace concordat::cli {
 
@@ -17,5 +18,8 @@ namespace concordat::cli {
 [[nodiscard]] std::optional<std::string> read_all(const std::string& file);
 /// It is one JSON value, and can stand in a body.
 [[nodiscard]] bool is_json(const std::string& text, const std::string& source);
+
+/// Returns the pieces between the separators, including empty ones.
+[[nodiscard]] std::vector<std::string> split_at(const std::string& text, char separator);
 
 } // namespace concordat::cli

@@ -1,6 +1,6 @@
 #pragma once
 
-// Makes certificates for trying things out: an authority, and what it signs.
+// Creates a CA, and the certificates that it signs.
 //
 // Threading: pure functions. Errors: an empty text when OpenSSL refuses, which only a host that is
 // no host can cause.
@@ -21,6 +21,13 @@ struct Validity {
     std::chrono::seconds from; ///< from now
     std::chrono::seconds to;
 };
+
+inline constexpr std::chrono::days authority_lifetime{3650};
+
+/// It begins an hour ago, because clocks differ.
+[[nodiscard]] constexpr Validity valid_for(std::chrono::days days) {
+    return {-std::chrono::hours{1}, days};
+}
 
 [[nodiscard]] Credentials make_authority(const std::string& name, Validity validity);
 /// Serves the hosts (names and IP addresses), and shows a client for them, unless `purposes` (as

@@ -52,6 +52,7 @@ void add_schema_command(CommandLine& line);
 void add_check_command(CommandLine& line);
 void add_selftest_command(CommandLine& line);
 void add_access_command(CommandLine& line);
+void add_init_command(CommandLine& line);
 void add_tls_command(CommandLine& line);
 void add_completion_command(CommandLine& line);
 

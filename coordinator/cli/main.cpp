@@ -69,6 +69,7 @@ int run(int argc, char** argv) {
     parser.fallthrough();
     CommandLine line{parser, {}, {}, {argv, static_cast<std::size_t>(argc)}};
     add_global_options(line);
+    concordat::cli::add_init_command(line);
     concordat::cli::add_transaction_commands(line);
     concordat::cli::add_participant_commands(line);
     concordat::cli::add_cluster_commands(line);

@@ -1,7 +1,8 @@
-// `concordat tls init`: an authority and certificates for trying TLS out.
+// `concordat tls init`: a CA, and certificates for hosts.
 //
 // Run again, it keeps the authority and issues new certificates; programs that run take them.
 
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/certificates.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/written_file.hpp"
@@ -29,19 +30,6 @@ struct Wish {
     unsigned days = 365;
 };
 
-constexpr std::chrono::days authority_lasts{3650};
-constexpr std::chrono::hours clocks_differ{1};
-
-std::vector<std::string> split(const std::string& names) {
-    std::vector<std::string> out;
-    for (std::size_t begin = 0; begin <= names.size();) {
-        const std::size_t end = std::min(names.find(',', begin), names.size());
-        out.push_back(names.substr(begin, end - begin));
-        begin = end + 1;
-    }
-    return out;
-}
-
 std::string read(const fs::path& file) {
     std::ifstream stream(file, std::ios::binary);
     return {std::istreambuf_iterator<char>(stream), {}};
@@ -65,7 +53,7 @@ std::optional<Credentials> authority_in(const fs::path& folder) {
     std::error_code ignored;
     if (!fs::exists(certificate, ignored) && !fs::exists(key, ignored)) {
         Credentials made =
-            make_authority("Concordat authority for trials", {-clocks_differ, authority_lasts});
+            make_authority("Concordat authority for trials", valid_for(authority_lifetime));
         return write(folder / "ca", made) ? std::optional(std::move(made)) : std::nullopt;
     }
     if (const auto sound = transport::TlsContext::load({certificate, key, {}}); !sound) {
@@ -88,9 +76,9 @@ ExitCode init(const Wish& wish) {
         return ExitCode::refused;
     }
     for (const std::string& names : wish.hosts) {
-        const std::vector<std::string> hosts = split(names);
+        const std::vector<std::string> hosts = split_at(names, ',');
         const Credentials made =
-            make_certificate(*authority, hosts, {-clocks_differ, std::chrono::days{wish.days}});
+            make_certificate(*authority, hosts, valid_for(std::chrono::days{wish.days}));
         if (made.certificate.empty()) {
             fmt::print(stderr, "concordat: --host '{}': is no host name or address\n", names);
             return ExitCode::usage;
@@ -108,7 +96,7 @@ ExitCode init(const Wish& wish) {
 
 void add_tls_command(CommandLine& line) {
     const auto wish = std::make_shared<Wish>();
-    CLI::App& group = *line.parser.add_subcommand("tls", "Certificates for trying TLS out");
+    CLI::App& group = *line.parser.add_subcommand("tls", "Issue or renew certificates");
     group.require_subcommand(1);
     CLI::App& command = *group.add_subcommand(
         "init", "Make an authority (once) and a certificate for each host, and print the settings");

@@ -1,0 +1,39 @@
+#pragma once
+
+// The contents of the folders that `concordat init` writes. Each folder has all that one machine
+// needs, and nothing of the others' secrets. The files are named like the keys of the Helm chart's
+// Secrets. A new opt-in safety setting belongs here, and into `concordat check`.
+//
+// Threading: any thread. Errors: exceptions.
+
+#include "coordinator/cli/certificates.hpp"
+#include "coordinator/cli/init/plan.hpp"
+
+#include <filesystem>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace concordat::cli::init {
+
+struct Folder {
+    std::filesystem::path path;
+    std::map<std::string, std::string> files; ///< by name
+    std::string caller{}; ///< The line for the nodes' access file, if the folder has a token.
+};
+
+/// The first run creates these, and later runs read them from its files.
+struct Secrets {
+    Credentials ca;
+    std::string cluster_secret;
+    std::string relay_token;
+};
+
+/// Returns the folders of the CA, the nodes, the monitoring and the operator, in this order.
+[[nodiscard]] std::vector<Folder> cluster_folders(const Plan& plan, const Secrets& secrets);
+[[nodiscard]] Folder service_folder(const Plan& plan, const Secrets& secrets,
+                                    const Deployment& service);
+[[nodiscard]] Folder relay_folder(const Plan& plan, const Secrets& secrets,
+                                  const Deployment& relay);
+
+} // namespace concordat::cli::init

@@ -1,0 +1,208 @@
+// `concordat init`: writes the certificates, tokens, secrets and settings of an installation.
+//
+// A folder appears whole or not at all, and an existing one is never replaced. The only change that
+// a later run makes to existing files is a new line in the nodes' access files.
+
+#include "coordinator/cli/arguments.hpp"
+#include "coordinator/cli/commands.hpp"
+#include "coordinator/cli/init/folders.hpp"
+#include "coordinator/cli/written_file.hpp"
+#include "participant-sdk/base/transport/secrets.hpp"
+#include "participant-sdk/base/transport/tls.hpp"
+#include "participant-sdk/base/wire/text_file.hpp"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
+#include <memory>
+#include <stdexcept>
+#include <system_error>
+
+namespace concordat::cli {
+namespace init {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// The nodes' URLs, one in a line. The first run writes this file last.
+constexpr const char* list_of_nodes = "node-urls";
+constexpr mode_t only_for_owner = 0600;
+
+template <class Value>
+Value or_throw(std::expected<Value, std::string> result) {
+    if (!result) {
+        throw std::runtime_error(result.error());
+    }
+    return std::move(*result);
+}
+
+void check_written(bool has_succeeded, const fs::path& path) {
+    if (!has_succeeded) {
+        throw std::system_error(errno, std::generic_category(), "cannot write " + path.string());
+    }
+}
+
+void write_folder(const Folder& folder) {
+    fs::create_directories(folder.path.parent_path());
+    std::string unfinished = folder.path.parent_path() / ".unfinished-XXXXXX";
+    check_written(::mkdtemp(unfinished.data()) != nullptr, folder.path); // with the mode 0700
+    for (const auto& [name, text] : folder.files) {
+        check_written(write_whole_file(fs::path(unfinished) / name, text, only_for_owner),
+                      folder.path / name);
+    }
+    fs::rename(unfinished, folder.path); // fails if another run has been faster
+    fmt::print("created {}\n", folder.path.string());
+}
+
+/// Returns nothing for a directory in which the first run is still to come.
+std::vector<std::string> read_earlier_nodes(const fs::path& directory) {
+    if (fs::exists(directory / list_of_nodes)) {
+        auto urls = split_at(or_throw(wire::read_text_file(directory / list_of_nodes)), '\n');
+        std::erase(urls, "");
+        if (!urls.empty()) {
+            return urls;
+        }
+    }
+    for (const char* name : {"ca", "nodes", "services", "relays", "monitoring", "operator"}) {
+        if (fs::exists(directory / name)) {
+            throw std::runtime_error(fmt::format(
+                "{} has only a part of an installation: there is {}, but no {}. Use the directory "
+                "of the first run, or a new one",
+                directory.string(), name, list_of_nodes));
+        }
+    }
+    return {};
+}
+
+Secrets create_cluster(const Plan& plan) {
+    Secrets secrets{make_authority("Concordat CA", valid_for(authority_lifetime)),
+                    transport::new_secret(), transport::new_secret()};
+    for (const Folder& folder : cluster_folders(plan, secrets)) {
+        write_folder(folder);
+    }
+    std::string urls;
+    for (const Address& node : plan.nodes) {
+        urls += node.url() + "\n";
+    }
+    const fs::path list = plan.directory / list_of_nodes;
+    check_written(write_whole_file(list, urls, only_for_owner), list);
+    return secrets;
+}
+
+fs::path folder_of(const Plan& plan, const Address& node) {
+    return plan.directory / "nodes" / node.hosts.front();
+}
+
+Secrets read_secrets(const Plan& plan) {
+    const fs::path certificate = plan.directory / "ca/ca.pem";
+    const fs::path key = plan.directory / "ca/ca.key";
+    or_throw(transport::TlsContext::load({certificate, key, {}})); // they must belong together
+    return {{or_throw(wire::read_text_file(certificate)), or_throw(wire::read_text_file(key))},
+            or_throw(transport::read_secret(folder_of(plan, plan.nodes.front()) / "secret")),
+            or_throw(wire::read_first_word(plan.directory / "operator/relay-token"))};
+}
+
+/// Appends to the access files, so that they keep their owner and whatever people have changed.
+void add_caller(const Plan& plan, const std::string& line) {
+    std::map<fs::path, std::string> additions;
+    for (const Address& node : plan.nodes) {
+        const fs::path file = folder_of(plan, node) / "access";
+        const std::string text = or_throw(wire::read_text_file(file));
+        std::ifstream bytes(file, std::ios::binary);
+        if (std::string(std::istreambuf_iterator<char>(bytes), {}).contains('\0')) {
+            throw std::runtime_error(file.string() + " is in UTF-16. Save it as UTF-8 first");
+        }
+        additions[file] = (text.ends_with('\n') ? "" : "\n") + line;
+    }
+    for (const auto& [file, addition] : additions) {
+        check_written((std::ofstream(file, std::ios::app) << addition << std::flush).good(), file);
+    }
+}
+
+void write_installation(const Arguments& arguments) {
+    const std::vector<std::string> earlier_nodes = read_earlier_nodes(arguments.directory);
+    const Plan plan = make_plan(arguments, earlier_nodes);
+    const Secrets secrets = earlier_nodes.empty() ? create_cluster(plan) : read_secrets(plan);
+    bool has_new_callers = false;
+    const auto add = [&](const Folder& folder) {
+        if (fs::exists(folder.path)) {
+            fmt::print("left {} unchanged, because it exists\n", folder.path.string());
+            return;
+        }
+        if (!folder.caller.empty()) { // first, so that no folder has a token that nodes reject
+            add_caller(plan, folder.caller);
+            has_new_callers = true;
+        }
+        write_folder(folder);
+    };
+    for (const Deployment& service : plan.services) {
+        add(service_folder(plan, secrets, service));
+    }
+    for (const Deployment& relay : plan.relays) {
+        add(relay_folder(plan, secrets, relay));
+    }
+    if (earlier_nodes.empty()) {
+        fmt::print(stderr,
+                   "Copy the folder of each node, service and relay to the same path on its "
+                   "machine. The certificates expire in {} days.\n",
+                   plan.days);
+    } else if (has_new_callers) {
+        fmt::print(stderr, "Copy {} to the nodes again. They need no restart.\n",
+                   (plan.directory / "nodes/*/access").string());
+    }
+}
+
+ExitCode run(const Arguments& arguments) {
+    // Other users must reach a folder that is given to them, but must not be able to replace one.
+    ::umask(S_IWGRP | S_IWOTH);
+    try {
+        write_installation(arguments);
+        return ExitCode::ok;
+    } catch (const std::invalid_argument& error) {
+        fmt::print(stderr, "concordat: {}\n", error.what());
+        return ExitCode::usage;
+    } catch (const std::runtime_error& error) {
+        fmt::print(stderr, "concordat: {}\n", error.what());
+        return ExitCode::refused;
+    }
+}
+
+} // namespace
+} // namespace init
+
+void add_init_command(CommandLine& line) {
+    const auto arguments = std::make_shared<init::Arguments>();
+    CLI::App& command = *line.parser.add_subcommand(
+        "init", "Write the certificates, tokens and settings of a safe installation");
+    command
+        .add_option("DIR", arguments->directory, "Where the files go; a later run adds services")
+        ->required();
+    const auto add_list = [&](const char* name, std::vector<std::string>& values, const char* form,
+                              const char* help) {
+        command.add_option(name, values, help)->type_name(form)->allow_extra_args(false);
+    };
+    add_list(
+        "--node", arguments->nodes, "HOST[:8700]",
+        "A coordinator node; repeat for each. Other names of any HOST may follow behind commas");
+    add_list("--service", arguments->services, "SERVICE=HOST[:8080]",
+             "A participant, and where the nodes reach it; repeat for each");
+    add_list("--database", arguments->databases, "SERVICE=URL",
+             "A service's database, without user and password");
+    add_list("--relay", arguments->relays, "SERVICE=HOST[:9464]",
+             "The relay of a service's outbox");
+    command.add_option("--kafka", arguments->kafka, "The relays' brokers, separated by commas");
+    command.add_option("--name", arguments->cluster_name, "The name of a new cluster")
+        ->capture_default_str();
+    command.add_option("--days", arguments->days, "How long the certificates are valid")
+        ->check(CLI::Range(1U, static_cast<unsigned>(authority_lifetime.count())))
+        ->capture_default_str();
+    command.footer("Example:\n  concordat init /etc/concordat --node node-1 --node node-2 "
+                   "--node node-3 --service order=order-1");
+    line.on(command, [arguments](Session&) { return init::run(*arguments); });
+}
+
+} // namespace concordat::cli

@@ -1,0 +1,104 @@
+"""`concordat init`. tests/integration/orders/test_production_page.py runs the installation that it writes."""
+
+import hashlib
+import subprocess
+
+import pytest
+from stack import program
+
+NODES = ("--node", "node-1", "--node", "Node-2:9000,alias", "--node", "[fd00::3]")
+ORDER = ("--service", "order=order-1", "--database", "order=postgresql://db-1,db-2/orders?sslmode=require&port=1")
+RELAY = ("--relay", "order=relay-1", "--kafka", "kafka-1:9092,kafka-2:9092")
+
+
+def run(name, *arguments):
+    return subprocess.run([program(name), *arguments], capture_output=True, text=True, check=False, umask=0)
+
+
+def files_in(folder):
+    return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.fixture
+def site(tmp_path):
+    folder = tmp_path / 'a "$site" #1 {ü}'
+    done = run("concordat", "init", folder, *NODES, *ORDER, *RELAY)
+    assert done.returncode == 0, done.stderr
+    return folder
+
+
+def test_the_programs_and_a_shell_read_the_settings(site):
+    for node in ("node-1", "node-2", "fd00::3"):
+        done = run("concordatd", "--config", site / "nodes" / node / "concordatd.yaml", "--print-config")
+        assert 'enforce_owners: "true"' in done.stdout, done.stderr
+        assert "node-2:9001" in done.stdout
+    done = run("concordat-relay", "--config", site / "relays/order/relay.yaml", "--check-config")
+    assert done.returncode == 0, done.stderr
+    script = '. "$0"; echo "$SERVICE_DATABASE $SERVICE_STRICT"; cat "$SERVICE_SECRET_FILE"'
+    shown = subprocess.check_output(["sh", "-c", script, site / "services/order/service.env"], text=True)
+    secret = run("concordat", "participant", "secret", "order", "--group-secret-file", site / "nodes/node-1/secret")
+    assert shown.split() == [
+        ORDER[3].replace("order=postgresql://", "postgresql://order_service@"),
+        "true",
+        *secret.stdout.split(),
+    ]
+
+
+def test_other_users_can_neither_read_nor_replace_a_secret(site):
+    assert {path.stat().st_mode & 0o777 for path in site.rglob("*") if path.is_file()} == {0o600}
+    assert {path.stat().st_mode & 0o022 for path in (site, *site.rglob("*"))} == {0}
+    files = files_in(site)
+    shared = [name for name, text in files.items() if text in (files["ca/ca.key"], files["nodes/node-1/secret"])]
+    assert {name.split("/")[0] for name in shared} == {"ca", "nodes"}
+
+
+@pytest.mark.parametrize("repeated", [(), (*NODES, *ORDER, *RELAY)])
+def test_a_second_run_adds_a_service_and_overwrites_nothing(site, repeated):
+    edited = site / "nodes/node-2/access"  # An editor has revoked the last token, and left no line break.
+    edited.write_bytes(b"\xef\xbb\xbf" + b"\r\n".join(edited.read_bytes().splitlines()[:-1]))
+    before = files_in(site)
+    assert run("concordat", "init", site, *repeated, "--service", "mail=mail-1:81").returncode == 0
+    after = files_in(site)
+    line = b"token client,participant mail " + hashlib.sha256(after["services/mail/token"]).hexdigest().encode()
+    for name, text in before.items():
+        assert after[name] == (text.rstrip() + b"\n" + line + b"\n" if name.endswith("access") else text), name
+    assert after["services/mail/ca.crt"] == before["ca/ca.pem"]
+    assert b"=https://node-1:8700,https://node-2:9000,https://[fd00::3]:8700\n" in after["services/mail/service.env"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "cause"),
+    [
+        *(
+            (("--node", host), "expected a host")
+            for host in ("..", "a/b", "a b", "*.shop", "0.0.0.0", "1.2.3.999", "a:0", "a:70000", "a,", "https://a")
+        ),
+        (("--node", "NODE-1"), "a host of its own"),
+        (("--name", "a'b"), "--name"),
+        (("--service", "../x=host"), "a service's name"),
+        (("--service", "order"), "begin with the service's name"),
+        (("--service", "operator=host"), "another caller"),
+        (("--service", "order=host,node-1"), "could act as that node"),
+        (("--service", "order=a", "--service", "order=b"), "name a service once"),
+        (("--service", "order=a", "--database", "order=postgresql://u:hidden@db/x"), "leave out user and password"),
+        (("--service", "order=a", "--database", "order=host=db password=hidden"), "expected a URL"),
+        (("--database", "ordre=postgresql://db/x"), "no --service"),
+        (RELAY, "--database"),
+        ((*ORDER, *RELAY[:3], "a\nb: c"), "--kafka"),
+    ],
+)
+def test_bad_input_is_refused_before_anything_is_written(tmp_path, arguments, cause):
+    done = run("concordat", "init", tmp_path / "site", *NODES, *arguments)
+    assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert cause in done.stderr
+    assert "hidden" not in done.stderr
+
+
+@pytest.mark.parametrize("lost", ["node-urls", "ca/ca.key", "nodes/node-1/secret", "nodes/node-2/access", None])
+def test_a_damaged_directory_or_another_node_changes_nothing(site, lost):
+    if lost:
+        (site / lost).unlink()
+    before = files_in(site)
+    done = run("concordat", "init", site, "--node", "node-1" if lost else "node-4", "--service", "mail=mail-1")
+    assert (done.returncode != 0, files_in(site)) == (True, before)
+    assert (lost or "other nodes") in done.stderr
