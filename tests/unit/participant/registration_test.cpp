@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <deque>
 #include <thread>
 
@@ -80,6 +81,27 @@ TEST_F(ServiceRegistration, waits_for_the_ids_of_its_database_and_sends_them) {
     ASSERT_EQ(last_headers.size(), 1U);
     EXPECT_EQ(last_headers[0].first, "Concordat-Database");
     EXPECT_EQ(last_headers[0].second, "000000000000000a,000000000000000b");
+}
+
+TEST(ServiceSettings, strict_switches_strict_mode_on_unless_the_program_has_such_a_setting) {
+    const auto becomes_strict = [](const char* flag, std::string* own = nullptr) {
+        Service service({.name = "orders",
+                         .postgres = {.url = "postgresql:///orders"},
+                         .client = {.coordinators = {"http://localhost:1"}}});
+        if (own != nullptr) {
+            service.setting("strict", *own, "");
+        }
+        const std::array arguments{"orders", flag};
+        std::jthread([&] { EXPECT_FALSE(service.configure(2, arguments.data())); }).join();
+        const bool was_strict = is_strict();
+        set_strict(false);
+        return was_strict;
+    };
+    EXPECT_TRUE(becomes_strict("--strict=True"));
+    EXPECT_FALSE(becomes_strict("--strict=false"));
+    std::string own;
+    EXPECT_FALSE(becomes_strict("--strict=true", &own));
+    EXPECT_EQ(own, "true");
 }
 
 // configure() calls no coordinator.
