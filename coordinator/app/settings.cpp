@@ -69,7 +69,7 @@ constexpr Setting node_settings[] = {
      parsed<parse_bool, &Configuration::rejoins>},
     {"node.level", "",
      "6 = the leader raises an upgraded group to that level once all members understand it. No "
-     "node can go back to an earlier version then. Empty = only concordat cluster raise-level "
+     "node can go back to an earlier version then. Empty = only the command raise-level "
      "does.",
      [](Configuration& c, std::string_view text) {
          c.transactions.wanted_level = core::first_level;
@@ -294,7 +294,8 @@ constexpr Setting other_settings[] = {
      }},
     {"participants.secret_file", "",
      "File with the group's secret, from which each participant's own is made "
-     "(concordat participant secret); calls show it, so that participants obey nobody else.",
+     "(concordat participant secret NAME --group-secret-file FILE); calls show it, so that "
+     "participants obey nobody else.",
      [](Configuration& c, std::string_view text) {
          c.participants.group_secret.clear();
          c.group_secret_file = text;

@@ -30,8 +30,8 @@ ExitCode print_line(const TokenWish& wish, const std::string& file) {
         fmt::print(stderr, "concordat: --token-file names where the token is, or shall be\n");
         return ExitCode::usage;
     }
-    if (!std::filesystem::exists(file) &&
-        !write_whole_file(file, transport::new_secret() + "\n", of_token)) {
+    const bool is_reused = std::filesystem::exists(file);
+    if (!is_reused && !write_whole_file(file, transport::new_secret() + "\n", of_token)) {
         fmt::print(stderr, "concordat: {}: {}\n", file, std::strerror(errno));
         return ExitCode::refused;
     }
@@ -39,6 +39,13 @@ ExitCode print_line(const TokenWish& wish, const std::string& file) {
     if (!token) {
         fmt::print(stderr, "concordat: {}\n", token.error());
         return ExitCode::usage;
+    }
+    if (is_reused) { // CONCORDAT_TOKEN_FILE usually names the operator's own token
+        fmt::print(stderr,
+                   "concordat: warning: this line gives the name {0} to the existing token in {1}. "
+                   "If that token belongs to another caller, discard the line, and run the command "
+                   "again with a new file as --token-file\n",
+                   wish.name, file);
     }
     if (const auto doubt = wire::doubt_about_secret(*token); !doubt.empty()) {
         fmt::print(stderr, "concordat: the token in {} {}\n", file, doubt);
@@ -59,6 +66,8 @@ void add_access_command(CommandLine& line) {
     CLI::App& command = *group.add_subcommand(
         "token", "Make a token in --token-file, unless one is there, and print its line for the "
                  "nodes' access file");
+    command.footer("Example:\n  concordat access token shipping --role client --token-file "
+                   "shipping.token >> access");
     command
         .add_option("NAME", wish->name,
                     "What the audit trail calls the caller; for a "

@@ -1,5 +1,6 @@
 #include "coordinator/cli/arguments.hpp"
 
+#include "participant-sdk/base/wire/duration_text.hpp"
 #include "participant-sdk/base/wire/json_reader.hpp"
 #include "participant-sdk/base/wire/text_file.hpp"
 
@@ -24,6 +25,11 @@ bool split_pair(const std::string& text, const char* option, std::string& name,
 
 std::string not_empty(const std::string& value) {
     return value.empty() ? "must not be empty" : "";
+}
+
+std::string as_seconds(const std::string& value) {
+    const auto duration = wire::parse_duration(value);
+    return duration ? fmt::format("{}", std::chrono::duration<double>(*duration).count()) : value;
 }
 
 std::optional<std::string> read_all(const std::string& file) {

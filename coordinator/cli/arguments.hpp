@@ -14,6 +14,8 @@ namespace concordat::cli {
 /// A check for CLI11: the complaint about an empty value. A script whose variable is empty must not
 /// run as if it had omitted the option.
 [[nodiscard]] std::string not_empty(const std::string& value);
+/// A transformation for CLI11: "2m" becomes 120 seconds. A plain number stays as it is.
+[[nodiscard]] std::string as_seconds(const std::string& value);
 /// The whole file, or standard input for "-".
 [[nodiscard]] std::optional<std::string> read_all(const std::string& file);
 /// It is one JSON value, and can stand in a body.

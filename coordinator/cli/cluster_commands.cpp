@@ -27,7 +27,8 @@ void add_waits_and_level(GroupFindings& findings, const Settings& settings) {
     if (!view->contains("stamp") && !view->contains("is_dev")) {
         findings.notes.push_back(fmt::format(
             "below level {}, the group cannot tell its branches from those of a lost group. When "
-            "the upgrade of all nodes is final, run concordat cluster raise-level",
+            "the upgrade of all nodes is final, run concordat cluster raise-level --reason TEXT "
+            "--yes",
             level_of_stamps));
     }
 }
@@ -176,7 +177,9 @@ std::optional<ExitCode> missing_consent(const Consent& consent, const std::strin
 void add_cluster_commands(CommandLine& line) {
     CLI::App& group = *line.parser.add_subcommand("cluster", "The coordinator cluster");
     group.require_subcommand(1);
-    line.on(*group.add_subcommand("status", "Show nodes, leader, log positions and waits"),
+    line.on(*group.add_subcommand("status", "Show nodes, leader, log positions and waits")
+                 ->footer("Example:\n  concordat cluster status --server "
+                          "http://node-1:8700,http://node-2:8700"),
             show_cluster);
     add_transfer(line, group);
     add_raise_level(line, group);

@@ -31,7 +31,7 @@ std::string state_of(const Json& node) {
 
 std::string state_of_newcomer(const std::string& id, bool has_leader) {
     const std::string state = "no member, its disk is empty; ";
-    return has_leader ? state + "to take it in: concordat member add " + id
+    return has_leader ? state + "to take it in: concordat member add " + id + " --reason TEXT --yes"
                       : state + "a group without a leader takes nobody in";
 }
 
@@ -107,11 +107,13 @@ void print_branches(const Json& transaction) {
     fmt::print("\n{}", format_table(rows));
     for (const Json& branch : items(transaction, "branches")) {
         if (cell(branch, "phase") == "in_doubt") {
-            fmt::print("\nLook into the books of {}, and say what you find:\n"
-                       "  concordat txn answer {} --step {}{} --done|--not-done --reason TEXT{}\n",
-                       cell(branch, "participant"), cell(transaction, "xid"), cell(branch, "step"),
-                       flag(branch, "undo") ? " --undo" : "",
-                       branch.contains("call") ? " --call " + cell(branch, "call") : "");
+            fmt::print(
+                "\nCheck in the data of {0} whether the call has happened, and run one of these:\n"
+                "  concordat txn answer {1} --step {2} --done --reason TEXT{3}{4}\n"
+                "  concordat txn answer {1} --step {2} --not-done --reason TEXT{3}{4}\n",
+                cell(branch, "participant"), cell(transaction, "xid"), cell(branch, "step"),
+                flag(branch, "undo") ? " --undo" : "",
+                branch.contains("call") ? " --call " + cell(branch, "call") : "");
         }
     }
 }
@@ -137,18 +139,50 @@ std::string describe_problem(const ApiAnswer& answer) {
     if (cell(*document, "code").empty()) { // a relay's problems have none
         return cell(*document, "title") + ": " + cell(*document, "detail");
     }
-    std::string text = cell(*document, "code") + ": " + cell(*document, "title");
-    if (const std::string detail = cell(*document, "detail"); !detail.empty()) {
-        text += ": " + detail;
+    // The title only repeats the code.
+    const std::string detail = cell(*document, "detail");
+    std::string text =
+        cell(*document, "code") + ": " + (detail.empty() ? cell(*document, "title") : detail);
+    if (const std::string xid = cell(*document, "xid"); !xid.empty()) {
+        text += fmt::format(" (xid {})", xid);
     }
-    text += fmt::format(" (effect {}{})", cell(*document, "effect"),
-                        flag(*document, "retryable") ? ", may be tried again" : "");
+    if (may_have_had_effect(answer)) {
+        text += ". The request may have taken effect";
+    } else if (flag(*document, "retryable")) {
+        text += ". The request had no effect, and can be retried";
+    }
     for (const Json& error : items(*document, "errors")) {
         const std::string where =
             cell(error, "pointer") + cell(error, "parameter") + cell(error, "header");
         text += fmt::format("\n  {} {}", where, cell(error, "detail"));
     }
     return text;
+}
+
+std::string next_step_after(const ApiAnswer& answer) {
+    constexpr const char* list_participants =
+        "To see the registered names, run `concordat participant list`.";
+    constexpr const char* look_at_nodes =
+        "To see the state of each node, run `concordat cluster nodes`.";
+    const std::map<std::string, const char*> steps{
+        {"unauthenticated",
+         "Set --token-file or CONCORDAT_TOKEN_FILE to the file with your token."},
+        {"route-not-found", "Check that --server has no extra path, and that the node is not older "
+                            "than this program."},
+        {"transaction-not-found",
+         "The xid is mistyped or has expired. To see the recent ones, run `concordat txn list`."},
+        {"participant-not-found", list_participants},
+        {"unknown-participant", list_participants},
+        {"participant-in-use", "To see them, run `concordat txn list --participant NAME`."},
+        {"participant-paused", "To end the pause, run `concordat participant resume NAME`."},
+        {"xid-reused", "Repeat the original request unchanged, or choose a new --xid."},
+        {"idempotency-key-reused",
+         "Repeat the original request unchanged, or choose a new --idempotency-key."},
+        {"no-leader", look_at_nodes},
+        {"no-quorum", look_at_nodes},
+    };
+    const auto found = steps.find(cell(parse(answer.body).value_or(Json::object()), "code"));
+    return found == steps.end() ? "" : found->second;
 }
 
 bool may_have_had_effect(const ApiAnswer& answer) {

@@ -19,8 +19,10 @@
 
 namespace concordat::cli {
 
-/// "no-leader: No leader is known (effect none, may be tried again)".
+/// "no-leader: No leader is known. The request had no effect, and can be retried".
 [[nodiscard]] std::string describe_problem(const ApiAnswer& answer);
+/// A sentence that says what to do about the problem. Empty if that depends on its detail.
+[[nodiscard]] std::string next_step_after(const ApiAnswer& answer);
 
 /// Whether the request that was answered so may have done something all the same: the problem says
 /// it, or a proxy has answered that does not know.

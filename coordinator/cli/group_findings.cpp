@@ -225,7 +225,7 @@ std::string remedy_for(const Roll& roll) {
                            : fmt::format("An empty disk has no vote: {}. ", name_nodes(roll.empty));
     if (needed > roll.missing.size()) {
         return empty +
-               "Give a majority their disks back. Or use concordatd --restore, on Kubernetes "
+               "Give a majority their disks back. Or use concordatd --restore DIR, on Kubernetes "
                "the chart's recover.sh, to restore the group from a remaining disk";
     }
     return needed == roll.missing.size()

@@ -1,6 +1,7 @@
 // concordat: the operator's command line. It speaks only the public HTTP APIs of coordinators and
 // relays. Inbox and tables of participants have no server: it finds them in their database.
 
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/groups/listed_groups.hpp"
 #include "participant-sdk/base/command_line/command_line.hpp"
@@ -57,7 +58,10 @@ void add_global_options(CommandLine& line) {
         ->envname("CONCORDAT_KEY");
     parser.add_option("--group", line.settings.group,
                       "Of several groups, work with this one alone, at its own nodes");
-    parser.add_option("--timeout", line.settings.timeout_seconds, "Seconds for one request")
+    parser
+        .add_option("--timeout", line.settings.timeout_seconds,
+                    "Seconds for one request, or a duration such as 2m")
+        ->transform(concordat::cli::as_seconds)
         ->check(CLI::Range(0.1, 3600.0));
     parser.add_flag("--curl", line.settings.curl, "Print the request as a curl command instead");
 }

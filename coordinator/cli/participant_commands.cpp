@@ -79,6 +79,7 @@ void add_pin(CommandLine& line, CLI::App& group) {
     auto name = std::make_shared<std::string>();
     CLI::App& command = *group.add_subcommand(
         "pin", "Pin a name to its current database, so that no other database can take it");
+    command.footer("Example:\n  concordat participant pin inventory");
     command.add_option("NAME", *name)->required()->check(not_empty);
     line.on(command, [name](Session& session) { return pin_current_database(session, *name); });
 }
@@ -92,6 +93,7 @@ void add_set(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand("set", "Register a participant, or change it");
+    command.footer("Example:\n  concordat participant set inventory --url https://inventory:8080");
     command.add_option("NAME", arguments->name)->required();
     command
         .add_option("--url", arguments->definition.base_url,
@@ -200,6 +202,8 @@ void add_secret(CommandLine& line, CLI::App& group) {
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command =
         *group.add_subcommand("secret", "Print the secret by which a participant knows the nodes");
+    command.footer(
+        "Example:\n  concordat participant secret inventory --group-secret-file nodes.secret");
     command.add_option("NAME", arguments->name)->required();
     command
         .add_option("--group-secret-file", arguments->file,

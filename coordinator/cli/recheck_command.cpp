@@ -230,6 +230,7 @@ void add_participant_recheck(CommandLine& line, CLI::App& group) {
     command.add_flag("--clear", arguments->clear, "Clear the list and its alarm without a repair")
         ->excludes("--show");
     command.add_option("--wait", arguments->wait, "Seconds to wait for the whole list; 600")
+        ->transform(as_seconds)
         ->excludes("--show")
         ->excludes("--clear");
     add_consent(command, arguments->consent);

@@ -1,6 +1,7 @@
 // `concordat cluster resize N` and `concordat member remove ID`: they wait until the group has the
 // members that are wanted.
 
+#include "coordinator/cli/arguments.hpp"
 #include "coordinator/cli/commands.hpp"
 #include "coordinator/cli/documents.hpp"
 #include "participant-sdk/base/transport/uri.hpp"
@@ -149,7 +150,8 @@ void add_member_removal(CommandLine& line, CLI::App& group) {
     CLI::App& command = *group.add_subcommand(
         "remove", "Let a node go, and wait until it counts no more and may be switched off");
     command.add_option("ID", wanted->node, "The node's id")->required();
-    command.add_option("--wait", wanted->wait_seconds, "Seconds until it gives up; 60");
+    command.add_option("--wait", wanted->wait_seconds, "Seconds until it gives up; 60")
+        ->transform(as_seconds);
     add_consent(command, wanted->consent);
     line.on(command, [wanted](Session& session) { return remove_member(session, *wanted); });
 }
@@ -162,7 +164,8 @@ void add_resize_command(CommandLine& line, CLI::App& group) {
         ->required()
         ->check(CLI::Range(1, 9));
     command.add_flag("--only-shrink", arguments->only_shrink, "Let nodes go, and take none in");
-    command.add_option("--wait", arguments->wait_seconds, "Seconds until it gives up");
+    command.add_option("--wait", arguments->wait_seconds, "Seconds until it gives up")
+        ->transform(as_seconds);
     add_consent(command, arguments->consent);
     line.on(command, [arguments](Session& session) { return resize(session, *arguments); });
 }

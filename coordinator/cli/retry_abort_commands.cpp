@@ -246,7 +246,8 @@ void add_transaction_abort(CommandLine& line, CLI::App& group) {
         "XID", [selection](const std::string& xid) { selection->xids = {xid}; });
     add_consent(command, selection->consent);
     command.get_option("--reason")->required(false); // a dry run needs none
-    command.add_option("--wait", selection->wait, "Seconds to wait for the decisions; 10");
+    command.add_option("--wait", selection->wait, "Seconds to wait for the decisions; 10")
+        ->transform(as_seconds);
     add_selection(command, *selection);
     line.on(command,
             [selection](Session& session) { return abort_selection(session, *selection); });

@@ -68,7 +68,7 @@ std::expected<void, NoBackup> confirm_older_node(Session& session, const std::st
     if (!facts.replayed) {
         return std::unexpected(NoBackup{
             .reason = "this node has not replayed its log. To rescue its state, stop it and run "
-                      "concordatd --save"});
+                      "concordatd --save FILE with its usual settings"});
     }
     if (stale) {
         return {};
@@ -182,6 +182,7 @@ void add_save_command(CommandLine& line, CLI::App& group) {
     const auto arguments = std::make_shared<SaveArguments>();
     CLI::App& command = *group.add_subcommand(
         "save", "Save the group's state into a file, from which concordatd --restore begins anew");
+    command.footer("Example:\n  concordat cluster save cluster.backup");
     command
         .add_option("FILE", arguments->file,
                     "Where to; an existing file is replaced, and - is standard output")

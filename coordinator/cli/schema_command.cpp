@@ -171,6 +171,8 @@ void add_apply(CommandLine& line, CLI::App& group) {
     const auto place = std::make_shared<Place>();
     CLI::App& command = *group.add_subcommand(
         "apply", "Make what is missing in a service's database; as the owner of its tables");
+    command.footer("Example:\n  concordat schema apply --database postgresql://owner@db/orders "
+                   "--grant service=shop --grant relay=relay");
     command
         .add_option("--database", place->database,
                     "libpq connection string, or a mysql:// or mariadb:// URL; "

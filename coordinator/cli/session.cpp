@@ -190,11 +190,20 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
         return std::unexpected(ExitCode::ok);
     }
     ExitCode worst = ExitCode::unreachable;
+    std::string next_step; // printed once, however many servers fail
     for (const std::string& server : settings().servers) {
         const auto answer = impl_->exchange(server, request);
         if (!answer) {
             fmt::print(stderr, "concordat: {}: {}\n", transport::without_user(server),
                        answer.error().detail);
+            if (next_step.empty() && answer.error().effect == Effect::none &&
+                answer.error().kind != TransportError::Kind::invalid_request) {
+                next_step = request.target.starts_with("/v1/outbox")
+                                ? "Check that the relay runs, and that --relay or CONCORDAT_RELAY "
+                                  "has its URL."
+                                : "Check that the nodes run, and that --server or CONCORDAT_SERVER "
+                                  "has their URLs. For https, --ca or CONCORDAT_CA names their CA.";
+            }
             if (answer.error().effect == Effect::unknown && request.method != "GET") {
                 worst = ExitCode::outcome_unknown;
                 if (!request.repeatable) {
@@ -207,6 +216,7 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
             return *answer;
         }
         fmt::print(stderr, "concordat: {}: {}\n", server, describe_problem(*answer));
+        next_step = next_step_after(*answer);
         const bool is_unknown = request.method != "GET" && may_have_had_effect(*answer);
         const ExitCode code =
             is_unknown ? ExitCode::outcome_unknown : exit_code_for(answer->status);
@@ -219,6 +229,9 @@ std::expected<ApiAnswer, ExitCode> Session::send(const ApiRequest& request) {
         if (!next_may_help) {
             break;
         }
+    }
+    if (!next_step.empty()) {
+        fmt::print(stderr, "{}\n", next_step);
     }
     return std::unexpected(worst);
 }

@@ -107,6 +107,8 @@ ExitCode submit(Session& session, const Submit& arguments) {
 void add_submit(CommandLine& line, CLI::App& group) {
     auto arguments = std::make_shared<Submit>();
     CLI::App& command = *group.add_subcommand("submit", "Begin a transaction and wait for it");
+    command.footer("Example:\n  concordat txn submit --xid order-17 --branch inventory='{\"sku\": "
+                   "\"lamp\", \"quantity\": 1}'");
     command.add_option("FILE", arguments->file, "Request body as JSON; - is standard input");
     auto* branch = command.add_option("--branch", arguments->branches,
                                       "PARTICIPANT=PAYLOAD, the payload as JSON; repeat");
@@ -127,7 +129,8 @@ void add_submit(CommandLine& line, CLI::App& group) {
         ->check(not_empty);
     command.add_option("--idempotency-key", arguments->key, "A random one if absent")
         ->check(not_empty);
-    command.add_option("--wait", arguments->wait, "Seconds to wait for the decision");
+    command.add_option("--wait", arguments->wait, "Seconds to wait for the decision")
+        ->transform(as_seconds);
     command.add_flag("--async", arguments->async, "Return when the transaction is durable");
     command.add_flag("--completion", arguments->completion, "Wait for all acknowledgements")
         ->excludes("FILE");
@@ -141,6 +144,7 @@ void add_get(CommandLine& line, CLI::App& group) {
     };
     auto arguments = std::make_shared<Arguments>();
     CLI::App& command = *group.add_subcommand("get", "Show a transaction and its timeline");
+    command.footer("Example:\n  concordat txn get order-17");
     command.add_option("XID", arguments->xid)->required();
     command.add_flag("--stale", arguments->stale, "Take the answering node's own state");
     line.on(command, [arguments](Session& session) {
@@ -179,7 +183,8 @@ void add_settle(CommandLine& line, CLI::App& group) {
     command.add_option("--reason", arguments->reason, "What was done, for the audit trail")
         ->required();
     command.add_flag("--force", arguments->force, "Its participant will never answer again");
-    command.add_option("--wait", arguments->wait, "Seconds to wait for what follows; 10");
+    command.add_option("--wait", arguments->wait, "Seconds to wait for what follows; 10")
+        ->transform(as_seconds);
     line.on(command, [arguments](Session& session) {
         const auto answer = session.send(
             {.method = "POST",

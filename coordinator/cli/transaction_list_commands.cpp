@@ -192,6 +192,8 @@ ExitCode watch_all(Session& session) {
 void add_transaction_list(CommandLine& line, CLI::App& group) {
     const auto parameters = std::make_shared<ListParameters>();
     CLI::App& command = *group.add_subcommand("list", "List transactions, newest first");
+    command.footer(
+        "Example:\n  concordat txn list --participant inventory --outcome aborted --newer-than 1h");
     add_list_filters(command, parameters);
     command.add_flag_callback(
         "--stale", [parameters] { (*parameters)["consistency"] = "stale"; },

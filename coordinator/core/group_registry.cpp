@@ -83,7 +83,8 @@ void GroupRegistry::reply_later(RequestToken token, IfLost if_lost) {
 
 const char* GroupRegistry::objection_to(const GroupList& wanted) const {
     if (state_.stamp().empty()) {
-        return "several groups need level 6: run `concordat cluster raise-level` first. A node "
+        return "several groups need level 6: run `concordat cluster raise-level --reason TEXT "
+               "--yes` first. A node "
                "with --dev cannot have it";
     }
     if (wanted.own == wanted.groups.size()) {

@@ -126,7 +126,8 @@ void Registry::renew(PutParticipantRequest&& request, ParticipantDefinition know
 
 void Registry::serve(RequestToken token, PauseRequest&& request) {
     if (!knows(request.name)) {
-        turn_.reject(token, RejectCode::participant_not_found, "no such participant");
+        turn_.reject(token, RejectCode::participant_not_found,
+                     "participant '" + request.name.value() + "' is not registered");
         return;
     }
     if (!turn_.has_room(token)) {
@@ -173,7 +174,8 @@ bool Registry::has_room_for(const ParticipantName& name,
 
 void Registry::serve(RequestToken token, RemoveParticipantRequest&& request) {
     if (state_.find_participant(request.name) == nullptr) {
-        turn_.reject(token, RejectCode::participant_not_found, "no such participant");
+        turn_.reject(token, RejectCode::participant_not_found,
+                     "participant '" + request.name.value() + "' is not registered");
         return;
     }
     if (!turn_.has_room(token)) {
@@ -199,7 +201,8 @@ void Registry::serve(RequestToken token, AuditRequest&& request) {
 void Registry::serve(RequestToken token, PutRestorePointRequest&& request) {
     if (state_.stamp().empty()) {
         turn_.reject(token, RejectCode::invalid_request,
-                     "recording a restore point needs level 6: run `concordat cluster raise-level` "
+                     "recording a restore point needs level 6: run `concordat cluster raise-level "
+                     "--reason TEXT --yes` "
                      "first");
     } else if (turn_.has_room(token)) {
         request.point.at = turn_.wall();

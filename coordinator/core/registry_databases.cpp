@@ -61,7 +61,8 @@ bool Registry::choose_database(RequestToken token, PutParticipantRequest& reques
         }
         if (state_.stamp().empty()) {
             turn_.reject(token, RejectCode::invalid_request,
-                         "a pin needs level 6: run `concordat cluster raise-level` first");
+                         "a pin needs level 6: run `concordat cluster raise-level --reason TEXT "
+                         "--yes` first");
         }
         return !state_.stamp().empty();
     }
@@ -170,7 +171,8 @@ void Registry::refuse_database(RequestToken token, const PutParticipantRequest& 
                      (request.databases.empty()
                           ? "no database id"
                           : "database " + to_text(request.databases.front())) +
-                     ". `concordat participant set --database` chooses one");
+                     ". To choose one, run `concordat participant set " + request.name.value() +
+                     " --url URL --database ID`");
 }
 
 void Registry::list_waits(std::vector<ListedWait>& waits) const {

@@ -85,6 +85,16 @@ std::optional<Problem> objection_to_host(const transport::Request& request) {
                              std::string{host}};
 }
 
+std::string role_names(RoleSet roles, std::string_view separator) {
+    std::string names;
+    for (const Role role : vocabulary::all<Role>) {
+        if (holds(roles, role)) {
+            names.append(names.empty() ? "" : separator).append(vocabulary::name_of(role));
+        }
+    }
+    return names;
+}
+
 bool has_known_type(const Route& route, const transport::Request& request) {
     const auto type = request.headers.find("Content-Type");
     if (!type || request.body.empty()) {
@@ -155,7 +165,9 @@ std::optional<Problem> Api::objection(const Route& route, transport::Request& re
     const bool is_believed = take_callers_place(request, gateway, *callers, options.tls.get());
     auto identified = callers->identify(request);
     if (!identified) {
-        return Problem{.code = ProblemCode::unauthenticated};
+        return Problem{
+            .code = ProblemCode::unauthenticated,
+            .detail = "the request has no token or certificate that the nodes' access file lists"};
     }
     caller = std::move(*identified);
     if (!is_believed && caller.proof == Proof::certificate) {
@@ -164,7 +176,12 @@ std::optional<Problem> Api::objection(const Route& route, transport::Request& re
                                  " as a caller, so it may not forward requests as a node does"};
     }
     if (!have_common(route.roles, caller.roles)) {
-        return Problem{.code = ProblemCode::forbidden};
+        return Problem{.code = ProblemCode::forbidden,
+                       .detail =
+                           "the caller '" + caller.name + "' has the role " +
+                           role_names(caller.roles, " and ") + ", but this request needs " +
+                           role_names(route.roles, " or ") +
+                           ". Use other credentials, or add the role in the nodes' access file"};
     }
     // A browser sends no token by itself.
     if (!changes_nothing(request) && caller.proof != Proof::token &&

@@ -11,7 +11,7 @@ node:
   replace_after: "5m"
   # A node that starts with the data directory of a removed member moves its log into the folder "former" and waits to be added again. With kubernetes.stateful_set the number of pods decides that.
   rejoin: "false"
-  # 6 = the leader raises an upgraded group to that level once all members understand it. No node can go back to an earlier version then. Empty = only concordat cluster raise-level does.
+  # 6 = the leader raises an upgraded group to that level once all members understand it. No node can go back to an earlier version then. Empty = only the command raise-level does.
   level: ""
   # How long a stopping node still takes requests after /readyz says so: until load balancers have noticed.
   drain_notice: "0s"
@@ -147,7 +147,7 @@ participants:
   max_queued: "10000"
   # CIDR networks, separated by ',', that participants may live in; empty = all.
   allowed_networks: ""
-  # File with the group's secret, from which each participant's own is made (concordat participant secret); calls show it, so that participants obey nobody else. (a reload takes it)
+  # File with the group's secret, from which each participant's own is made (concordat participant secret NAME --group-secret-file FILE); calls show it, so that participants obey nobody else. (a reload takes it)
   secret_file: ""
   # Directory with a file for each plain service that needs credentials, named as the participant: an origin in the first line, and below it the headers that are sent to it. (a reload takes it)
   headers_directory: ""

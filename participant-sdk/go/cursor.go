@@ -106,7 +106,7 @@ func (c *Cursor[Tx]) Process(
 			return err
 		}
 		c.protocol.metrics.Count(participant.RecordsMetric, c.consumer, "parked")
-		c.log.Error("concordat: a record is parked: see concordat inbox parked",
+		c.log.Error("concordat: a record is parked: see concordat inbox parked --database URL",
 			"offset", parsed.Offset, "error", cause)
 	}
 	c.Offset, c.Checkpoint, c.attempts = parsed.Offset+1, next, 0

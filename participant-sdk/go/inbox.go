@@ -21,7 +21,7 @@ const inboxRecheck = 30 * time.Second
 var ErrUnknownRecord = errors.New("concordat: the inbox cannot know whether the record was processed")
 
 var errInboxOutdated = errors.New("concordat: the inbox has the schema or the rights of version 0.5.0, so it can " +
-	"repeat or skip records: run concordat schema apply, and grant rights on the new tables")
+	"repeat or skip records: run concordat schema apply --database URL, and grant rights on the new tables")
 
 // Once runs the function in a new transaction, unless the consumer has handled this Kafka record before.
 // The record is a [Record], or a record of franz-go, kafka-go, Sarama or confluent-kafka-go.
@@ -131,7 +131,9 @@ func (d *delivery[Tx]) reportUnknown() error {
 	d.isUnknown = true
 	d.metrics.Count(participant.DoubtsMetric, "unknown-record")
 	partition := fmt.Sprintf("%s[%d] for %s", d.record.Topic, d.record.Partition, d.consumer)
-	err := fmt.Errorf("%w (offset %d of %s): run concordat inbox settle", ErrUnknownRecord, d.record.Offset, partition)
+	err := fmt.Errorf("%w (offset %d of %s): run concordat inbox settle "+
+		"--database URL --consumer NAME --topic TOPIC --processed-from OFFSET",
+		ErrUnknownRecord, d.record.Offset, partition)
 	if d.isStrict {
 		return err
 	}

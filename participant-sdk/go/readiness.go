@@ -44,7 +44,8 @@ func (p *Participants[Tx]) problemOfInstallation(ctx context.Context) error {
 	if secrets, err := p.secrets(); err != nil {
 		return fmt.Errorf("the secret file cannot be read: %w", err)
 	} else if p.options.SecretFile != "" && len(secrets) == 0 {
-		return fmt.Errorf("the secret file is empty: concordat participant secret NAME > %s", p.options.SecretFile)
+		return fmt.Errorf("the secret file is empty: concordat participant secret NAME --group-secret-file FILE > %s",
+			p.options.SecretFile)
 	}
 	store, isBuiltin := p.protocol.store.(*adapters.Store[Tx])
 	if isBuiltin && store.IsClosed != nil && store.IsClosed() {

@@ -90,6 +90,7 @@ def order(built, server, tmp_path_factory):
             service.start()
             service.wait_for_url(f"http://{address}/readyz")
             assert "may not run ServiceOptions::tables" in service.log_text()
+            wait_until(lambda: f"inventory is ready at http://{address}" in service.log_text(), service.log_text)
             yield submit
         finally:
             service.kill()
@@ -121,7 +122,7 @@ def test_the_service_names_the_tables_that_its_role_cannot_create(built, server)
         return done.stderr
 
     server.create_database("empty")
-    assert "run `concordat schema apply`" in complaint()
+    assert "run `concordat schema apply --database URL`" in complaint()
     install_schema(server, "empty")
     assert "let the tables' owner create stock" in complaint()
 

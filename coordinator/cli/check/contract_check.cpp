@@ -373,7 +373,8 @@ private:
             throw Wrong(fmt::format(
                 "the branch is {}, and no peer was sent ballots/{}. A service that votes yes in "
                 "three-phase commit must start ballots: upgrade its library and run `concordat "
-                "schema apply`, or follow \"Branches in doubt\" in docs/reference/contract.md, or "
+                "schema apply --database URL`, or follow \"Branches in doubt\" in "
+                "docs/reference/contract.md, or "
                 "vote no to \"protocol\": \"3pc\"",
                 state, phase));
         }

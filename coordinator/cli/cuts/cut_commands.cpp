@@ -104,6 +104,8 @@ void add_restore_point(CommandLine& line) {
     CLI::App& command = *line.parser.add_subcommand(
         "restore-point",
         "Mark a point to which all databases and the group can be restored together");
+    command.footer("Example:\n  concordat restore-point nightly --state nightly.state --database "
+                   "orders=postgresql://backup@db/orders");
     command.add_option("NAME", point.name, "The beginning of its name; the full name is printed")
         ->required()
         ->check(check_point_name);
@@ -117,6 +119,7 @@ void add_restore_point(CommandLine& line) {
         ->allow_extra_args(false);
     command
         .add_option("--wait", point.wal.wait_seconds, "Seconds to wait until the WAL is archived")
+        ->transform(as_seconds)
         ->check(CLI::Range(1, 86400))
         ->capture_default_str();
     command

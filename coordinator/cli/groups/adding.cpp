@@ -22,7 +22,7 @@ std::unexpected<ExitCode> refuse_to_add(const std::string& why) {
 
 std::string needs_level(const std::string& name) {
     return fmt::format("group {} runs with --dev, or is below level 6. Start it without --dev, or "
-                       "run concordat cluster raise-level there",
+                       "run concordat cluster raise-level --reason TEXT --yes there",
                        name);
 }
 

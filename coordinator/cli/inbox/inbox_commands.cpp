@@ -64,7 +64,8 @@ struct InboxSelection {
                                   std::string_view result) const {
         const std::size_t rows = count(table);
         if (rows == 0) {
-            fmt::print(stderr, "concordat: nothing matches; see `concordat inbox status`\n");
+            fmt::print(stderr,
+                       "concordat: nothing matches; see `concordat inbox status --database URL`\n");
             return ExitCode::not_found;
         }
         std::ignore = run(sql);

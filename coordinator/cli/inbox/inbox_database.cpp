@@ -46,7 +46,7 @@ std::vector<Row> run_on_postgres(pqxx::connection& connection, const Settings& s
 
 ExitCode report_failure(std::string_view text, ExitCode code) {
     fmt::print(stderr, "concordat: {}{}\n", text,
-               code == ExitCode::not_found ? ": run `concordat schema apply`" : "");
+               code == ExitCode::not_found ? ": run `concordat schema apply --database URL`" : "");
     return code;
 }
 

@@ -87,7 +87,7 @@ void print_status(const Json& status) {
                    "daily.\n");
     }
     if (number_in(status, "parked") > 0) {
-        fmt::print("\nParked records: {}. `concordat inbox parked` lists them.\n",
+        fmt::print("\nParked records: {}. `concordat inbox parked --database URL` lists them.\n",
                    cell(status, "parked"));
     }
     if (number_in(status, "oldest_id_days") > default_keep_days + 2) {

@@ -59,7 +59,14 @@ std::string no_answer(const transport::Response& response, const wire::WireError
 CallAnswer later(std::uint16_t status, std::optional<std::chrono::milliseconds> retry_after,
                  const std::string& reason) {
     if (status == 401) {
-        return Result::Later{retry_after, "the participant lets only others call it (status 401)"};
+        const std::string next_step =
+            reason.contains("certificate")
+                ? "It must list the name in the node's certificate as a coordinator"
+                : "Its secret file needs the output of `concordat participant secret NAME "
+                  "--group-secret-file FILE`. FILE is the nodes' participants.secret_file";
+        return Result::Later{retry_after,
+                             "the service rejected the coordinator's credentials (HTTP 401). " +
+                                 next_step};
     }
     return Result::Later{
         retry_after, reason.empty() ? "" : "the participant asks to come back later: " + reason};

@@ -232,9 +232,10 @@ void handle_state(Api& api, const ExchangePtr& exchange) {
     } else if (api.gateway.cluster().replayed) {
         send_state(api, exchange);
     } else { // only a leader can tell this node to apply the rest of its log
-        api.refuse(*exchange, {.code = ProblemCode::not_ready,
-                               .detail = "this node has not replayed its log. To rescue its state, "
-                                         "stop it and run concordatd --save"});
+        api.refuse(*exchange,
+                   {.code = ProblemCode::not_ready,
+                    .detail = "this node has not replayed its log. To rescue its state, "
+                              "stop it and run concordatd --save FILE with its usual settings"});
     }
 }
 

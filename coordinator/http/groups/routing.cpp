@@ -114,14 +114,15 @@ bool refuses_other_list(Api& api, const ExchangePtr& exchange, const Address& ad
     if (!api.gateway.cluster().leader_is_serving) { // this node may be behind
         api.forward(exchange);
     } else {
-        api.refuse(*exchange,
-                   {.code = ProblemCode::not_ready,
-                    .detail = has_same_list
-                                  ? "the URL of group " + std::string(address.group) +
-                                        " leads to group " + list->groups[list->own].name
-                                  : "the groups have different lists. If this lasts, repeat the "
-                                    "last concordat group add. If a group has lost its disks, "
-                                    "restore it first"});
+        api.refuse(
+            *exchange,
+            {.code = ProblemCode::not_ready,
+             .detail = has_same_list
+                           ? "the URL of group " + std::string(address.group) + " leads to group " +
+                                 list->groups[list->own].name
+                           : "the groups have different lists. If this lasts, repeat the "
+                             "last `concordat group add NAME URL`. If a group has lost its disks, "
+                             "restore it first"});
     }
     return true;
 }

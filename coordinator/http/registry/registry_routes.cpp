@@ -25,7 +25,8 @@ transport::Response render_one_participant(const Exchange& exchange,
                                       health == reply.health.end() ? nullptr : &health->second);
         }
     }
-    return render({.code = ProblemCode::participant_not_found});
+    return render({.code = ProblemCode::participant_not_found,
+                   .detail = "participant '" + exchange.parameter + "' is not registered"});
 }
 
 transport::Response render_removed(const core::Acknowledged&) {

@@ -171,7 +171,7 @@ std::string Founding::obstacle(const Introduction& other) const {
             });
         return fmt::format(
             "node {} belongs to a group already, and this node's data directory is empty. The "
-            "group takes this node in {}after: concordat member add {}",
+            "group takes this node in {}after: concordat member add {} --reason TEXT --yes",
             node_of(other.id),
             has_a_place
                 ? fmt::format("when it has missed node {} for some time, or at once ", self_)

@@ -32,6 +32,16 @@ std::size_t distance(std::string_view left, std::string_view right) {
     return row.back();
 }
 
+/// True for "log.level" and "logging.level", which are the spellings of relay and node.
+bool differs_in_section_length(std::string_view left, std::string_view right) {
+    if (left.size() > right.size()) {
+        std::swap(left, right);
+    }
+    const std::size_t dot = left.find('.');
+    return dot != std::string_view::npos && right.starts_with(left.substr(0, dot)) &&
+           right.ends_with(left.substr(dot));
+}
+
 bool is_known(const Catalogue& catalogue, std::string_view key) {
     return std::ranges::find(catalogue.settings, key, &SettingText::key) !=
                catalogue.settings.end() ||
@@ -112,7 +122,8 @@ collect(const Catalogue& catalogue, const SettingSources& sources, Complaints* w
         }
         const auto nearest =
             std::ranges::min_element(catalogue.settings, {}, [&key](const SettingText& setting) {
-                return distance(setting.key, key);
+                return std::pair(!differs_in_section_length(setting.key, key),
+                                 distance(setting.key, key));
             });
         complaints.push_back(
             fmt::format("{}: unknown setting '{}'; did you mean '{}'?", where, key, nearest->key));

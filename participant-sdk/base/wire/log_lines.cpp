@@ -64,7 +64,8 @@ void log(const LogLine& line) noexcept {
 }
 
 std::string LinePrinter::text_of(const LogLine& line, Clock::time_point now) {
-    if (line.level == LogLevel::info) {
+    // Without this one line, a healthy service would look like one that hangs.
+    if (line.level == LogLevel::info && line.event != "service_ready") {
         return {};
     }
     std::string text("concordat: ");

@@ -88,8 +88,9 @@ OrError<std::string> missing_for(MysqlConnection& connection, Duty duty) {
             return std::unexpected(code.error());
         }
         if (*code == no_such_table) {
-            return fmt::format("the table {} is missing: run `concordat schema apply`",
-                               right.table.name);
+            return fmt::format(
+                "the table {} is missing: run `concordat schema apply --database URL`",
+                right.table.name);
         }
         if (*code == table_denied || *code == column_denied) {
             missing[right.table.name].push_back(right.verb);

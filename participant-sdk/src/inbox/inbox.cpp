@@ -400,7 +400,8 @@ Outcome Consumer::State::attempt(std::span<const Message> batch, HandlerError& e
 std::vector<Verdict> Consumer::State::enter(std::span<const Message> batch,
                                             const std::vector<Record>& records) {
     constexpr const char* doubt =
-        "the inbox cannot know whether the record was processed: run `concordat inbox settle`";
+        "the inbox cannot know whether the record was processed: run `concordat inbox settle "
+        "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`";
     std::vector<Verdict> verdicts = tracker_->enter(batch, records);
     for (std::size_t i = 0; i < batch.size(); ++i) {
         if (verdicts.at(i) != Verdict::unknown) {

@@ -26,7 +26,7 @@ constexpr const char* sql_show_writes =
     "'Com_load')";
 constexpr const char* lacks_table_of_parts =
     "the table concordat_part is missing, or the user has no rights on it: run `concordat schema "
-    "apply`";
+    "apply --database URL`";
 
 /// Another transaction has written the row that the statement inserts.
 bool is_taken(const SqlError& error) {

@@ -286,6 +286,13 @@ private:
             if (callers_.may_call(header_of(request, "authorization"))) {
                 return std::nullopt;
             }
+            if (!header_of(request, "authorization").empty() &&
+                !has_rejected_secret_.exchange(true)) {
+                wire::log({LogLevel::warning, "secret_rejected",
+                           "a caller sent a wrong secret. If it was a node, this service's secret "
+                           "file needs the output of `concordat participant secret NAME "
+                           "--group-secret-file FILE`"});
+            }
             HttpResponse response = problem_response(
                 401, "unauthenticated", "the secret that this participant expects is missing");
             response.headers.emplace_back("WWW-Authenticate", "Bearer");
@@ -440,6 +447,7 @@ private:
     const std::shared_ptr<Resource> resource_;
     const ParticipantOptions options_;
     participant::Callers callers_;
+    mutable std::atomic<bool> has_rejected_secret_{false}; ///< so that callers cannot fill the log
     participant::Counters counters_;
     participant::Delivery delivery_;
     const std::unique_ptr<participant::Outbound> outbound_;

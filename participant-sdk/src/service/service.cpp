@@ -77,7 +77,8 @@ std::expected<void, PostgresError> Service::Impl::make_tables() {
     if (options.make_tables) {
         if (auto made = apply_participant_schema(database.url, database.password_file); !made) {
             if (made.error().sqlstate == postgres::sqlstate::insufficient_privilege) {
-                made.error().detail += "; let the tables' owner run `concordat schema apply`";
+                made.error().detail +=
+                    "; let the tables' owner run `concordat schema apply --database URL`";
             }
             return made;
         }
@@ -194,7 +195,20 @@ std::expected<std::uint16_t, std::string> Service::Impl::start_participant() {
     if (options.registers) {
         start_registrations();
     }
+    if (runner) {
+        threads_.emplace_back([this, &participant] { log_when_ready(participant); });
+    }
     return server.port();
+}
+
+void Service::Impl::log_when_ready(Participant& participant) {
+    for (milliseconds next = first_pause; !wait(next); next = std::min(2 * next, longest_pause)) {
+        if (options.server.not_ready().empty() && participant.problem().empty()) {
+            log(LogLevel::info, "service_ready",
+                options.name + " is ready at " + options.advertise);
+            return;
+        }
+    }
 }
 
 void Service::Impl::start_registrations() {

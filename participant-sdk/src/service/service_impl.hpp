@@ -82,6 +82,7 @@ private:
     /// The options of a client for each group in which the service takes part.
     [[nodiscard]] std::vector<ClientOptions> options_by_group() const;
     void start_registrations();
+    void log_when_ready(Participant& participant);
     /// Ends the calls of the client and of joined transactions.
     void interrupt_calls();
     std::expected<std::uint16_t, std::string> start_participant();

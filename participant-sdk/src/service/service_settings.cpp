@@ -114,7 +114,8 @@ void Service::Impl::declare_for_connections() {
         "token-file", [this](const std::string& file) { return take_token(file); },
         "token for the coordinators");
     settings.add("secret-file", options.participant.secret_file,
-                 "secret that coordinators show: concordat participant secret");
+                 "secret that coordinators show: concordat participant secret NAME "
+                 "--group-secret-file FILE");
     settings.add("password-file", options.postgres.password_file, "password for the database");
     settings.add("certificate", tls.certificate_file, "PEM file; it serves https with it");
     settings.add("key", tls.key_file, "PEM file with the certificate's key");

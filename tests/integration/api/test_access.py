@@ -104,6 +104,11 @@ def test_unusable_access_file_stops_the_start(tmp_path, text, reason):
         assert reason in cluster.nodes[0].log_text()
 
 
+def test_a_403_names_the_caller_and_the_roles(guarded):
+    refused = call("DELETE", f"{guarded.url}/v1/participants/stock", headers={"Authorization": "Bearer billing"})
+    assert "'billing' has the role client, but this request needs operator." in refused.member("detail")
+
+
 def test_tokens_stay_out_of_the_log(guarded):
     """What callers send as credentials is nowhere in the log."""
     canary = "canary-7f3a91"

@@ -31,6 +31,28 @@ def branch(participant):
     return f'--branch={participant.name}={{"n": 1}}'
 
 
+def test_an_error_names_its_object_and_the_next_step(concordat):
+    failure, step = concordat("txn", "get", "odrer-17").stderr.splitlines()
+    assert failure.endswith(" transaction-not-found: no such transaction (xid odrer-17)") and "txn list" in step
+    for command in ("pause", "pin", "recheck"):
+        failure, step = concordat("participant", command, "stokc").stderr.splitlines()
+        assert "'stokc' is not registered" in failure and "participant list" in step
+    nowhere = ",".join(f"http://127.0.0.1:{port}" for port in free_ports(2))
+    assert concordat("participant", "list", server=nowhere).stderr.count("CONCORDAT_SERVER") == 1
+
+
+def test_seconds_may_have_a_unit(concordat):
+    codes = [concordat("--timeout", value, "participant", "list").returncode for value in ("60", "60s", "1m", "2h", "soon")]
+    assert codes == [OK, OK, OK, USAGE, USAGE]
+    assert "wait=120" in concordat("--curl", "txn", "submit", "--branch", "a={}", "--wait", "2m").stdout
+
+
+def test_a_reused_token_gets_a_warning(concordat, tmp_path):
+    new, reused = (concordat("access", "token", name, "--role", "client", "--token-file", tmp_path / "token") for name in "ab")
+    assert new.stderr == "" and reused.returncode == OK
+    assert f"the name b to the existing token in {tmp_path}/token" in reused.stderr
+
+
 def test_without_a_server(tmp_path):
     """Typed as the quick start has it, in a network of its own, where the documented port is free."""
     needs.namespaces()

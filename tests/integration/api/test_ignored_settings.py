@@ -44,3 +44,9 @@ def test_owners_without_an_access_file(tmp_path):
     owners = {"CONCORDAT_API__ENFORCE_OWNERS": "true"}
     assert "has no effect without api.access_file" in warnings(tmp_path, "concordatd", **owners)
     assert "no effect" not in warnings(tmp_path, "concordatd", CONCORDAT_API__ACCESS_FILE="callers", **owners)
+
+
+def test_a_node_suggests_its_own_spelling_of_the_relays_setting(tmp_path):
+    command, variables = [program("concordatd"), "--check-config"], {"CONCORDAT_LOG__LEVEL": "debug"}
+    done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
+    assert "did you mean 'logging.level'?" in done.stderr

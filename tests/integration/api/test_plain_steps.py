@@ -100,7 +100,7 @@ def test_without_either_a_person_says_it(api, cluster, make, xid):
     assert saga["needs_attention"] and saga["branches"][0]["needs_help"]
     assert xid in [one["xid"] for one in api("GET", "/v1/transactions?needs_help=true").json["transactions"]]
     wait_until(lambda: metric(cluster.urls[0], "concordat_saga_steps_in_doubt") == 1, "the metric counts it")
-    assert f"txn answer {xid} --step mail --done|--not-done" in command(api.url, "txn", "get", xid).stdout
+    assert f"txn answer {xid} --step mail --not-done --reason TEXT" in command(api.url, "txn", "get", xid).stdout
     api("POST", f"/v1/transactions/{xid}/retry", {"reason": "must not call"})
     said = [api.url, "txn", "answer", xid, "--step", "mail", "--done", "--reason", "in the outbox"]
     assert 'has a "result"' in command(*said).stderr

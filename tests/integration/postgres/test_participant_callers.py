@@ -47,4 +47,7 @@ def test_only_coordinators_end_branches(tmp_path: Path, databases: list[Database
         wait_until(lambda: orders.operation("commit", "known", headers=known).status == 401, "the old secret ends")
         refused = call("PUT", f"{url}/late", {"branches": branches, "timeout": "2s"})
         assert refused.member("outcome") == "aborted"
-        assert "orders: the participant lets only others call it (status 401)" in refused.member("detail")
+        assert "orders: the service rejected the coordinator's credentials (HTTP 401)" in refused.member("detail")
+        assert "FILE is the nodes' participants.secret_file" in refused.member("detail")
+        orders.process.kill()
+        assert orders.process.stderr.read().count("secret_rejected") == 1

@@ -74,7 +74,10 @@ TEST(Documents, describes_problems) {
     answer.status = 400;
     answer.body = R"({"code":"invalid-request","title":"T","detail":"D","effect":"none",)"
                   R"("retryable":false,"errors":[{"pointer":"/a","detail":"is wrong"}]})";
-    EXPECT_EQ(describe_problem(answer), "invalid-request: T: D (effect none)\n  /a is wrong");
+    EXPECT_EQ(describe_problem(answer), "invalid-request: D\n  /a is wrong");
+    answer.body = R"({"code":"outcome-unknown","title":"T","effect":"unknown","xid":"a"})";
+    EXPECT_EQ(describe_problem(answer),
+              "outcome-unknown: T (xid a). The request may have taken effect");
     answer.body = "<html>";
     answer.status = 502;
     EXPECT_EQ(describe_problem(answer), "HTTP 502");

@@ -221,7 +221,8 @@ TEST_F(ParticipantCallerTest, takes_a_refused_secret_for_no_effect) {
     const auto results = wait_for(1);
     const auto* later = std::get_if<CallResult::Later>(&results.at(0).answer);
     ASSERT_NE(later, nullptr);
-    EXPECT_EQ(later->detail, "the participant lets only others call it (status 401)");
+    EXPECT_TRUE(later->detail.starts_with(
+        "the service rejected the coordinator's credentials (HTTP 401). Its secret file"));
 }
 
 // Calls of one turn travel together once the participant has said that it takes batches.

@@ -77,7 +77,9 @@ void Resolutions::serve(RequestToken token, ResolveRequest&& request) {
     VolatileTransaction* live = live_.find(xid);
     if (state_.stamp().empty()) {
         turn_.reject(token, RejectCode::invalid_request,
-                     "a resolution needs level 6: run `concordat cluster raise-level` first", xid);
+                     "a resolution needs level 6: run `concordat cluster raise-level --reason TEXT "
+                     "--yes` first",
+                     xid);
         return;
     }
     if (asking == nullptr && live == nullptr && request.branches.empty() && !logged_outcome(xid)) {

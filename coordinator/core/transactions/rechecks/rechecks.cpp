@@ -46,7 +46,8 @@ void Rechecks::serve(RequestToken token, RecheckRequest&& request) {
     const Action action = request.action;
     const ParticipantDefinition* known = state_.find_participant(name);
     if (known == nullptr && (action == Action::start || !known_.all().contains(name))) {
-        turn_.reject(token, RejectCode::participant_not_found, "no such participant");
+        turn_.reject(token, RejectCode::participant_not_found,
+                     "participant '" + request.participant.value() + "' is not registered");
         return;
     }
     if (action == Action::start && known->plain) {

@@ -17,7 +17,8 @@ std::optional<Rejected> Rechecks::repair(RecheckRequest&& request) {
     const ParticipantName& participant = request.participant;
     if (!is_logged_) {
         return rejected(RejectCode::invalid_request,
-                        "a repair needs level 6: run `concordat cluster raise-level` first");
+                        "a repair needs level 6: run `concordat cluster raise-level --reason TEXT "
+                        "--yes` first");
     }
     const auto running = progress_.find(participant);
     if (!request.xid && running != progress_.end() && running->second.remaining > 0) {
@@ -33,7 +34,8 @@ std::optional<Rejected> Rechecks::repair(RecheckRequest&& request) {
     if (request.xid && branches.empty()) {
         return rejected(RejectCode::nothing_to_settle,
                         "participant '" + participant.value() + "' has neither lost nor refused " +
-                            what + ". `concordat participant recheck` lists its losses");
+                            what + ". `concordat participant recheck " + participant.value() +
+                            "` lists its losses");
     }
     registry_.audit(std::move(request.who), "repaired", participant.value(),
                     what + ": " + request.why);

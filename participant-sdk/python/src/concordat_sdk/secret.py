@@ -10,7 +10,10 @@ from concordat_sdk.calls import Reply, rejection
 
 log = logging.getLogger("concordat")
 
-REMEDY = "write the output of `concordat participant secret NAME` into a file, and name that file in secret_file"
+REMEDY = (
+    "write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, "
+    "and name that file in secret_file"
+)
 
 
 def secret_problem(file: str | None) -> str | None:

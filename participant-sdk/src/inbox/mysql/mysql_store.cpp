@@ -73,7 +73,7 @@ public:
             if (!read_revisions()) {
                 throw std::runtime_error("the procedures of migration 000019 are missing, or the "
                                          "user lacks EXECUTE: run "
-                                         "`concordat schema apply`" +
+                                         "`concordat schema apply --database URL`" +
                                          (made ? "" : " (" + made.error().detail + ")"));
             }
         }

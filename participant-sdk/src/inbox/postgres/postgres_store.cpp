@@ -176,7 +176,7 @@ private:
         const auto holds = [&](const char* sql) { return work.exec(sql).at(0).at(0).as<bool>(); };
         const std::string effect = "the inbox knows an id only within its day: ";
         if (holds("SELECT to_regproc('concordat_receive') IS NULL")) {
-            return effect + "run `concordat schema apply` for migration 000027";
+            return effect + "run `concordat schema apply --database URL` for migration 000027";
         }
         return holds("SELECT concordat_may_receive()")
                    ? ""

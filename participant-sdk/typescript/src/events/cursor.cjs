@@ -96,7 +96,7 @@ class Cursor {
     [this.offset, this.checkpoint, this.#failed.attempts] = [String(BigInt(offset) + 1n), checkpoint, 0];
     if (parks)
       this.#settings.log.error(
-        `${this.name} has parked offset ${offset}, see \`concordat inbox parked\`: ${this.#failed.reason}`,
+        `${this.name} has parked offset ${offset}, see \`concordat inbox parked --database URL\`: ${this.#failed.reason}`,
       );
   }
 

@@ -22,7 +22,7 @@ const MAY_RECEIVE = "SELECT concordat_may_receive() AND $1::text = ''"; // witho
 const AUTOCOMMIT = "the store is in autocommit mode, so a failed effect could not be rolled back: begin a transaction";
 const OLD_SCHEMA =
   "without concordat_receive() the inbox can repeat or skip records: " +
-  "run installSchema() or `concordat schema apply`, and grant the new tables";
+  "run installSchema() or `concordat schema apply --database URL`, and grant the new tables";
 
 class UnknownRecord extends Error {
   name = "UnknownRecord";
@@ -104,7 +104,9 @@ class Inbox {
     if (verdict !== 2) throw new TypeError("the store's query() has not returned the verdict of the inbox");
     const [consumer, topic, partition, offset] = delivery.place;
     const record = `offset ${offset} of ${topic}[${partition}]`;
-    const problem = `the inbox cannot know whether ${consumer} has processed ${record}: run \`concordat inbox settle\``;
+    const problem =
+      `the inbox cannot know whether ${consumer} has processed ${record}: run ` +
+      "`concordat inbox settle --database URL --consumer NAME --topic TOPIC --processed-from OFFSET`";
     new Doubts(this.#store, options, "once()").raise("unknown-record", problem, { Kind: UnknownRecord });
     return "unknown";
   }

@@ -2,7 +2,9 @@
 const { createHash, readFile, timingSafeEqual } = require("../shared/builtins.cjs");
 const { describe } = require("../shared/errors.cjs");
 
-const REMEDY = "write the output of `concordat participant secret NAME` into a file, and set secretFile to its path";
+const REMEDY =
+  "write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, " +
+  "and set secretFile to its path";
 const NO_SECRET = `any client that reaches this service can commit and abort its branches: ${REMEDY}`;
 
 /** @param {string} text */

@@ -78,7 +78,12 @@ class Cursor:
         self.offset, self.checkpoint, self._attempts = offset + 1, checkpoint, 0
         self._inbox.count(self._consumer, result)
         if result == "parked":
-            log.error("%s has parked offset %d, see `concordat inbox parked`: %s", self.name, offset, self._reason)
+            log.error(
+                "%s has parked offset %d, see `concordat inbox parked --database URL`: %s",
+                self.name,
+                offset,
+                self._reason,
+            )
 
     async def _process(self, tx: Any, message: Any, handler: Callable[[Any, Any], object]) -> str:
         async def effect(_: object) -> None:

@@ -134,7 +134,8 @@ class Inbox:
         elif result == "unknown":
             problem = (
                 f"the inbox cannot know whether {consumer} has processed offset {record.offset} of "
-                f"{record.topic}[{record.partition}]: run `concordat inbox settle`"
+                f"{record.topic}[{record.partition}]: run `concordat inbox settle "
+                "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET`"
             )
             problem = self.doubts.note("unknown-record", problem, f"{consumer} at {record.topic}[{record.partition}]")
             if self._is_strict:

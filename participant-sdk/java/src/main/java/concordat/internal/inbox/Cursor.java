@@ -100,7 +100,10 @@ public final class Cursor {
             inbox.metrics.countRecord(consumer, "parked");
             Log.LOG.log(
                     Level.ERROR,
-                    consumer + " has parked " + record + ": see concordat inbox parked",
+                    consumer
+                            + " has parked "
+                            + record
+                            + ": see concordat inbox parked --database URL",
                     thrown);
         }
         attempts = 0;

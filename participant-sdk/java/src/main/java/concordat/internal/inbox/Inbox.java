@@ -30,7 +30,7 @@ public final class Inbox {
     private static final long RECHECK_NANOS = Duration.ofSeconds(30).toNanos();
     private static final String OUTDATED =
             "the inbox has the schema or the rights of version 0.5.0, so it can repeat or skip "
-                    + "records: run concordat schema apply, and grant rights on the new tables";
+                    + "records: run concordat schema apply --database URL, and grant rights on the new tables";
 
     /** Runs a body in some transaction. */
     public interface Scope {
@@ -206,7 +206,8 @@ public final class Inbox {
         private void reportUnknown() {
             isUnknown = true;
             String text =
-                    "the inbox cannot know whether %s has processed %s: run concordat inbox settle"
+                    ("the inbox cannot know whether %s has processed %s: run concordat inbox settle "
+                                    + "--database URL --consumer NAME --topic TOPIC --processed-from OFFSET")
                             .formatted(consumer, record);
             String message = doubts.note(Kind.UNKNOWN_RECORD, text);
             if (isStrict) {

@@ -16,7 +16,8 @@ import java.util.Optional;
  */
 public record Secrets(Path file) {
     private static final String REMEDY =
-            ": write the output of `concordat participant secret` into a file, and set it as the secret file";
+            ": write the output of `concordat participant secret NAME --group-secret-file FILE` into a file, "
+                    + "and set it as the secret file";
 
     /** Returns true if the header Authorization has one of the secrets. */
     boolean accept(String authorization) throws IOException {
