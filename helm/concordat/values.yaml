@@ -27,15 +27,17 @@ clusterName: ""
 # 6 raises an upgraded group to that level, which ends the way back. Needs an image from 0.6.0 on.
 level: ""
 
-# Certificates for localhost and the nodes' six services.
+# Certificates for localhost and the nodes' six services. By default they come from access.generate or access.initSecret.
 tls:
   # A secret with tls.crt, tls.key and ca.crt.
   existingSecret: ""
   # Or let cert-manager make them: its issuer, e.g. {name: company, kind: ClusterIssuer}.
   issuerRef: {}
-  # Its certificate also names the hosts in this domain.
+  # More host names or IPv4 addresses for the certificate of access.generate, e.g. that of a load balancer.
+  extraHosts: []
+  # Generated certificates and those of cert-manager also name the hosts in this domain.
   clusterDomain: cluster.local
-  # True: it names *.NAMESPACE.svc instead. Empty: as before the upgrade.
+  # True: cert-manager's certificate names *.NAMESPACE.svc instead. Empty: as before the upgrade.
   wildcard: ""
   # Switches TLS on in a running release, with one upgrade for each phase: accept, prefer, require (docs/operating/kubernetes.md). Empty: require.
   phase: ""
@@ -45,7 +47,13 @@ acceptUnencryptedTraffic: false
 
 # Callers and their roles.
 access:
-  # A secret whose key `access` is the access file of docs/reference/api.md.
+  # True: the chart generates certificates, tokens and the cluster secret, keeps them in upgrades, and sets api.enforce_owners. Not for Argo CD.
+  generate: false
+  # The services for which it generates the Secret RELEASE-service-NAME, each with its host or a list of hosts, e.g. {order: order.shop.svc}.
+  services: {}
+  # Instead of `generate`: a Secret with a node's folder of `concordat init`. It also sets api.enforce_owners.
+  initSecret: ""
+  # Instead of both: a secret whose key `access` is the access file of docs/reference/api.md.
   existingSecret: ""
   # A secret whose key `token` is an operator's token. `helm test`, backups and the jobs of `resize` use it.
   operatorTokenSecret: ""
@@ -53,6 +61,13 @@ access:
   viewerTokenSecret: ""
   # A secret whose key `secret` is the group's, of which each participant is shown its own (docs/guides/participants.md).
   groupSecret: ""
+
+# What `helm test` does after it has sent a transaction through every node.
+test:
+  # Whether it runs `concordat check`. Empty: only with access.generate or access.initSecret.
+  check: ""
+  # Guarantees or conditions that the test accepts, e.g. [no-standby]. config.check.accept also applies to the alert.
+  accept: []
 
 # More settings of concordatd by section, as in docs/reference/concordatd.yaml, e.g. {transactions: {default_timeout: 10s}}.
 config: {}
@@ -145,7 +160,7 @@ resize:
 
 # Databases of services whose tables for transactions are made, and brought up to date after each upgrade, by
 # `concordat schema apply`. Each has a name, a libpq connection string as `database` for the owner of the tables, and a secret
-# with the key `password` as `existingSecret`.
+# with the key `password` as `existingSecret`. Its optional `grants` names the roles for `--grant`, e.g. {service: shop, relay: relay}.
 migrations: []
 
 resources:
@@ -162,6 +177,15 @@ terminationGracePeriodSeconds: 30
 # OnDelete lets an upgrade repair a pod that is not ready, without stopping another one.
 updateStrategy:
   type: RollingUpdate
+# Limits how many nodes a drain may stop at once.
+podDisruptionBudget:
+  enabled: true
+  # A number or a percentage. A majority of the nodes must keep running.
+  maxUnavailable: 1
+  # If set, it replaces maxUnavailable.
+  minAvailable: ""
+  # AlwaysAllow also evicts unready nodes, although they may still vote.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
 # What differs from the chart's own probes, e.g. {readiness: {periodSeconds: 1}}.
 probes:
   startup: {}
@@ -274,15 +298,17 @@ relay:
   config: {}
   # A secret whose keys become files below /etc/concordat/secrets, for *_file settings.
   existingSecret: ""
-  # A secret whose key `token` protects repairs.
+  # A secret whose key `token` protects repairs. Empty: access.generate creates one.
   tokenSecret: ""
   port: 9464
-  # Whether its endpoint speaks TLS.
-  tls: false
-  # Its own certificate, unless cert-manager issues one.
+  # Whether its endpoint speaks TLS. Empty: only with access.generate, and without tls.existingSecret.
+  tls: ""
+  # Its own certificate, unless the chart or cert-manager issues one.
   tlsSecret: ""
   # Alert when the oldest message has waited for so long.
   lagAlertSeconds: 60
+  # As for the nodes, but the default policy is AlwaysAllow, so that relays without their broker do not block a drain.
+  podDisruptionBudget: {}
   resources:
     requests:
       cpu: 250m

@@ -19,6 +19,8 @@ order:
   existingSecret: shop-orders-database
   # A Secret with tls.crt, tls.key and ca.crt for shop-order.NAMESPACE.svc. Empty: the chart or cert-manager makes one.
   tlsSecret: ""
+  # As `podDisruptionBudget` of the Concordat chart. By default one pod may be down, and unready pods may always be evicted.
+  podDisruptionBudget: {}
   resources: &service
     requests: {cpu: 50m, memory: 64Mi}
     limits: {cpu: "1", memory: 256Mi}
@@ -27,6 +29,7 @@ inventory:
   database: postgresql://inventory@shop-postgres/inventory
   existingSecret: shop-inventory-database
   tlsSecret: ""
+  podDisruptionBudget: {}
   resources: *service
 shipping:
   replicas: 1
@@ -69,6 +72,10 @@ concordat:
   config:
     api:
       enforce_owners: true
+  test:
+    check: true
+    # The shop's single PostgreSQL server has no standby and no backups. With your own servers, set this to [].
+    accept: [no-standby, no-archive, no-restore-point]
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {cpu: "2"}

@@ -52,6 +52,7 @@ class Shop:
         log = self.kubectl("logs", "shop-test-order")
         print(log)
         assert "shipping: 1 shipment of 3" in log
+        assert re.search(r"only-known-callers +holds", self.kubectl("logs", "shop-check"))
         return re.findall(r"order (\S+): committed", log)[0]
 
     def knows(self, xid: str) -> bool:

@@ -31,8 +31,8 @@ argocd.argoproj.io/compare-options: IgnoreExtraneous
 
 {{/* "true" if the values pin an image that was released before `cluster save --keep` and recover.sh. */}}
 {{- define "concordat.lacksRecovery" -}}
-{{- $tag := .Values.image.tag | default "" -}}
-{{- if and (not .Values.image.digest) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $tag) -}}
+{{- $tag := include "concordat.pinnedVersion" . -}}
+{{- if $tag -}}
 {{- if and (semverCompare "<0.6.0" $tag) (semverCompare (print "<" .Chart.AppVersion) $tag) }}true{{ end -}}
 {{- end -}}
 {{- end -}}
@@ -91,6 +91,8 @@ settings and placement, because a new volume is made where its first pod runs. I
 {{- range list "tls.certificate_file" "tls.key_file" "api.access_file" "participants.secret_file" -}}
 {{- $command = concat $command (list "--set" (print . "=")) -}}
 {{- end -}}
+{{- /* Without the access file, this setting would cause a warning. */ -}}
+{{- if (include "concordat.config" $root | fromYaml).api.enforce_owners }}{{ $command = concat $command (list "--set" "api.enforce_owners=false") }}{{ end -}}
 {{- /* It opens no port. */ -}}
 {{- $command = concat $command (list "--insecure") (.arguments | default list) -}}
 metadata: {{- include "concordat.podMetadata" (dict "root" $root "pod" $jobs "component" "restore") | nindent 2 }}

@@ -1,5 +1,6 @@
 {{- /* Values that contradict each other: one sentence each, which names the value to change. */}}
 {{- define "concordat.checks" -}}
+{{- include "concordat.checkAccess" . -}}
 {{- include "concordat.checkRelays" . -}}
 {{- if include "concordat.hasGroup" . }}{{ include "concordat.checkGroup" . }}{{ else }}{{ include "concordat.checkWithoutGroup" . }}{{ end -}}
 {{- end -}}
@@ -13,7 +14,7 @@
 {{- include "concordat.checkBackup" . -}}
 {{- include "concordat.checkRestore" . -}}
 {{- include "concordat.checkVersion" . -}}
-{{- if and .Values.resize.enabled .Values.access.existingSecret (not .Values.access.operatorTokenSecret) (include "concordat.usesJobs" .) (include "concordat.changesMembers" .) -}}
+{{- if and .Values.resize.enabled (include "concordat.lacksOperator" .) (include "concordat.usesJobs" .) (include "concordat.changesMembers" .) -}}
 {{- fail (printf "This upgrade changes the members of the group to %d, and nodes take that only from an operator: name the secret of an operator's token in access.operatorTokenSecret" (int .Values.replicas)) -}}
 {{- end -}}
 {{- $running := include "concordat.running" . | fromYaml -}}
@@ -67,14 +68,14 @@
 
 {{- define "concordat.checkBackup" -}}
 {{- if (.Values.backup).enabled -}}
-{{- $tag := .Values.image.tag | default "" -}}
+{{- $tag := include "concordat.pinnedVersion" . -}}
 {{- if not (and .Values.backup.schedule .Values.backup.keep .Values.backup.image) -}}
 {{- fail "backup.schedule, backup.keep or backup.image is empty: set it, or upgrade with --reset-then-reuse-values to get the defaults" -}}
-{{- else if and .Values.access.existingSecret (not .Values.access.operatorTokenSecret) -}}
+{{- else if include "concordat.lacksOperator" . -}}
 {{- fail "backup.enabled is true, and only an operator may save the group's state: name the secret of an operator's token in access.operatorTokenSecret" -}}
 {{- else if and .Values.backup.existingClaim .Values.backup.storageClassName -}}
 {{- fail "backup.existingClaim already has its storage class: remove backup.storageClassName" -}}
-{{- else if and (not .Values.image.digest) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $tag) (semverCompare "<0.5.0" $tag) -}}
+{{- else if and $tag (semverCompare "<0.5.0" $tag) -}}
 {{- fail (printf "image.tag is %q, and that version may replace a good backup by an empty one: set image.tag to %q" $tag .Chart.AppVersion) -}}
 {{- end -}}
 {{- end -}}
@@ -129,8 +130,8 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 
 {{/* Nodes of an earlier version would not start with settings that they do not know. */}}
 {{- define "concordat.checkVersion" -}}
-{{- $tag := .Values.image.tag | default "" -}}
-{{- if and (include "concordat.followsPods" .) (not .Values.image.digest) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $tag) -}}
+{{- $tag := include "concordat.pinnedVersion" . -}}
+{{- if and (include "concordat.followsPods" .) $tag -}}
 {{- if semverCompare "<0.4.0" $tag -}}
 {{- fail (printf "image.tag is %q, and nodes of that version do not follow the number of pods: set image.tag to %q, or resize.by to \"jobs\"" $tag .Chart.AppVersion) -}}
 {{- end -}}
@@ -141,7 +142,7 @@ group without a majority has nothing to lose, and a broken pod with the highest 
 {{- $phase := .Values.tls.phase | default "" -}}
 {{- if not (include "concordat.tlsSecret" .) -}}
 {{- if not .Values.acceptUnencryptedTraffic -}}
-{{- fail "tls.existingSecret is empty: traffic between clients, nodes and participants would not be encrypted. Name a secret with certificates, or set acceptUnencryptedTraffic to true in a trusted network" -}}
+{{- fail "The nodes have no certificates, so their traffic would not be encrypted: set access.generate to true, name a Secret in access.initSecret or tls.existingSecret, or set acceptUnencryptedTraffic to true in a trusted network" -}}
 {{- else if $phase -}}
 {{- fail (printf "tls.phase is %q, and there are no certificates: name them in tls.existingSecret or tls.issuerRef" $phase) -}}
 {{- end -}}

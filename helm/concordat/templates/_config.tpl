@@ -27,11 +27,11 @@
 {{- with .Values.level }}{{ $_ = set $node "level" (int .) }}{{ end -}}
 {{- $log := dict "peer_listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.peer)) -}}
 {{- $api := dict "listen" (include "concordat.listen" (dict "root" . "port" .Values.ports.api)) "insecure" .Values.acceptUnencryptedTraffic -}}
-{{- if .Values.access.existingSecret -}}
+{{- if (include "concordat.access" . | fromYaml).existingSecret -}}
 {{- $_ = set $api "access_file" "/etc/concordat/access/access" -}}
 {{- end -}}
 {{- $participants := dict -}}
-{{- if .Values.access.groupSecret -}}
+{{- if (include "concordat.access" . | fromYaml).groupSecret -}}
 {{- $participants = dict "secret_file" "/etc/concordat/group/secret" -}}
 {{- end -}}
 {{- $tls := dict -}}
@@ -41,6 +41,7 @@
 {{- end -}}
 {{- /* A pod's name is its node's for good, so one with an empty volume is the successor of the one that is silent. */}}
 {{- $usual := dict "node" (dict "replace_after" "30s") -}}
+{{- if include "concordat.isSafeSetUp" . }}{{ $_ = set $usual "api" (dict "enforce_owners" true) }}{{ end -}}
 {{- /* Nodes that do not ask Kubernetes also return with kept volumes. An image that may be older than the setting does not get it. */}}
 {{- $version := .Values.image.tag | default (ternary "" .Chart.AppVersion (not (not .Values.image.digest))) -}}
 {{- if and (not (include "concordat.followsPods" .)) (regexMatch "^v?[0-9]+[.][0-9]+[.][0-9]+$" $version) (semverCompare ">=0.5.0" $version) -}}

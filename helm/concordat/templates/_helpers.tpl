@@ -19,6 +19,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{/* Metadata of an object: root, name, and further labels and annotations. */}}
 {{- define "concordat.metadata" -}}
 name: {{ .name }}
+namespace: {{ .root.Release.Namespace | quote }}
 labels: {{- toYaml (mergeOverwrite (include "concordat.labels" .root | fromYaml) (deepCopy (.labels | default dict))) | nindent 2 }}
 {{- with mergeOverwrite (deepCopy (.root.Values.commonAnnotations | default dict)) (deepCopy (.annotations | default dict)) }}
 annotations: {{- toYaml . | nindent 2 }}
@@ -30,6 +31,11 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- if .Values.image.digest }}@{{ .Values.image.digest }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
 {{- end -}}
 
+{{/* Prints image.tag if it is a version, and no digest replaces it. */}}
+{{- define "concordat.pinnedVersion" -}}
+{{- if not .Values.image.digest }}{{ regexFind "^v?[0-9]+[.][0-9]+[.][0-9]+$" (.Values.image.tag | default "") }}{{ end -}}
+{{- end -}}
+
 {{/* Host name of the node with this ordinal; ordinals start at 1 and are the node ids. */}}
 {{- define "concordat.host" -}}
 {{ include "concordat.name" .root }}-{{ .ordinal }}.{{ .root.Release.Namespace }}.svc
@@ -37,7 +43,31 @@ annotations: {{- toYaml . | nindent 2 }}
 
 {{/* The secret with the nodes' certificates; empty without TLS. */}}
 {{- define "concordat.tlsSecret" -}}
-{{- if .Values.tls.existingSecret }}{{ .Values.tls.existingSecret }}{{ else if .Values.tls.issuerRef }}{{ include "concordat.name" . }}-certificates{{ end -}}
+{{- if .Values.tls.existingSecret -}}
+{{- .Values.tls.existingSecret -}}
+{{- else if or .Values.tls.issuerRef .Values.access.generate -}}
+{{- include "concordat.name" . }}-certificates
+{{- else -}}
+{{- .Values.access.initSecret | default "" -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Prints the host names of Services, with and without the cluster's domain. Takes root and a list of `services`. */}}
+{{- define "concordat.hostsOf" -}}
+{{- $hosts := list -}}
+{{- range .services -}}
+{{- $host := printf "%s.%s.svc" . $.root.Release.Namespace -}}
+{{- $hosts = append $hosts $host -}}
+{{- with dig "clusterDomain" "cluster.local" $.root.Values.tls }}{{ $hosts = append $hosts (print $host "." .) }}{{ end -}}
+{{- end -}}
+{{- toYaml $hosts -}}
+{{- end -}}
+
+{{/* Prints the hosts of the nodes' certificate. It names five nodes, so that a resize needs no new one. */}}
+{{- define "concordat.nodeHosts" -}}
+{{- $services := list (include "concordat.name" .) -}}
+{{- range until 5 }}{{ $services = append $services (printf "%s-%d" (first $services) (add1 .)) }}{{ end -}}
+{{- include "concordat.hostsOf" (dict "root" . "services" $services) -}}
 {{- end -}}
 
 {{/* "true" when cert-manager is asked for *.NAMESPACE.svc. A certificate of an earlier chart keeps that name, because services may use it. */}}
@@ -59,4 +89,19 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- define "concordat.seconds" -}}
 {{- $number := regexFind "^[0-9]+" . | int64 -}}
 {{- if hasSuffix "ms" . }}{{ div (add $number 999) 1000 }}{{ else if hasSuffix "m" . }}{{ mul $number 60 }}{{ else if hasSuffix "h" . }}{{ mul $number 3600 }}{{ else }}{{ $number }}{{ end }}
+{{- end -}}
+
+{{/* Prints "true" if `helm test` runs `concordat check`. */}}
+{{- define "concordat.runsCheck" -}}
+{{- if kindIs "bool" (.Values.test).check }}{{ if .Values.test.check }}true{{ end }}{{ else }}{{ include "concordat.isSafeSetUp" . }}{{ end -}}
+{{- end -}}
+
+{{/* Prints the limits of a disruption budget, or nothing if it is switched off. Takes its `values`, which may be missing, and the default
+`policy` for pods that are not ready. */}}
+{{- define "concordat.budget" -}}
+{{- $values := .values | default dict -}}
+{{- if dig "enabled" true $values -}}
+{{- if $values.minAvailable }}minAvailable: {{ $values.minAvailable }}{{ else }}maxUnavailable: {{ dig "maxUnavailable" 1 $values }}{{ end }}
+unhealthyPodEvictionPolicy: {{ $values.unhealthyPodEvictionPolicy | default .policy }}
+{{- end -}}
 {{- end -}}

@@ -54,10 +54,10 @@ account may have the secrets that pull the image. */}}
 {{- with include "concordat.tlsSecret" . }}
 - {name: tls, secret: {{ . }}, path: /etc/concordat/tls}
 {{- end }}
-{{- with .Values.access.existingSecret }}
+{{- with (include "concordat.access" . | fromYaml).existingSecret }}
 - {name: access, secret: {{ . }}, path: /etc/concordat/access}
 {{- end }}
-{{- with .Values.access.groupSecret }}
+{{- with (include "concordat.access" . | fromYaml).groupSecret }}
 - {name: group-secret, secret: {{ . }}, path: /etc/concordat/group}
 {{- end }}
 {{- end -}}
@@ -65,6 +65,10 @@ account may have the secrets that pull the image. */}}
 {{/* What the next upgrade must know of this one (see concordat.running). */}}
 {{- define "concordat.setAnnotations" -}}
 checksum/pods: {{ include "concordat.podsChecksum" . | quote }}
+{{- /* Argo CD shows no notes. */}}
+{{- with include "concordat.openWarning" . }}
+concordat/warning: {{ replace "\n" " " . | quote }}
+{{- end }}
 {{- $running := include "concordat.running" . | fromYaml }}
 {{- if (.Values.restore).file }}
 concordat/restore-job: {{ include "concordat.restoreJob" . }}

@@ -108,7 +108,7 @@ volumes:
 {{- $command = concat $command (list "--ca" "/etc/concordat/tls/ca.crt") -}}
 {{- $secrets = include "concordat.authority" .root | fromYamlArray -}}
 {{- end -}}
-{{- with .root.Values.access.operatorTokenSecret -}}
+{{- with (include "concordat.access" .root | fromYaml).operatorTokenSecret -}}
 {{- $command = concat $command (list "--token-file" "/etc/concordat/operator/token") -}}
 {{- $secrets = append $secrets (dict "name" "operator" "secret" . "path" "/etc/concordat/operator") -}}
 {{- end -}}

@@ -6,13 +6,21 @@
 {{- $name := include "concordat.name" . -}}
 {{- $all := list -}}
 {{- if .Values.relay.enabled -}}
-{{- $all = append $all (dict "path" "relay" "component" "relay" "name" (print $name "-relay") "relay" .Values.relay) -}}
+{{- $all = append $all (dict "path" "relay" "component" "relay" "name" (print $name "-relay") "relay" (deepCopy .Values.relay)) -}}
 {{- end -}}
 {{- range $key, $own := .Values.relays -}}
 {{- if and (kindIs "map" $own) (dig "enabled" true $own) -}}
 {{- $relay := mergeOverwrite (deepCopy $.Values.relay) (deepCopy $own) -}}
 {{- $all = append $all (dict "path" (print "relays." $key) "component" (print "relay-" $key) "name" (print $name "-relay-" $key) "relay" $relay) -}}
 {{- end -}}
+{{- end -}}
+{{- /* access.generate protects each relay's endpoint, unless its values do so in their own way. */ -}}
+{{- range ternary $all list (not (not .Values.access.generate)) -}}
+{{- $http := (.relay.config).http | default dict -}}
+{{- if not (or .relay.tokenSecret $http.token_file) -}}
+{{- $_ := mergeOverwrite . (dict "hasGeneratedToken" true "relay" (dict "tokenSecret" (print .name "-token"))) -}}
+{{- end -}}
+{{- if not (or (kindIs "bool" .relay.tls) $http.certificate_file $.Values.tls.existingSecret) }}{{ $_ := set .relay "tls" true }}{{ end -}}
 {{- end -}}
 {{- toYaml $all -}}
 {{- end -}}
@@ -49,7 +57,7 @@ topologySpreadConstraints:
 
 {{/* The secret with the relay's certificate. Values of 0.5.0 may name none but the nodes'. */}}
 {{- define "concordat.relayTlsSecret" -}}
-{{- $isIssued := and .root.Values.tls.issuerRef (not .root.Values.tls.existingSecret) -}}
+{{- $isIssued := and (or .root.Values.tls.issuerRef .root.Values.access.generate) (not .root.Values.tls.existingSecret) -}}
 {{- .relay.tlsSecret | default (ternary (print .name "-certificates") (include "concordat.tlsSecret" .root) (not (not $isIssued))) -}}
 {{- end -}}
 

@@ -42,7 +42,7 @@ follow the pods yet. */}}
 {{/* "true" when this upgrade runs jobs that resize the group. They correct what others have changed, too. A single node that stays alone
 needs none. */}}
 {{- define "concordat.resizes" -}}
-{{- if and .Values.resize.enabled .Release.IsUpgrade (include "concordat.usesJobs" .) (or (not .Values.access.existingSecret) .Values.access.operatorTokenSecret) -}}
+{{- if and .Values.resize.enabled .Release.IsUpgrade (include "concordat.usesJobs" .) (not (include "concordat.lacksOperator" .)) -}}
 {{- $isAlone := and (eq (int .Values.replicas) 1) (include "concordat.running" .) (not (include "concordat.changesMembers" .)) -}}
 {{- if not (or $isAlone (include "concordat.isStopped" .)) }}true{{ end -}}
 {{- end -}}

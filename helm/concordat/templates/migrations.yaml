@@ -9,6 +9,10 @@ wait for them would hold up a later hook. The hook post-install runs as well, so
 {{- $name := printf "%s-schema-%s" (include "concordat.name" $) .name }}
 {{- $owner := dict "name" "owner" "secret" .existingSecret "path" "/etc/concordat/owner" }}
 {{- $command := list "/usr/bin/concordat" "schema" "apply" "--password-file" "/etc/concordat/owner/password" }}
+{{- range $purpose, $roles := .grants }}
+{{- /* Kubernetes would expand $(NAME) in a role's name. */}}
+{{- range toStrings $roles }}{{ $command = concat $command (list "--grant" (print $purpose "=" (replace "$" "$$" .))) }}{{ end }}
+{{- end }}
 {{- $database := dict "name" "CONCORDAT_DATABASE" "value" .database }}
 {{- $metadata := include "concordat.podMetadata" (dict "root" $ "pod" ($.Values.jobs | default dict) "component" "schema") }}
 {{- $spec := include "concordat.commandPod" (dict "root" $ "name" "schema" "command" $command "env" (list $database) "secrets" (list $owner)) }}

@@ -10,7 +10,7 @@
 {{- $_ := set $nodes "scheme" "https" }}
 {{- $_ = set $nodes "tlsConfig" (dict "serverName" $host "ca" $authority) }}
 {{- end }}
-{{- with .Values.access.viewerTokenSecret }}
+{{- with (include "concordat.access" . | fromYaml).viewerTokenSecret }}
 {{- $_ := set $nodes "authorization" (dict "credentials" (dict "name" . "key" "token")) }}
 {{- end }}
 {{- if include "concordat.hasGroup" . }}

@@ -5,6 +5,7 @@ order: {database: "postgresql://orders@db.example.com/orders?sslmode=require", e
 inventory: {database: "postgresql://inventory@db.example.com/inventory?sslmode=require", existingSecret: inventory-login}
 shipping: {database: "postgresql://shipping@db.example.com/shipping?sslmode=require", existingSecret: shipping-login, brokers: "kafka.example.com:9092"}
 concordat:
+  test: {accept: []}
   relay:
     existingSecret: orders-login
     config:

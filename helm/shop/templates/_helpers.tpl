@@ -10,6 +10,7 @@ app.kubernetes.io/component: {{ .name }}
 {{/* Metadata of the object shop-NAME: root, name. */}}
 {{- define "shop.metadata" -}}
 name: shop-{{ .name }}
+namespace: {{ .root.Release.Namespace | quote }}
 labels:
   {{- include "shop.selector" . | nindent 2 }}
   app.kubernetes.io/managed-by: {{ .root.Release.Service }}

@@ -14,21 +14,20 @@ spec:
   secretName: {{ include "shop.tlsSecret" $part }}
   issuerRef: {{- toYaml $group.Values.tls.issuerRef | nindent 4 }}
   dnsNames:
-    - shop-{{ $name }}.{{ $.Release.Namespace }}.svc
-    {{- with $group.Values.tls.clusterDomain }}
-    - shop-{{ $name }}.{{ $.Release.Namespace }}.svc.{{ . }}
-    {{- end }}
+    {{- include "concordat.hostsOf" (dict "root" $group "services" (list (print "shop-" $name))) | nindent 4 }}
     - localhost
   usages: [server auth, client auth]
 {{- end }}
+{{- with include "concordat.budget" (dict "values" $own.podDisruptionBudget "policy" "AlwaysAllow") }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {{- include "shop.metadata" $part | nindent 2 }}
 spec:
-  maxUnavailable: 1
+  {{- . | nindent 2 }}
   selector:
     matchLabels: {{- include "shop.selector" $part | nindent 6 }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -48,6 +48,7 @@ class Cluster:
 
         class Handler(BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True  # Otherwise each lookup waits for a delayed acknowledgement.
             missing: ClassVar[dict] = {"kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404}
 
             def do_GET(self) -> None:

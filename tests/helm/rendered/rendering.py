@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import os
 import subprocess
 from collections.abc import Iterator
@@ -66,3 +67,33 @@ def pods(items: list[dict]) -> Iterator[tuple[str, dict]]:
         pod = item if item["kind"] == "Pod" else owner.get("spec", {}).get("template")
         if pod:
             yield f"{item['kind']} {item['metadata']['name']}", pod
+
+
+def secrets(items: list[dict]) -> dict[str, dict[str, str]]:
+    return {
+        item["metadata"]["name"]: {key: base64.b64decode(text).decode() for key, text in item["data"].items()}
+        for item in of_kind(items, "Secret")
+    }
+
+
+def needed_secrets(items: list[dict]) -> set[str]:
+    found = set()
+    for _, pod in pods(items):
+        spec = pod["spec"]
+        found |= {volume["secret"]["secretName"] for volume in spec.get("volumes", []) if "secret" in volume}
+        sources = [
+            variable.get("valueFrom", {}) for container in spec["containers"] for variable in container.get("env", [])
+        ]
+        found |= {source["secretKeyRef"]["name"] for source in sources if "secretKeyRef" in source}
+    return found
+
+
+def holders(items: list[dict], secret: str) -> set[str]:
+    """The pods that can read the key in this Secret."""
+    return {
+        name
+        for name, pod in pods(items)
+        for volume in pod["spec"].get("volumes", [])
+        if volume.get("secret", {}).get("secretName") == secret
+        and volume["secret"].get("items") != [{"key": "ca.crt", "path": "ca.crt"}]
+    }

@@ -5,7 +5,7 @@ import shlex
 
 import manual
 import yaml
-from rendering import SOURCE, named, render
+from rendering import SOURCE, named, pods, render
 
 PAGE = "docs/operating/kubernetes.md"
 NEED_A_CLUSTER = ("--wait", "--reset-then-reuse-values")
@@ -19,21 +19,25 @@ def commands(verb: str) -> list[list[str]]:
     return [[word for word in shlex.split(line) if word not in NEED_A_CLUSTER] for line in lines]
 
 
+def without_random_data(items: list[dict]) -> list[dict]:
+    return [item["metadata"] if item["kind"] == "Secret" else item for item in items]
+
+
 def test_the_installation_takes_each_block_of_values() -> None:
     for chart, *options in commands("install"):
         alone = render({}, *options, chart=SOURCE / chart)
         assert named(alone, "StatefulSet")["spec"]["replicas"] == 3
         for values in map(yaml.safe_load, manual.blocks(PAGE, "yaml")):
-            assert len(render(values, *options, chart=SOURCE / chart)) > len(alone), values
+            assert dict(pods(render(values, *options, chart=SOURCE / chart))) != dict(pods(alone)), values
 
 
 def test_each_upgrade_changes_the_release() -> None:
     """An upgrade reuses the earlier values."""
     chart, *options = commands("install")[0]
     values = {"image": {"tag": "earlier"}}
-    before = render(values, *options, chart=SOURCE / chart)
+    before = without_random_data(render(values, *options, chart=SOURCE / chart))
     for chart, *more in commands("upgrade"):
         options += more
-        after = render(values, *options, chart=SOURCE / chart)
+        after = without_random_data(render(values, *options, chart=SOURCE / chart))
         assert after != before, more
         before = after

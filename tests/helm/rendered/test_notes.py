@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from rendering import CHART, render
+from rendering import CHART, named, render
 
 TLS = {"tls": {"existingSecret": "certificates"}}
 CALLERS = {**TLS, "access": {"existingSecret": "callers"}}
@@ -47,6 +47,19 @@ def test_with_callers_the_command_shows_a_token(chart):
     assert "--token-file TOKEN" in command
     assert "helm test shop" not in notes
     assert "access.operatorTokenSecret" in notes
+
+
+@pytest.mark.parametrize("way", [
+    {"ingress": {"enabled": True}},
+    {"httpRoute": {"enabled": True, "parentRefs": [{"name": "public"}]}},
+    {"service": {"type": "LoadBalancer"}},
+    {"service": {"type": "NodePort"}},
+])
+def test_published_nodes_without_tokens_get_a_warning(chart, way):
+    for values, is_open in ((TLS | way, True), (CALLERS | way, False), (TLS, False)):
+        items = render(values, chart=chart)
+        assert (f"WARNING: The nodes are published by {next(iter(way))}" in notes_of(items)) == is_open
+        assert ("concordat/warning" in named(items, "StatefulSet")["metadata"]["annotations"]) == is_open
 
 
 def test_monitors_without_a_token_are_told(chart):

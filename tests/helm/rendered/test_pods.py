@@ -135,3 +135,11 @@ def test_tables_are_not_made_before_the_objects_that_their_job_needs():
     assert set(hooks(own)) == {"", "post-install,post-upgrade"}
     assert set(hooks(own, "--is-upgrade")) == {"post-install,post-upgrade"}
     assert hooks(own)[""] != hooks({**own, "image": {"tag": "0.5.1"}})[""]
+
+
+def test_a_migration_grants_privileges_to_its_roles():
+    grants = {"service": ["shop", "a $(b)"], "relay": "relay"}
+    migration = {"name": "orders", "database": "dbname=orders", "existingSecret": "owner", "grants": grants}
+    job = dict(pods(render({"acceptUnencryptedTraffic": True, "migrations": [migration]})))["Job shop-schema-orders"]
+    assert job["spec"]["containers"][0]["command"][-6:] == [
+        "--grant", "relay=relay", "--grant", "service=shop", "--grant", "service=a $$(b)"]

@@ -59,6 +59,7 @@ def test_programs_take_their_settings(values, phase, mounted, tmp_path):
     given = yaml.safe_load(values.read_text(encoding="utf-8"))
     if phase:
         given["tls"] = {"existingSecret": "certificates", "phase": phase}
+        given["acceptUnencryptedTraffic"] = phase != "require"
     for item in of_kind(render(given), "ConfigMap"):
         for name, text in item["data"].items():
             program = {"concordatd.yaml": "concordatd", "relay.yaml": "concordat-relay"}.get(name)

@@ -2,36 +2,32 @@
 
 from __future__ import annotations
 
-import base64
 import os
 from pathlib import Path
 
 import kubernetes_validate
+import needs
 import pytest
+import released
 import yaml
-from rendering import HELM, OLDEST, SHOP, named, of_kind, pods, refusal, render, run
+from rendering import (
+    HELM,
+    OLDEST,
+    SHOP,
+    SOURCE,
+    holders,
+    named,
+    needed_secrets,
+    of_kind,
+    pods,
+    refusal,
+    render,
+    run,
+    secrets,
+)
 
 CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
 OWN_SERVERS = yaml.safe_load((SHOP / "ci/own-servers.yaml").read_text(encoding="utf-8"))
-
-
-def secrets(items: list[dict]) -> dict[str, dict[str, str]]:
-    return {
-        item["metadata"]["name"]: {key: base64.b64decode(text).decode() for key, text in item["data"].items()}
-        for item in of_kind(items, "Secret")
-    }
-
-
-def needed_secrets(items: list[dict]) -> set[str]:
-    found = set()
-    for _, pod in pods(items):
-        spec = pod["spec"]
-        found |= {volume["secret"]["secretName"] for volume in spec.get("volumes", []) if "secret" in volume}
-        sources = [
-            variable.get("valueFrom", {}) for container in spec["containers"] for variable in container.get("env", [])
-        ]
-        found |= {source["secretKeyRef"]["name"] for source in sources if "secretKeyRef" in source}
-    return found
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +42,7 @@ def test_lint_and_kubernetes_have_no_complaint(shop):
 
 
 def test_it_makes_every_secret_that_it_needs(shop):
-    assert set(secrets(shop)) - needed_secrets(shop) == {"shop-seed", "shop-viewer"}
+    assert set(secrets(shop)) - needed_secrets(shop) == {"shop-ca", "shop-seed", "shop-viewer"}
     assert needed_secrets(shop) <= set(secrets(shop))
 
 
@@ -97,6 +93,36 @@ def test_an_upgrade_keeps_secrets_and_pods(cluster, shop):
     assert dict(pods(upgraded)) == dict(pods(shop))
 
 
+@pytest.mark.parametrize("commit", [commit for commit, version in released.VERSIONS.items() if version >= "0.5.0"])
+def test_a_released_shop_keeps_its_credentials(cluster, commit, tmp_path):
+    """Also with --reuse-values, which replaces the new defaults by the old ones."""
+    needs.history(commit)
+    run("git", "-C", SOURCE, "archive", "--output", tmp_path / "charts.tar", commit, "helm")
+    run("tar", "-xf", tmp_path / "charts.tar", "-C", tmp_path)
+    before = render({}, chart=tmp_path / "helm/shop")
+    old = secrets(before)
+    seeded = secrets(
+        render({"seed": old["shop-seed"]["seed"], "concordat": {"tls": {"existingSecret": "own"}}}, chart=SHOP)
+    )
+    assert {name: seeded[name] for name in old if name in seeded} == {
+        name: data for name, data in old.items() if "ca.crt" not in data
+    }
+
+    cluster.hold(of_kind(before, "Secret"))
+    run("cp", "--recursive", SOURCE / "helm", tmp_path / "reused")
+    for name in ("shop", "concordat"):
+        run("cp", tmp_path / "helm" / name / "values.yaml", tmp_path / "reused" / name)
+    for chart in (SHOP, tmp_path / "reused/shop"):
+        upgraded = cluster.upgrade({}, chart)
+        assert secrets(upgraded).items() >= old.items()
+        assert needed_secrets(upgraded) <= set(secrets(upgraded))
+
+
+def test_its_check_accepts_what_one_database_server_lacks(shop):
+    command = named(shop, "Pod", "shop-check")["spec"]["containers"][0]["command"]
+    assert command[-3:] == ["check", "--accept", "no-standby,no-archive,no-restore-point"]
+
+
 def test_with_a_seed_and_certificates_it_renders_alike_without_a_cluster():
     """As Argo CD does it."""
     values = {"seed": "sixteen-letters!", "concordat": {"tls": {"existingSecret": "own"}}}
@@ -115,17 +141,6 @@ def test_helm_does_not_delete_the_secrets_that_it_has_made(cluster):
     cluster.hold([{"apiVersion": "v1", "kind": "Secret", "metadata": metadata}])
     with pytest.raises(AssertionError, match="set existingSecrets to false"):
         cluster.upgrade({"existingSecrets": True}, SHOP)
-
-
-def holders(items: list[dict], secret: str) -> set[str]:
-    """The pods that can read the key in this Secret."""
-    return {
-        name
-        for name, pod in pods(items)
-        for volume in pod["spec"].get("volumes", [])
-        if volume.get("secret", {}).get("secretName") == secret
-        and volume["secret"].get("items") != [{"key": "ca.crt", "path": "ca.crt"}]
-    }
 
 
 def test_only_nodes_have_their_key_and_their_names(shop):

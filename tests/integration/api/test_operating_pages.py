@@ -103,8 +103,13 @@ def test_commands_that_ask_a_node(tmp_path: Path) -> None:
 
 def test_files_for_the_secrets_of_the_chart(tmp_path: Path) -> None:
     script = "".join(blocks("kubernetes.md", "sh"))
-    commands = re.findall(r"^concordat .*(?:tls init|access token).*", script, re.MULTILINE)
-    files = re.findall(r"--from-file=[\w.]+=(\S+)", script)
+    commands = re.findall(r"^concordat init .*", script.replace("\\\n", ""), re.MULTILINE)
+    folders = re.findall(r"--from-file=(\S+)", script)
+    files = [
+        f"{folder}/{key}"
+        for folder in folders
+        for key in (("access", "secret", "tls.crt", "tls.key", "ca.crt") if "/nodes/" in folder else ("token",))
+    ]
     assert files
     shell("\n".join([*commands, f"ls {' '.join(files)}"]), tmp_path)
 
@@ -113,5 +118,5 @@ def test_values_of_the_chart() -> None:
     values = yaml.safe_load((CHART / "values.yaml").read_text(encoding="utf-8"))
     values.update(yaml.safe_load("".join(blocks("kubernetes.md", "yaml"))))
     for group, name, value in re.findall(r"--set (\w+)\.(\w+)=(\S+)", "".join(blocks("kubernetes.md", "sh"))):
-        values[group][name] = value
+        values[group][name] = yaml.safe_load(value)
     jsonschema.validate(values, yaml.safe_load((CHART / "values.schema.json").read_text(encoding="utf-8")))

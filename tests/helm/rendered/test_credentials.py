@@ -1,0 +1,191 @@
+"""The two safe set-ups: credentials that the chart generates, and those of `concordat init`."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+from known_cluster import Cluster
+from rendering import holders, named, needed_secrets, of_kind, pods, refusal, render, run, secrets, settings_of
+
+CONCORDAT = Path(os.environ["CONCORDAT_BUILD_DIR"]) / "bin/concordat"
+RELAY = {"enabled": True, "config": {"kafka": {"bootstrap_servers": "kafka:9092"}}}
+FROM_INIT = {"access": {"initSecret": "nodes", "operatorTokenSecret": "operator"}}
+
+
+def values(**services: object) -> dict:
+    return {"access": {"generate": True, "services": {"order": "order.shop.svc", **services}}, "relay": RELAY}
+
+
+@pytest.fixture(scope="module")
+def generated() -> list[dict]:
+    return render(values())
+
+
+def without(items: list[dict], *names: str) -> list[dict]:
+    return [item for item in of_kind(items, "Secret") if item["metadata"]["name"] not in names]
+
+
+def changed(before: list[dict], after: list[dict]) -> set[str]:
+    """Returns the names of the Secrets that were added, removed or changed."""
+    old, new = secrets(before), secrets(after)
+    return {name for name in old | new if old.get(name) != new.get(name)}
+
+
+def hosts_of(secret: dict[str, str]) -> set[str]:
+    text = run("openssl", "x509", "-noout", "-ext", "subjectAltName", text=secret["tls.crt"])
+    return set(text.splitlines()[1].strip().split(", "))
+
+
+def test_one_value_switches_every_safety_option_on(generated: list[dict]) -> None:
+    for items in (generated, render(FROM_INIT)):
+        settings = settings_of(items)
+        assert settings["api"]["enforce_owners"]
+        assert not settings["api"]["insecure"]
+        assert all(
+            (settings["api"]["access_file"], settings["participants"]["secret_file"], settings["tls"]["ca_file"])
+        )
+    assert {"certificate_file", "token_file"} <= set(settings_of(generated, "shop-relay", "relay.yaml")["http"])
+    assert needed_secrets(generated) <= set(secrets(generated))
+
+
+def test_explicit_values_win() -> None:
+    items = render(
+        {
+            **values(),
+            "config": {"api": {"enforce_owners": False}},
+            "relay": {**RELAY, "tls": False, "tokenSecret": "own"},
+        }
+    )
+    assert not settings_of(items)["api"]["enforce_owners"]
+    assert "certificate_file" not in settings_of(items, "shop-relay", "relay.yaml")["http"]
+    assert needed_secrets(items) - set(secrets(items)) == {"own"}
+
+
+def test_only_the_nodes_have_their_keys_and_no_pod_has_that_of_the_ca(generated: list[dict]) -> None:
+    assert holders(generated, "shop-certificates") == holders(generated, "shop-group") == {"StatefulSet shop"}
+    assert holders(render({**FROM_INIT, "backup": {"enabled": True}}), "nodes") == {"StatefulSet shop"}
+    assert not holders(generated, "shop-ca")
+
+
+def test_no_two_credentials_are_alike(generated: list[dict]) -> None:
+    both = [*secrets(generated).values(), *secrets(render(values())).values()]
+    texts = [text for secret in both for key, text in secret.items() if key != "ca.crt"]
+    assert len(set(texts)) == len(texts)
+
+
+def test_a_resize_keeps_all_credentials(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.hold(without(generated))
+    assert not changed(generated, cluster.upgrade({**values(), "replicas": 5}))
+    assert "DNS:shop-5.shop.svc" in hosts_of(secrets(generated)["shop-certificates"])
+
+
+def test_a_new_service_fits_the_running_nodes(cluster: Cluster, generated: list[dict], tmp_path: Path) -> None:
+    cluster.hold(without(generated))
+    upgraded = cluster.upgrade(values(stock=["stock.depot.svc", "192.0.2.7"]))
+    assert changed(generated, upgraded) == {"shop-callers", "shop-service-stock"}
+    assert dict(pods(upgraded)) == dict(pods(generated))
+
+    old, stock = secrets(generated), secrets(upgraded)["shop-service-stock"]
+    for name, text in {"ca": old["shop-certificates"]["ca.crt"], "group": old["shop-group"]["secret"], **stock}.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    run("openssl", "verify", "-x509_strict", "-CAfile", tmp_path / "ca", tmp_path / "tls.crt")
+    assert hosts_of(stock) == {
+        "DNS:localhost",
+        "DNS:stock.depot.svc",
+        "DNS:stock.depot.svc.cluster.local",
+        "IP Address:192.0.2.7",
+    }
+    assert (
+        run(CONCORDAT, "participant", "secret", "stock", "--group-secret-file", tmp_path / "group").strip()
+        == stock["secret"]
+    )
+    line = run(
+        CONCORDAT,
+        "--token-file",
+        tmp_path / "token",
+        "access",
+        "token",
+        "stock",
+        "--role",
+        "client",
+        "--role",
+        "participant",
+    )
+    assert line in secrets(upgraded)["shop-callers"]["access"]
+
+
+def test_new_hosts_change_only_their_certificates(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.hold(without(generated))
+    upgraded = cluster.upgrade({**values(order="order.example"), "tls": {"extraHosts": ["nodes.example"]}})
+    assert changed(generated, upgraded) == {"shop-certificates", "shop-service-order"}
+    assert "DNS:nodes.example" in hosts_of(secrets(upgraded)["shop-certificates"])
+    assert "DNS:order.example" in hosts_of(secrets(upgraded)["shop-service-order"])
+
+
+def test_a_deleted_secret_or_a_removed_service_loses_its_token(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.hold(without(generated, "shop-operator"))
+    upgraded = cluster.upgrade(values(order=None))
+    assert changed(generated, upgraded) == {"shop-callers", "shop-operator", "shop-service-order"}
+    before, after = (set(secrets(items)["shop-callers"]["access"].splitlines()) for items in (generated, upgraded))
+    assert [line.split()[2] for line in before & after] == ["viewer"]
+
+
+def test_a_lost_ca_is_not_replaced_silently(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.hold(without(generated, "shop-ca"))
+    assert changed(generated, cluster.upgrade(values())) == {"shop-ca"}
+    assert "shop-ca is missing" in cluster.refusal(values(stock="stock.shop.svc"))
+
+
+def test_a_new_ca_signs_every_certificate(cluster: Cluster, generated: list[dict]) -> None:
+    cluster.hold(without(generated, "shop-ca", "shop-certificates"))
+    assert changed(generated, cluster.upgrade(values())) == {
+        "shop-ca",
+        "shop-certificates",
+        "shop-relay-certificates",
+        "shop-service-order",
+    }
+
+
+def test_cert_manager_replaces_only_the_certificates() -> None:
+    items = render({**values(), "tls": {"issuerRef": {"name": "company"}}})
+    assert {key for secret in secrets(items).values() for key in secret} == {"access", "secret", "token"}
+    assert needed_secrets(items) - set(secrets(items)) == {
+        item["spec"]["secretName"] for item in of_kind(items, "Certificate")
+    }
+
+
+@pytest.mark.parametrize(
+    ("more", "arguments"),
+    [
+        ({}, ["check"]),
+        ({"backup": {"enabled": True}}, ["check", "--accept", "no-backup"]),
+        ({"replicas": 1, "test": {"accept": ["no-standby"]}}, ["check", "--accept", "no-standby,no-spare-node"]),
+    ],
+)
+def test_helm_test_accepts_only_what_the_values_ask_for(more: dict, arguments: list[str]) -> None:
+    command = named(render(FROM_INIT | more), "Pod", "shop-check")["spec"]["containers"][0]["command"]
+    assert command[command.index("check") :] == arguments
+
+
+def test_other_releases_keep_their_test() -> None:
+    for given in ({"acceptUnencryptedTraffic": True}, {**FROM_INIT, "test": {"check": False}}):
+        assert [pod["metadata"]["name"] for pod in of_kind(render(given), "Pod")] == ["shop-selftest"]
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        (values(operator="ops.shop.svc"), "choose another name"),
+        (values(stock="shop-4.shop.svc"), "act as a node"),
+        (values(stock="*.shop.svc"), "schema"),
+        (values(Stock="stock.shop.svc"), "schema"),
+        ({"access": {"initSecret": "nodes", "services": {"order": "order.shop.svc"}}}, "set access.generate to true"),
+        ({"access": {"generate": True, "existingSecret": "own"}}, "remove access.existingSecret"),
+        ({"access": {"initSecret": "nodes", "groupSecret": "own"}}, "remove access.groupSecret"),
+        ({**FROM_INIT, "tls": {"extraHosts": ["nodes.example"]}}, "tls.extraHosts applies only"),
+    ],
+)
+def test_unsafe_or_contradictory_values_are_refused(given: dict, message: str) -> None:
+    assert message in refusal(given)
